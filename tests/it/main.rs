@@ -12,6 +12,7 @@ mod clocks;
 mod crash;
 mod credentials;
 mod damage;
+mod disabled;
 mod disk;
 mod drain;
 mod early;

@@ -15,9 +15,14 @@ const DAY: i64 = 86_400;
 
 /// Every node's wall clock is so many days ahead from now on.
 async fn days_later(world: &mut World, days: i64) {
+    seconds_later(world, days * DAY).await;
+}
+
+/// The same in seconds.
+pub(crate) async fn seconds_later(world: &mut World, seconds: i64) {
     world.cluster.kill_all();
     for id in world.cluster.ids() {
-        world.cluster.node(id).wall().set(days * DAY);
+        world.cluster.node(id).wall().set(seconds);
         world.cluster.restart(id);
     }
     world.cluster.ready().await;

@@ -6,6 +6,7 @@ mod buckets;
 mod credentials;
 mod dead_letters;
 mod denied;
+mod disabled;
 mod events;
 pub(crate) mod jobs;
 mod removals;
@@ -130,6 +131,8 @@ async fn apply_retention(
         keepers: Arc::new(Vec::new()),
     };
     retention.keepers = Arc::new(retention.query(|_, read, _| keepers(read)).await?);
+    disabled::disable(&retention).await?;
+    disabled::give_up_held(&retention).await?;
     let dead_letters = dead_letters::expire(&retention).await?;
     let buckets = buckets::drop_all(&retention).await?;
     let events = events::drop_all(&retention).await?;
@@ -176,37 +179,43 @@ impl RetentionRun {
             .map_err(Interrupted::from)
     }
 
-    /// Proposes a command, and pauses for as long as it took.
+    /// Proposes a command that drops rows, and pauses for as long as it took.
     async fn propose(&self, what: &'static str, command: Command) -> Result<Dropped, Interrupted> {
-        let begun = Instant::now();
-        let proposed = match self.replica.propose_leading(self.term, command).await {
-            Ok(proposed) => proposed,
-            Err(error) => {
-                debug!(%error, what, "not dropped, looking again");
-                return Err(Interrupted::Refused);
-            }
-        };
+        let response = self.carry_out(what, command).await?;
         let Response::Swept {
             dropped,
             retained,
             more,
-        } = proposed.response
+        } = response
         else {
-            warn!(what, response = ?proposed.response, "the state drops nothing");
+            warn!(what, ?response, "the state drops nothing");
             return Err(Interrupted::Refused);
+        };
+        counter!(RETENTION_DROPPED_TOTAL, "what" => what).increment(dropped);
+        Ok(Dropped {
+            dropped,
+            moved: dropped + retained > 0,
+            more,
+        })
+    }
+
+    /// Proposes a command, and pauses for as long as it took.
+    async fn carry_out(&self, what: &'static str, command: Command) -> Result<Response, Interrupted> {
+        let begun = Instant::now();
+        let proposed = match self.replica.propose_leading(self.term, command).await {
+            Ok(proposed) => proposed,
+            Err(error) => {
+                debug!(%error, what, "refused, looking again");
+                return Err(Interrupted::Refused);
+            }
         };
         // The next query must see the result.
         let applied = self.replica.await_applied(proposed.index, APPLIED_WITHIN).await;
         if applied.is_err() {
             return Err(Interrupted::Refused);
         }
-        counter!(RETENTION_DROPPED_TOTAL, "what" => what).increment(dropped);
         tokio::time::sleep(begun.elapsed().min(PAUSE_MAX)).await;
-        Ok(Dropped {
-            dropped,
-            moved: dropped + retained > 0,
-            more,
-        })
+        Ok(proposed.response)
     }
 }
 

@@ -180,6 +180,7 @@ fn destination(object: &mut Object, spec: &DestinationSpec, state: &DestinationS
         concurrency,
         rate_limit,
         hold_behind_dead,
+        disable_after,
         description,
         labels,
     } = spec;
@@ -190,6 +191,9 @@ fn destination(object: &mut Object, spec: &DestinationSpec, state: &DestinationS
     object.number("rate_limit", (*rate_limit).into());
     if *hold_behind_dead {
         object.text("hold_behind_dead", "true");
+    }
+    if let Some(disable_after) = disable_after {
+        object.number("disable_after", disable_after.0);
     }
     object.text("description", description);
     let mut texts = Object::default();

@@ -10,6 +10,7 @@ mod cancel_deliveries;
 mod cancel_job;
 mod change_members;
 mod count_causes;
+mod disable_destination;
 mod discard_dead_letters;
 mod drop_buckets;
 mod drop_events;
@@ -179,4 +180,6 @@ commands! {
     record_denied::RecordDenied,
     /// A job stopped, or let go on.
     set_job_state::SetJobState,
+    /// A destination disabled at which nothing has arrived for days.
+    disable_destination::DisableDestination,
 }

@@ -18,7 +18,7 @@ pub enum DestinationState {
     Active,
     /// Stopped by a person until resumed.
     Paused,
-    /// Stopped by what a receiver said (HTTP 410), until resumed.
+    /// Stopped by what a receiver said (HTTP 410), or since nothing had arrived for days, until resumed.
     Disabled {
         /// In words.
         why: String,
@@ -57,6 +57,8 @@ pub struct DestinationSpec {
     pub rate_limit: u32,
     /// Whether events wait behind a dead letter with their ordering key, until it is replayed, discarded or expired.
     pub hold_behind_dead: bool,
+    /// After how long without a delivery it is disabled; zero: never; `None`: [`limits::DISABLE_AFTER`].
+    pub disable_after: Option<Span>,
     /// For people.
     pub description: String,
     /// Short texts by name, to find it by.
@@ -73,6 +75,7 @@ impl Default for DestinationSpec {
             concurrency: limits::DESTINATION_CONCURRENCY_DEFAULT,
             rate_limit: 0,
             hold_behind_dead: false,
+            disable_after: None,
             description: String::new(),
             labels: BTreeMap::new(),
         }
@@ -82,12 +85,21 @@ impl Default for DestinationSpec {
 impl DestinationSpec {
     /// The oldest format of the data that has such a destination: the first release sends to webhooks alone.
     pub fn format(&self) -> u32 {
-        if self.kind == "webhook" && self.labels.is_empty() && self.rate_limit == 0 && !self.hold_behind_dead
-        {
+        let is_plain = self.labels.is_empty()
+            && self.rate_limit == 0
+            && !self.hold_behind_dead
+            && self.disable_after.is_none();
+        if self.kind == "webhook" && is_plain {
             format::FIRST
         } else {
             format::SECOND
         }
+    }
+
+    /// After how long without a delivery it is disabled, unless that never happens.
+    pub fn disabled_after(&self) -> Option<Span> {
+        let after = self.disable_after.unwrap_or(limits::DISABLE_AFTER);
+        (after > Span::ZERO).then_some(after)
     }
 }
 

@@ -121,6 +121,12 @@ pub const DESTINATION_CONCURRENCY_DEFAULT: u32 = 16;
 pub const DESTINATION_CONCURRENCY_MAX: u32 = 256;
 /// Events a second that a destination's own limit may allow at most: more than a cluster sends.
 pub const DESTINATION_RATE_MAX: u32 = 1_000_000;
+/// After how long without a delivery a destination is disabled unless it says otherwise: a holiday weekend is shorter.
+pub const DISABLE_AFTER: Span = Span(5 * Span::DAY.0);
+/// The shortest time after which it may be: outages of minutes are what retries are for.
+pub const DISABLE_AFTER_MIN: Span = Span::HOUR;
+/// The longest: attempts are counted by the minute for this long.
+pub const DISABLE_AFTER_MAX: Span = Span(30 * Span::DAY.0);
 /// How long an idempotency key is remembered unless its tenant says otherwise. Its expiry row stands in the hour in
 /// which this would be over, whatever the tenant says: for good.
 pub const IDEMPOTENCY_WINDOW: Span = Span::DAY;

@@ -26,6 +26,7 @@ pub(crate) struct DestinationFields<'a> {
     labels: Option<&'a v1::Labels>,
     rate_limit: Option<u32>,
     hold_behind_dead: Option<bool>,
+    disable_after: Option<&'a prost_types::Duration>,
 }
 
 impl<'a> From<&'a v1::CreateDestinationRequest> for DestinationFields<'a> {
@@ -38,6 +39,7 @@ impl<'a> From<&'a v1::CreateDestinationRequest> for DestinationFields<'a> {
             labels: request.labels.as_ref(),
             rate_limit: Some(request.rate_limit),
             hold_behind_dead: Some(request.hold_behind_dead),
+            disable_after: request.disable_after.as_ref(),
         }
     }
 }
@@ -55,6 +57,7 @@ impl<'a> From<&'a v1::UpdateDestinationRequest> for DestinationFields<'a> {
             labels: request.labels.as_ref(),
             rate_limit: request.rate_limit,
             hold_behind_dead: request.hold_behind_dead,
+            disable_after: request.disable_after.as_ref(),
         }
     }
 }
@@ -85,6 +88,9 @@ impl DestinationFields<'_> {
                 None => present.rate_limit,
             },
             hold_behind_dead: self.hold_behind_dead.unwrap_or(present.hold_behind_dead),
+            disable_after: validator
+                .disable_after(self.disable_after)
+                .or(present.disable_after),
             ..present
         }
     }
@@ -114,6 +120,7 @@ pub(crate) fn fields(spec: &DestinationSpec, state: &DestinationState) -> Vec<(&
         ("labels", in_a_line(&spec.labels)),
         ("rate_limit", rate_in_words(spec.rate_limit)),
         ("hold_behind_dead", hold_in_words(spec.hold_behind_dead)),
+        ("disable_after", disable_in_words(spec.disable_after)),
         ("state", state),
     ]
 }
@@ -137,6 +144,15 @@ fn rate_in_words(rate_limit: u32) -> String {
 /// Empty as by default.
 fn hold_in_words(holds: bool) -> String {
     if holds { "true" } else { "" }.to_owned()
+}
+
+/// Empty as by default.
+fn disable_in_words(after: Option<Span>) -> String {
+    match after {
+        None => String::new(),
+        Some(Span::ZERO) => "never".to_owned(),
+        Some(after) => show_duration(after.as_duration()),
+    }
 }
 
 /// Converts a destination, without its credential.
@@ -164,6 +180,7 @@ pub(crate) fn message(
         labels: destination.spec.labels.clone(),
         rate_limit: rate_limit(&destination.spec),
         hold_behind_dead: destination.spec.hold_behind_dead,
+        disable_after: span(destination.spec.disabled_after().unwrap_or(Span::ZERO)),
         probing: false,
         health,
         state: i32::from(state),

@@ -1,13 +1,14 @@
 //! Tells how deliveries to a destination go.
 
 use pushrail_api::v1::{self, HealthStatus};
+use pushrail_model::destination::DestinationState;
 use pushrail_model::health::{Health, LastFailure, Reason, Signs};
 use pushrail_model::outcome::Cause;
 
 use crate::convert::{moment, span};
 
 /// Converts the signs and the word that follows from them.
-pub(crate) fn message(signs: &Signs) -> v1::Health {
+pub(crate) fn message(signs: &Signs, state: &DestinationState) -> v1::Health {
     let (health, reason) = signs.judge();
     let status = match health {
         Health::Healthy => HealthStatus::Healthy,
@@ -16,7 +17,7 @@ pub(crate) fn message(signs: &Signs) -> v1::Health {
     };
     v1::Health {
         status: status.into(),
-        why: why(signs, reason),
+        why: why(signs, reason, state),
         failures: signs.latest.failures,
         failing_since: signs.latest.failing_since.and_then(moment),
         last_delivered: signs.latest.delivered.and_then(moment),
@@ -26,11 +27,16 @@ pub(crate) fn message(signs: &Signs) -> v1::Health {
     }
 }
 
-fn why(signs: &Signs, reason: Reason) -> String {
+fn why(signs: &Signs, reason: Reason, state: &DestinationState) -> String {
     let last = signs.latest.last_failure.map(failure).unwrap_or_default();
     match reason {
         Reason::Fine => String::new(),
-        Reason::Disabled => "disabled by its receiver".to_owned(),
+        Reason::Disabled => match state {
+            DestinationState::Disabled { why } => format!("disabled: {why}"),
+            DestinationState::Active | DestinationState::Paused | DestinationState::Removed { .. } => {
+                "disabled".to_owned()
+            }
+        },
         Reason::Refused => last,
         Reason::Failures => format!("{} failures in a row: {last}", signs.latest.failures),
         Reason::Rate => {
@@ -73,10 +79,10 @@ mod tests {
     #[test]
     fn each_reason_is_told_in_words() {
         let mut signs = Signs::default();
-        assert_eq!(message(&signs).why, "");
+        assert_eq!(message(&signs, &DestinationState::Active).why, "");
 
         signs.overdue = Span::from_secs(750);
-        assert_eq!(message(&signs).why, "late by 12 min");
+        assert_eq!(message(&signs, &DestinationState::Active).why, "late by 12 min");
 
         for at in 1..=54 {
             signs.latest.fail(LastFailure {
@@ -85,7 +91,7 @@ mod tests {
                 at: Timestamp(at),
             });
         }
-        let failing = message(&signs);
+        let failing = message(&signs, &DestinationState::Active);
         assert_eq!(failing.status(), HealthStatus::Failing);
         assert_eq!(failing.why, "54 failures in a row: server error (500)");
     }

@@ -18,7 +18,8 @@ message!(
         description,
         labels,
         rate_limit,
-        hold_behind_dead
+        hold_behind_dead,
+        disable_after
     }
 );
 message!(PreviousCredential = PreviousCredential { credential, until });

@@ -19,7 +19,8 @@ impl Command {
             | Self::RemoveApiKey(_)
             | Self::RecordDenied(_)
             | Self::IndexAttempts(_)
-            | Self::SetJobState(_) => {
+            | Self::SetJobState(_)
+            | Self::DisableDestination(_) => {
                 return SECOND;
             }
             Self::AdvanceJob(command) if command.passed_by.is_some() => return SECOND,

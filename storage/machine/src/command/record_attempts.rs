@@ -2,7 +2,7 @@
 //! may come late, from an owner that was cut off or from the run before a replay: each is on record all the same.
 
 use pushrail_model::attempt::Attempt;
-use pushrail_model::change::{Action, Actor, ChangeDetails};
+use pushrail_model::change::Actor;
 use pushrail_model::delivery::{Delivery, DeliveryState, NEVER};
 use pushrail_model::destination::DestinationState;
 use pushrail_model::format;
@@ -15,14 +15,14 @@ use pushrail_model::time::Timestamp;
 use pushrail_model::verdict::{DeathReason, Verdict};
 
 use crate::attempts;
-use crate::changes;
 use crate::codec::wire::message;
+use crate::command::disable_destination::disable;
 use crate::context::{Context, DestinationContext};
 use crate::keys::{DestinationKey, Key};
 use crate::lifecycle;
 use crate::reject;
 use crate::store::StoreError;
-use crate::tables::{self, damaged, names};
+use crate::tables::{self, damaged};
 use crate::tally::Ending;
 
 /// Attempts of one partition.
@@ -206,29 +206,17 @@ fn disable_if_told(context: &mut Context<'_, '_>, attempt: &Attempt) -> Result<(
         Outcome::Failed(_) | Outcome::Delivered => return Ok(()),
     };
     let key = destination_key(attempt);
-    let mut destination = tables::get(context.txn, &key)?.ok_or_else(|| missing(&key))?;
-    match destination.state {
-        DestinationState::Active | DestinationState::Paused => {
-            let before = changes::destination(&destination);
-            destination.state = DestinationState::Disabled { why };
-            destination.held_since = destination.held_since.or(Some(context.now));
-            destination.version += 1;
-            context.put_destination(key.partition, key.tenant, &destination);
-            let tenant = names::of_tenant(context.txn, key.partition, key.tenant)?;
-            let details = ChangeDetails {
-                version: destination.version,
-                before,
-                after: changes::destination(&destination),
-                ..ChangeDetails::new(&tenant, destination.id.as_str(), Action::DestinationDisabled)
-            };
-            let actor = Actor {
-                name: RECEIVER.to_owned(),
-                address: String::new(),
-                received_by: attempt.node,
-            };
-            changes::record(context, Some(&actor), "", details);
-        }
-        DestinationState::Disabled { .. } | DestinationState::Removed { .. } => {}
+    let destination = tables::get(context.txn, &key)?.ok_or_else(|| missing(&key))?;
+    if matches!(
+        destination.state,
+        DestinationState::Active | DestinationState::Paused
+    ) {
+        let actor = Actor {
+            name: RECEIVER.to_owned(),
+            address: String::new(),
+            received_by: attempt.node,
+        };
+        disable(context, &key, destination, why, Some(&actor))?;
     }
     Ok(())
 }

@@ -3,18 +3,21 @@
 
 use pushrail_model::change::{Action, Actor, ChangeDetails};
 use pushrail_model::destination::DestinationState;
-use pushrail_model::ids::{DestinationId, TenantId};
+use pushrail_model::health::Latest;
+use pushrail_model::ids::{DestinationId, DestinationNo, TenantId, TenantNo};
 use pushrail_model::response::Response;
 use pushrail_model::shard::Partition;
 
 use crate::changes;
 use crate::codec::wire::{choice, message};
 use crate::context::Context;
+use crate::keys::DestinationCountsKey;
 use crate::reject;
 use crate::requests::{self, Act, Asked, Object};
 use crate::store::StoreError;
-use crate::tables::names;
+use crate::tables::counts::DestinationCounts;
 use crate::tables::requests::Led;
+use crate::tables::{self, names};
 
 /// Pauses or resumes a destination.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -99,6 +102,9 @@ pub(super) fn handle(
         WantedState::Active => (destination.held_until(context.now), None),
         WantedState::Paused => (destination.held, destination.held_since.or(Some(context.now))),
     };
+    if matches!(destination.state, DestinationState::Disabled { .. }) && wanted == DestinationState::Active {
+        fail_anew(context, partition, tenant.number, destination.number)?;
+    }
     destination.state = wanted;
     destination.version += 1;
     context.put_destination(partition, tenant.number, &destination);
@@ -124,4 +130,28 @@ pub(super) fn handle(
         requests::NOTHING_MORE,
         led,
     ))
+}
+
+/// Who resumes it has the whole time again until it is disabled for want of a delivery.
+fn fail_anew(
+    context: &mut Context<'_, '_>,
+    partition: Partition,
+    tenant: TenantNo,
+    destination: DestinationNo,
+) -> Result<(), StoreError> {
+    let key = DestinationCountsKey {
+        partition,
+        tenant,
+        destination,
+    };
+    // Where nothing has failed there is nothing to change; nodes of the first release note no failure.
+    let counts = tables::get(context.txn, &key)?.unwrap_or_default();
+    if counts.latest.failing_since.is_some() {
+        let latest = Latest {
+            failing_since: Some(context.now),
+            ..counts.latest
+        };
+        tables::put(context.txn, &key, &DestinationCounts { latest, ..counts });
+    }
+    Ok(())
 }

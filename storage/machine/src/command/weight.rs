@@ -37,6 +37,7 @@ impl Command {
             | Self::StartJob(_)
             | Self::CancelJob(_)
             | Self::SetJobState(_)
+            | Self::DisableDestination(_)
             | Self::UpdateTenant(_)
             | Self::UpdateDestination(_)
             | Self::UpdateRoute(_)

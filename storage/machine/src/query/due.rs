@@ -112,7 +112,7 @@ pub fn payload_bytes(read: &dyn Read, queue: QueueKey, seq: EventSeq) -> Result<
     Ok(event.map_or(0, |event| event.new.payload.plain_bytes.into()))
 }
 
-fn delivery_key(queue: QueueKey, seq: EventSeq) -> DeliveryKey {
+pub(crate) fn delivery_key(queue: QueueKey, seq: EventSeq) -> DeliveryKey {
     DeliveryKey {
         partition: queue.shard.partition(),
         tenant: queue.tenant,

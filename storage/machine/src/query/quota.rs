@@ -1,10 +1,12 @@
 //! How much of its quota a tenant uses.
 
+use pushrail_model::destination::DestinationState;
 use pushrail_model::quota::QuotaUse;
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
 
 use crate::keys::{DestinationCountsKey, QuotaUseKey, prefix};
+use crate::query::config;
 use crate::store::{KeyRange, Read, StoreError};
 use crate::tables;
 
@@ -17,9 +19,16 @@ pub fn used(read: &dyn Read, tenant: &Tenant) -> Result<QuotaUse, StoreError> {
     Ok(tables::get(read, &key)?.unwrap_or_default())
 }
 
-/// Deliveries that wait: reads a row for each of its destinations.
+/// Deliveries that wait, but for those of disabled destinations: reads a row or two for each of its destinations.
 pub fn waiting(read: &dyn Read, tenant: &Tenant) -> Result<u64, StoreError> {
     let range = KeyRange::prefix(&prefix(&[&Partition::of(&tenant.id), &tenant.number]));
     let rows = tables::rows::<DestinationCountsKey>(read, range, usize::MAX)?;
-    Ok(rows.iter().map(|(_, counts)| counts.scheduled).sum())
+    let mut waiting = 0;
+    for (key, counts) in rows.iter().filter(|(_, counts)| counts.scheduled > 0) {
+        let destination = config::destination_by_number(read, key.partition, key.tenant, key.destination)?;
+        let disabled =
+            destination.is_some_and(|found| matches!(found.state, DestinationState::Disabled { .. }));
+        waiting += if disabled { 0 } else { counts.scheduled };
+    }
+    Ok(waiting)
 }

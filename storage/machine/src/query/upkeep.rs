@@ -3,6 +3,8 @@
 
 pub mod buckets;
 pub mod events;
+pub mod failing;
+pub mod held;
 pub mod index;
 pub mod letters;
 pub mod requests;

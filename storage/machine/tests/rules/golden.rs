@@ -114,6 +114,7 @@ fn name_of(command: &Command) -> &'static str {
         Command::RecordDenied(_) => "record_denied",
         Command::IndexAttempts(_) => "index_attempts",
         Command::SetJobState(_) => "set_job_state",
+        Command::DisableDestination(_) => "disable_destination",
     }
 }
 

@@ -22,7 +22,7 @@ const RETRY: Verdict = Verdict::Retry {
     retries_max: 10,
 };
 
-fn world(format: u32) -> World {
+pub(crate) fn world(format: u32) -> World {
     let mut world = World::new();
     world.run(Command::RaiseFormat(RaiseFormat { format }));
     world.run(samples::tenant("acme", "r1"));
@@ -31,12 +31,12 @@ fn world(format: u32) -> World {
     world
 }
 
-fn tenant(world: &World) -> Tenant {
+pub(crate) fn tenant(world: &World) -> Tenant {
     let tenant = query::config::tenant(&world.store, &"acme".parse().unwrap());
     tenant.unwrap().unwrap()
 }
 
-fn publish(world: &mut World) -> DeliveryKey {
+pub(crate) fn publish(world: &mut World) -> DeliveryKey {
     let tenant = tenant(world);
     let event = samples::event(&world.store, &tenant, &"order.paid".parse().unwrap(), "x", None);
     let destination = event.destinations[0];
@@ -50,7 +50,7 @@ fn publish(world: &mut World) -> DeliveryKey {
     }
 }
 
-fn attempt(world: &mut World, key: DeliveryKey, outcome: Outcome, verdict: Verdict) {
+pub(crate) fn attempt(world: &mut World, key: DeliveryKey, outcome: Outcome, verdict: Verdict) {
     let attempt = samples::attempt(&world.store, key, world.time, outcome, verdict);
     world.run(samples::record(vec![attempt]));
 }

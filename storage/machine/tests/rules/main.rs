@@ -8,6 +8,7 @@
 
 mod api_keys;
 mod bounds;
+mod disabled;
 mod format;
 mod golden;
 mod gone;

@@ -38,6 +38,7 @@ pub(crate) fn by(mut command: Command, name: &str) -> Command {
         Command::StartJob(command) => &mut command.actor,
         Command::CancelJob(command) => &mut command.actor,
         Command::SetJobState(command) => &mut command.actor,
+        Command::DisableDestination(command) => &mut command.actor,
         Command::ExpireDeadLetters(command) => &mut command.actor,
         Command::UpdateTenant(command) => &mut command.actor,
         Command::UpdateDestination(command) => &mut command.actor,
@@ -134,6 +135,7 @@ pub(crate) fn request(command: &Command) -> Option<String> {
         | Command::AdvanceJob(_)
         | Command::CancelJob(_)
         | Command::SetJobState(_)
+        | Command::DisableDestination(_)
         | Command::CountCauses(_)
         | Command::IndexAttempts(_) => return None,
     };

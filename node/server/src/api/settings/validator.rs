@@ -11,6 +11,7 @@ use pushrail_model::limits::{TEXT_BYTES_MAX, TEXT_NAME_BYTES_MAX, TEXTS_BYTES_MA
 use pushrail_model::retention::Retention;
 use pushrail_model::retry::{RetryPolicy, Waits};
 use pushrail_model::time::Span;
+use pushrail_model::units::show_duration;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::api::error::{ApiError, FieldError};
@@ -109,6 +110,16 @@ impl Validator {
             self.reject("rate_limit", why);
         }
         rate_limit
+    }
+
+    /// Checks after how long a destination is disabled; zero: never.
+    pub(crate) fn disable_after(&mut self, after: Option<&prost_types::Duration>) -> Option<Span> {
+        let after = self.span("disable_after", after)?;
+        if after > Span::ZERO && !(limits::DISABLE_AFTER_MIN..=limits::DISABLE_AFTER_MAX).contains(&after) {
+            let why = format!("{}; 1h to 30d, or 0: never", show_duration(after.as_duration()));
+            self.reject("disable_after", why);
+        }
+        Some(after)
     }
 
     /// Checks the number of attempts at a time; 0 is the default.

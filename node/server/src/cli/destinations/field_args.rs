@@ -1,6 +1,7 @@
 //! The flags for a destination's other fields, shared by `create` and `update`, and the list of destinations.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use clap::Args;
 use clap::builder::StringValueParser;
@@ -9,6 +10,7 @@ use pushrail_api::v1::{
     UpdateDestinationRequest,
 };
 use pushrail_model::limits;
+use pushrail_model::units::show_duration;
 
 use crate::cli::connection_args::{Fresh, Pages, bare, number, text};
 use crate::cli::destinations::health::Ailing;
@@ -19,6 +21,7 @@ use crate::cli::filter_args::health;
 use crate::cli::free_text::FreeText;
 use crate::cli::input::pair;
 use crate::cli::session::Session;
+use crate::cli::times;
 
 /// The shared flags.
 #[derive(Debug, Args)]
@@ -33,6 +36,9 @@ pub(super) struct FieldArgs {
     /// false]
     #[arg(long, value_name = "BOOL")]
     hold_behind_dead: Option<bool>,
+    /// Disable it when all attempts of so long have failed, such as 5d, 1h to 30d, or never [new destinations: 5d]
+    #[arg(long, value_name = "DURATION", value_parser = span_or_never)]
+    disable_after: Option<Duration>,
     /// A description
     #[arg(long, allow_hyphen_values = true, value_parser = FreeText(StringValueParser::new()))]
     description: Option<String>,
@@ -41,6 +47,14 @@ pub(super) struct FieldArgs {
     labels: Vec<(String, String)>,
     #[command(flatten)]
     retry: Retry,
+}
+
+/// Zero for `never`.
+fn span_or_never(text: &str) -> Result<Duration, String> {
+    match text {
+        "never" => Ok(Duration::ZERO),
+        text => times::span(text).map_err(|why| format!("{why}, or never")),
+    }
 }
 
 impl FieldArgs {
@@ -53,6 +67,7 @@ impl FieldArgs {
             labels: self.labels_over(BTreeMap::new()),
             rate_limit: self.rate_limit.unwrap_or_default(),
             hold_behind_dead: self.hold_behind_dead.unwrap_or_default(),
+            disable_after: self.disable_after.map(times::duration),
             ..request
         }
     }
@@ -70,6 +85,7 @@ impl FieldArgs {
             labels: self.labels_over(present.labels.clone()),
             rate_limit: self.rate_limit,
             hold_behind_dead: self.hold_behind_dead,
+            disable_after: self.disable_after.map(times::duration),
             ..request
         }
     }
@@ -156,5 +172,17 @@ pub(super) fn rows(destination: &Destination) -> Vec<(&'static str, String)> {
             }
             .to_owned(),
         ),
+        ("disabled", disabled(destination)),
     ]
+}
+
+/// When it disables itself.
+fn disabled(destination: &Destination) -> String {
+    let after = destination
+        .disable_after
+        .and_then(|after| Duration::try_from(after).ok());
+    match after.filter(|after| !after.is_zero()) {
+        Some(after) => format!("when all attempts of {} have failed", show_duration(after)),
+        None => "only by its receiver or a person".to_owned(),
+    }
 }

@@ -10,10 +10,11 @@ use pushrail_model::units::show_duration;
 use crate::convert::{self, destination};
 
 /// Fields that the first release did not have.
-const ADDED: [&str; 6] = [
+const ADDED: [&str; 7] = [
     "labels",
     "rate_limit",
     "hold_behind_dead",
+    "disable_after",
     "quota.events_per_second",
     "quota.bytes_per_second",
     "quota.deliveries_waiting",

@@ -177,7 +177,7 @@ pub(super) fn message(
     let owner = assignment::of(view, destination.shard)?.map(|ownership| ownership.owner);
     let now = now.max(clock(view)?);
     let signs = health::signs(view, partition, tenant.number, destination, now)?;
-    let health = convert::health::message(&signs);
+    let health = convert::health::message(&signs, &destination.state);
     Ok(convert::destination::message(
         &tenant.id,
         destination,

@@ -2,7 +2,7 @@
 
 use pushrail_machine::codec::{decode_answers, decode_batch, encode_answers, encode_batch};
 use pushrail_machine::command::{
-    AdvanceJob, Command, PassedBy, SetJobState, StartJob, StartReplay, WantedState,
+    AdvanceJob, Command, DisableDestination, PassedBy, SetJobState, StartJob, StartReplay, WantedState,
 };
 use pushrail_machine::digest::digest;
 use pushrail_machine::memory::MemoryStore;
@@ -90,7 +90,19 @@ fn commands(world: &mut World) -> Vec<Command> {
                 deliveries: 4000,
             }),
         }),
+        disabled(world),
     ]
+}
+
+fn disabled(world: &World) -> Command {
+    Command::DisableDestination(DisableDestination {
+        partition: Partition::of(&acme(world).id),
+        tenant: acme(world).number,
+        destination: DestinationNo(1),
+        failing_since: Timestamp(7),
+        why: "nothing arrived for 5d".to_owned(),
+        actor: None,
+    })
 }
 
 #[test]

@@ -1,0 +1,71 @@
+//! Disables destinations at which nothing has arrived for days, and gives up what disabled ones have held for too long.
+
+use pushrail_machine::command::{Command, DisableDestination};
+use pushrail_machine::query::upkeep::{failing, held};
+use pushrail_model::change::Actor;
+use pushrail_model::response::{AttemptAnswer, Response};
+use pushrail_model::units::show_duration;
+use tracing::info;
+
+use crate::convert;
+use crate::upkeep::{Interrupted, RetentionRun};
+
+/// The actor in the change log; it has no address.
+const ACTOR: &str = "pushrail";
+
+/// Disables destinations all of whose attempts have failed for as long as they allow.
+pub(super) async fn disable(retention: &RetentionRun) -> Result<(), Interrupted> {
+    let found = retention
+        .query(|_, read, now| failing::too_long(read, now))
+        .await?;
+    for failing in found {
+        let last = failing.last.map(convert::health::failure).unwrap_or_default();
+        let after = show_duration(failing.after.as_duration());
+        let command = DisableDestination {
+            partition: failing.partition,
+            tenant: failing.tenant,
+            destination: failing.destination,
+            failing_since: failing.since,
+            why: format!("nothing arrived for {after}: {last}"),
+            actor: Some(Actor {
+                name: ACTOR.to_owned(),
+                address: String::new(),
+                received_by: retention.replica.node(),
+            }),
+        };
+        retention
+            .carry_out("destinations", Command::DisableDestination(command))
+            .await?;
+    }
+    Ok(())
+}
+
+/// Makes dead letters of deliveries that disabled destinations have held for as long as dead letters are kept.
+pub(super) async fn give_up_held(retention: &RetentionRun) -> Result<(), Interrupted> {
+    let node = retention.replica.node();
+    loop {
+        let commands = retention
+            .query(move |keepers, read, now| held::over(read, keepers, now, node))
+            .await?;
+        let mut given_up = 0;
+        for command in commands {
+            let response = retention
+                .carry_out("held deliveries", Command::RecordAttempts(command))
+                .await?;
+            if let Response::Attempts(answers) = response {
+                given_up += answers
+                    .iter()
+                    .filter(|answer| **answer == AttemptAnswer::Effective)
+                    .count();
+            }
+        }
+        // Nothing is left, or the state refuses the rest.
+        if given_up == 0 {
+            return Ok(());
+        }
+        info!(
+            deliveries = given_up,
+            "disabled destinations have held these for too long"
+        );
+    }
+}

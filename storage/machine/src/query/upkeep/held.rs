@@ -1,0 +1,101 @@
+//! Deliveries that a disabled destination has held for as long as dead letters are kept.
+
+use pushrail_model::attempt::Attempt;
+use pushrail_model::destination::{Destination, DestinationState};
+use pushrail_model::hint::QueueKey;
+use pushrail_model::ids::{AttemptNumber, EventSeq, NodeId};
+use pushrail_model::limits;
+use pushrail_model::outcome::{Cause, Failure, FailureClass, Observed, Outcome};
+use pushrail_model::time::{Span, Timestamp};
+use pushrail_model::verdict::{DeathReason, Verdict};
+
+use crate::command::RecordAttempts;
+use crate::keys::DestinationKey;
+use crate::query::upkeep::Keeper;
+use crate::query::{assignment, due};
+use crate::store::{KeyRange, Read, StoreError};
+use crate::tables;
+
+const WHY: &str = "its destination stayed disabled for as long as dead letters are kept";
+
+/// Gives up what has been held for too long, in commands of one destination each; at most
+/// [`limits::COMMAND_ATTEMPTS_MAX`] deliveries in all: there may be more. `node` says so.
+pub fn over(
+    read: &dyn Read,
+    keepers: &[Keeper],
+    now: Timestamp,
+    node: NodeId,
+) -> Result<Vec<RecordAttempts>, StoreError> {
+    let mut disabled = Vec::new();
+    tables::scan(
+        read,
+        KeyRange::prefix(&[]),
+        |key: DestinationKey, row: Destination| {
+            if let (DestinationState::Disabled { .. }, Some(since)) = (&row.state, row.held_since) {
+                disabled.push((key, row.shard, since));
+            }
+            Ok(tables::more(true))
+        },
+    )?;
+    let mut left = limits::COMMAND_ATTEMPTS_MAX;
+    let mut commands = Vec::new();
+    for (key, shard, since) in disabled {
+        let keeper = keepers.binary_search_by_key(&(key.partition, key.tenant), |keeper| {
+            (keeper.partition, keeper.tenant)
+        });
+        let retention = keeper.map(|at| keepers[at].retention).unwrap_or_default();
+        let kept = retention.dead_letters();
+        let Some(ownership) = assignment::of(read, shard)?.filter(|_| since <= now.minus(kept)) else {
+            continue;
+        };
+        let queue = QueueKey {
+            shard,
+            tenant: key.tenant,
+            destination: key.destination,
+        };
+        let first = (Timestamp::ZERO, EventSeq::ZERO);
+        let mut attempts = Vec::new();
+        for (_, seq) in due::after(read, queue, first, now.minus(kept), left)? {
+            let Some(due) = due::dispatch(read, queue, seq)? else {
+                continue;
+            };
+            attempts.push(Attempt {
+                delivery: due::delivery_key(queue, seq),
+                place: Some(due.delivery.place),
+                event_type: Some(due.event.new.event_type),
+                run: due.delivery.run,
+                number: AttemptNumber(due.delivery.attempts_made.saturating_add(1)),
+                epoch: ownership.epoch,
+                node,
+                start: now,
+                took: Span::ZERO,
+                outcome: Outcome::Failed(Failure {
+                    class: FailureClass::Permanent,
+                    cause: Cause::Expired,
+                    disables: false,
+                    slow_down: false,
+                    why: WHY.to_owned(),
+                }),
+                observed: Observed {
+                    detail: WHY.to_owned(),
+                    ..Observed::default()
+                },
+                verdict: Verdict::DeadLetter(DeathReason::WindowExhausted),
+                exchange: None,
+                refusals: Vec::new(),
+                sent: None,
+            });
+        }
+        left -= attempts.len();
+        if !attempts.is_empty() {
+            commands.push(RecordAttempts {
+                partition: key.partition,
+                attempts,
+            });
+        }
+        if left == 0 {
+            break;
+        }
+    }
+    Ok(commands)
+}

@@ -1,0 +1,77 @@
+//! A destination at which nothing arrives is disabled by itself, and what waits there becomes dead letters in the end.
+
+use harness::api_client::{ApiClient, event, local};
+use harness::behaviour::Behaviour;
+use harness::cluster::Shape;
+use harness::eventually::eventually;
+use pushrail_api::v1;
+
+use crate::retention::seconds_later;
+use crate::world::{SOON, World};
+
+const HOUR: i64 = 3600;
+
+async fn disables_after(api: &ApiClient, hours: i64) -> v1::Destination {
+    let request = v1::UpdateDestinationRequest {
+        tenant: "acme".to_owned(),
+        destination: "gone".to_owned(),
+        version: 1,
+        disable_after: Some(prost_types::Duration {
+            seconds: hours * HOUR,
+            nanos: 0,
+        }),
+        ..v1::UpdateDestinationRequest::default()
+    };
+    let answer = api.destinations().update(request).await.unwrap();
+    answer.into_inner().destination.unwrap()
+}
+
+async fn state_of(api: &ApiClient, event: &str) -> v1::DeliveryState {
+    let told = api.explain("acme", event, local()).await.unwrap();
+    told.deliveries[0].delivery.as_ref().unwrap().state()
+}
+
+async fn becomes(api: &ApiClient, event: &str, wanted: v1::DeliveryState) {
+    eventually("the delivery is as wanted", SOON, || async {
+        let state = state_of(api, event).await;
+        (state == wanted).then_some(()).ok_or(format!("{state:?}"))
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_destination_at_which_nothing_arrives_is_disabled_by_itself() {
+    let mut world = World::of(Shape::three().settable_walls()).await;
+    world.webhook("acme", "gone", Behaviour::always(404)).await;
+    let changed = disables_after(&world.api(), 5).await;
+    assert_eq!(changed.disable_after.unwrap().seconds, 5 * HOUR);
+
+    // Once in each hour, as the rule wants it.
+    for minutes in [0, 60, 120, 180, 240, 290] {
+        seconds_later(&mut world, minutes * 60).await;
+        let api = world.api();
+        let event = api.publish(event("acme", "gone.made", "x")).await.unwrap().event;
+        becomes(&api, &event, v1::DeliveryState::Dead).await;
+    }
+    assert_eq!(
+        world.api().destination("acme", "gone").await.unwrap().state(),
+        v1::DestinationState::Active
+    );
+    seconds_later(&mut world, 310 * 60).await;
+
+    let api = world.api();
+    eventually("the destination is disabled", SOON, || async {
+        let gone = api.destination("acme", "gone").await.unwrap();
+        let disabled = gone.state() == v1::DestinationState::Disabled
+            && gone.disabled_why == "nothing arrived for 5h: target not found (404)";
+        disabled.then_some(()).ok_or(format!("{gone:?}"))
+    })
+    .await;
+    let held = api.publish(event("acme", "gone.made", "y")).await.unwrap().event;
+    assert_eq!(state_of(&api, &held).await, v1::DeliveryState::Scheduled);
+
+    // Dead letters are kept for fourteen days.
+    seconds_later(&mut world, 15 * 24 * HOUR).await;
+    becomes(&world.api(), &held, v1::DeliveryState::Dead).await;
+    world.cluster.check();
+}
