@@ -16,11 +16,14 @@ use harness::eventually::eventually;
 use harness::load::{Load, Plan};
 use harness::receiver::Receiver;
 use pushrail_api::v1;
+use pushrail_api::v1::stats_client::StatsClient;
 use tonic::Status;
 
 /// Queries of each type.
 const QUESTIONS: usize = 200;
 const FEW: usize = 10_000;
+/// Events that the load and the receiver remember at a time.
+const PART: usize = 250_000;
 const LONG: Duration = Duration::from_secs(3600);
 
 #[tokio::main]
@@ -36,7 +39,10 @@ async fn main() {
     set_up(&follower, &receiver).await;
     let mut events = fill(&cluster, "few", FEW).await;
     let few = measure(&cluster, &follower, &events, "few").await;
-    events.extend(fill(&cluster, "many", many - FEW).await);
+    for stored in (FEW..many).step_by(PART) {
+        events.extend(fill(&cluster, &format!("many-{stored}"), PART.min(many - stored)).await);
+        receiver.forget();
+    }
     let with_many = measure(&cluster, &follower, &events, "many").await;
     println!(
         "{:<36} {FEW:>12} {many:>12} {:>12}",
@@ -110,7 +116,12 @@ async fn measure(cluster: &Cluster, api: &ApiClient, events: &[String], name: &s
     };
     let load = Load::start(cluster.apis(), calm);
     load.reaches(50, LONG).await;
-    let questions: [&'static str; 9] = [
+    let questions = [
+        "destinations list, by health",
+        "stats",
+        "events list, by key",
+        "events list, unrouted",
+        "attempts list, by status",
         "events explain",
         "attempts list",
         "attempts list, failed",
@@ -126,7 +137,9 @@ async fn measure(cluster: &Cluster, api: &ApiClient, events: &[String], name: &s
         let mut times = Vec::with_capacity(QUESTIONS);
         for number in 0..QUESTIONS {
             let begun = Instant::now();
-            ask(api, question, &events[number % events.len()]).await.unwrap();
+            ask(api, question, &events[number * events.len() / QUESTIONS])
+                .await
+                .unwrap();
             times.push(begun.elapsed());
         }
         times.sort();
@@ -158,6 +171,39 @@ async fn ask(api: &ApiClient, question: &str, event: &str) -> Result<(), Status>
         ..deliveries.clone()
     };
     match question {
+        "destinations list, by health" => {
+            let request = v1::ListDestinationsRequest {
+                health: vec![v1::HealthStatus::Failing.into()],
+                ..Default::default()
+            };
+            drop(api.destinations().list(request).await?);
+        }
+        "stats" => drop(
+            StatsClient::new(api.channel())
+                .get(v1::GetStatsRequest::default())
+                .await?,
+        ),
+        "events list, by key" => {
+            let request = v1::ListEventsRequest {
+                tenant,
+                idempotency_key: String::from("few-17"),
+                ..Default::default()
+            };
+            assert_eq!(api.events().list(request).await?.into_inner().events.len(), 1);
+        }
+        "events list, unrouted" => {
+            let request = v1::ListEventsRequest {
+                tenant,
+                unrouted: true,
+                ..Default::default()
+            };
+            drop(api.events().list(request).await?);
+        }
+        "attempts list, by status" => drop(
+            api.attempts()
+                .list(narrowed(|request| request.status = 401))
+                .await?,
+        ),
         "events explain" => drop(api.explain("acme", event, local()).await?),
         "attempts list" => drop(api.attempts().list(attempts).await?),
         "attempts list, failed" => {

@@ -190,6 +190,14 @@ impl Receiver {
         *lock(&self.running) = Some(Running { stop, server });
     }
 
+    /// Forgets the requests so far, so that a long measurement fits into memory.
+    pub fn forget(&self) {
+        lock(&self.shared.log).clear();
+        for path in lock(&self.shared.paths).values_mut() {
+            path.seen_of.clear();
+        }
+    }
+
     /// Returns all requests in order.
     pub fn requests(&self) -> Vec<Request> {
         lock(&self.shared.log).clone()
