@@ -79,6 +79,8 @@ impl Tally {
         };
         match &attempt.outcome {
             Outcome::Delivered => latest.succeed(now),
+            // What expired was not sent, and says nothing about the destination.
+            Outcome::Failed(failure) if failure.cause == Cause::Expired => {}
             Outcome::Failed(failure) => {
                 counted.failed = 1;
                 latest.fail(LastFailure {

@@ -188,13 +188,15 @@ impl Signs {
             .per_mille()
             .filter(|_| attempts >= RATE_ATTEMPTS_MIN)
             .unwrap_or(1000);
+        // One that has recovered and has not failed since is on its way back.
+        let recovering = self.latest.recovered.is_some() && failures == 0;
         if self.disabled {
             (Health::Failing, Reason::Disabled)
         } else if self.latest.is_refused() {
             (Health::Failing, Reason::Refused)
         } else if self.latest.failing.is_some() {
             (Health::Failing, Reason::Failures)
-        } else if rate < FAILING_PER_MILLE {
+        } else if rate < FAILING_PER_MILLE && !recovering {
             (Health::Failing, Reason::Rate)
         } else if failures >= DEGRADED_FAILURES {
             (Health::Degraded, Reason::Failures)

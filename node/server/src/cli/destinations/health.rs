@@ -66,7 +66,7 @@ pub(super) fn in_words(destination: &Destination, times: &Times) -> String {
     if health.status() != HealthStatus::Healthy {
         text = format!("{text}: {}", health.why);
     }
-    if health.failing_since.is_some() {
+    if health.failing_since.is_some() && health.status() != HealthStatus::Healthy {
         text = format!("{text}, since {}", times.with_distance(health.failing_since));
     }
     format!(
