@@ -70,7 +70,11 @@ pub(super) async fn run(session: &Session, what: What) -> Result<(), CliError> {
     let answer = answer.trying(|| "count deliveries".to_owned())?;
     let total = answer.total.clone().unwrap_or_default();
     let since = session.times.with_distance(total.begins);
-    let mut shown = format!("{}\nsince {since}\n", sentence(&total));
+    let mut shown = format!(
+        "{}\nsince {since}, until {}\n",
+        sentence(&total),
+        session.times.moment(answer.until)
+    );
     if !answer.rows.is_empty() {
         let (heads, rows) = columns(session, &answer.rows);
         shown = format!("{shown}\n{}", table(&heads, rows));

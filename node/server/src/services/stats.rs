@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
+use pushrail_adapters::registry;
 use pushrail_api::v1::{GetStatsRequest, GetStatsResponse, StatsGroup, StatsRow, stats_server};
 use pushrail_machine::query::config;
 use pushrail_machine::query::stats::{self, Minute, Scope};
@@ -132,6 +133,23 @@ impl Wanted {
         };
         if since >= until {
             return Err(ApiError::invalid("since", "must lie before the end"));
+        }
+        let kept = now.minus(limits::MINUTES_KEPT);
+        if until <= kept {
+            return Err(ApiError::invalid(
+                "until",
+                "attempts are counted for the last 30 days only",
+            ));
+        }
+        // The answer names what was counted: whole minutes that are still kept.
+        let minute = Span::from_secs(60).0;
+        let since = Timestamp(since.max(kept).0 / minute * minute);
+        let until = Timestamp(until.0.div_ceil(minute).saturating_mul(minute)).min(until.max(now));
+        if !request.kind.is_empty() && registry::adapter(&request.kind).is_none() {
+            return Err(ApiError::NotFound {
+                object_type: ObjectType::Kind,
+                id: request.kind.clone(),
+            });
         }
         let every = match &request.every {
             None => None,
