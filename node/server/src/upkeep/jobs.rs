@@ -7,21 +7,25 @@ mod pace;
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
+use pushrail_adapters::registry;
 use pushrail_machine::command::{AdvanceJob, Command, CountCauses};
 use pushrail_machine::query::jobs::JobPlace;
 use pushrail_machine::query::upkeep::index::{self, Indexing};
 use pushrail_machine::query::{self, config, dead_letters, due, jobs, replays};
 use pushrail_machine::store::{Read, StoreError};
+use pushrail_model::destination::DestinationSpec;
+use pushrail_model::health::Counted;
 use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::{DestinationNo, EventSeq, JobId, TenantNo};
 use pushrail_model::job::{Job, JobKind, JobState};
 use pushrail_model::limits;
 use pushrail_model::response::Response;
 use pushrail_model::shard::Partition;
-use pushrail_model::time::Timestamp;
+use pushrail_model::time::{Span, Timestamp};
 use pushrail_raft::replica::Replica;
 use tracing::{debug, info};
 
+use crate::convert;
 use crate::telemetry::chain;
 use crate::upkeep::jobs::pace::Pace;
 
@@ -143,7 +147,10 @@ fn next_steps(view: &dyn Read, memory: &mut Memory) -> Result<Vec<Command>, Stor
             looked_at_all = false;
             continue;
         }
-        if job.kind == JobKind::Discard || may_replay(view, (partition, tenant), &job, memory, &mut heads)? {
+        if job.kind != JobKind::Discard {
+            taken_max = taken_max.min(room(view, (partition, tenant), &job, memory, &mut heads)?);
+        }
+        if taken_max > 0 {
             steps.push(Command::AdvanceJob(AdvanceJob {
                 partition,
                 tenant,
@@ -168,14 +175,14 @@ fn next_steps(view: &dyn Read, memory: &mut Memory) -> Result<Vec<Command>, Stor
     Ok(steps)
 }
 
-/// Whether few enough deliveries are due at the destination where the job is. If it was removed, the step ends the job.
-fn may_replay(
+/// How many deliveries a step may add at the destination where the job is. If it was removed, the step ends the job.
+fn room(
     view: &dyn Read,
     (partition, tenant): (Partition, TenantNo),
     job: &Job,
     memory: &Memory,
     heads: &mut HashMap<QueueKey, (Timestamp, EventSeq)>,
-) -> Result<bool, StoreError> {
+) -> Result<usize, StoreError> {
     let number = match job.destination {
         // One over a whole tenant goes from one destination to the next.
         DestinationNo(0) => job.cursor.destination,
@@ -183,7 +190,7 @@ fn may_replay(
     };
     let destination = config::destination_by_number(view, partition, tenant, number)?;
     let Some(destination) = destination else {
-        return Ok(true);
+        return Ok(DUE_AHEAD_MAX);
     };
     let queue = QueueKey {
         shard: destination.shard,
@@ -199,7 +206,22 @@ fn may_replay(
     let due = due::after(view, queue, from, now, DUE_AHEAD_MAX + 1)?;
     // Later deliveries become due at the state's present time or after it.
     heads.insert(queue, due.first().copied().unwrap_or((now, EventSeq::ZERO)));
-    Ok(due.len() <= DUE_AHEAD_MAX)
+    let recent = query::health::recent(view, (partition, tenant), destination.number, now)?;
+    let ahead = in_a_second(&destination.spec, recent).min(DUE_AHEAD_MAX);
+    Ok(if due.len() <= ahead { ahead } else { 0 })
+}
+
+/// How many events a destination takes in a second, or at once where it is slower: by its rate limit and its recent attempts.
+fn in_a_second(spec: &DestinationSpec, recent: Counted) -> usize {
+    let together = registry::adapter(&spec.kind).map_or(1, |adapter| adapter.spec().batch.events_max);
+    let at_once = u64::from(spec.concurrency) * together as u64;
+    let mean = recent.took.0 / (recent.delivered + recent.failed).max(1);
+    let by_speed = at_once * (Span::from_secs(1).0 / mean.max(1)).max(1);
+    let events = match convert::destination::rate_limit(spec) {
+        0 => by_speed,
+        rate => by_speed.min(rate.into()),
+    };
+    usize::try_from(events).unwrap_or(usize::MAX)
 }
 
 fn bound(limit: usize) -> u32 {

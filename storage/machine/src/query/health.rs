@@ -6,7 +6,7 @@ use pushrail_model::delivery::NEVER;
 use pushrail_model::destination::{Destination, DestinationState};
 use pushrail_model::health::{Counted, LOOKS_BACK, Signs};
 use pushrail_model::hint::QueueKey;
-use pushrail_model::ids::TenantNo;
+use pushrail_model::ids::{DestinationNo, TenantNo};
 use pushrail_model::shard::Partition;
 use pushrail_model::time::{Span, Timestamp};
 
@@ -25,9 +25,35 @@ pub fn signs(
     now: Timestamp,
 ) -> Result<Signs, StoreError> {
     let counts = counts::destination(read, partition, tenant, destination.number)?;
+    let queue = QueueKey {
+        shard: destination.shard,
+        tenant,
+        destination: destination.number,
+    };
+    Ok(Signs {
+        latest: counts.latest,
+        recent: recent(read, (partition, tenant), destination.number, now)?,
+        overdue: match destination.state {
+            DestinationState::Active => overdue(read, queue, now)?,
+            DestinationState::Paused
+            | DestinationState::Disabled { .. }
+            | DestinationState::Removed { .. } => Span::ZERO,
+        },
+        disabled: matches!(destination.state, DestinationState::Disabled { .. }),
+        blocked: destination.spec.hold_behind_dead && counts.dead > 0 && any_waits(read, queue)?,
+    })
+}
+
+/// What came of a destination's attempts in the last quarter of an hour.
+pub fn recent(
+    read: &dyn Read,
+    (partition, tenant): (Partition, TenantNo),
+    destination: DestinationNo,
+    now: Timestamp,
+) -> Result<Counted, StoreError> {
     let scope = Scope {
         tenant: Some((partition, tenant)),
-        destination: Some(destination.number),
+        destination: Some(destination),
     };
     let mut recent = Counted::default();
     stats::minutes(
@@ -40,23 +66,7 @@ pub fn signs(
             ControlFlow::Continue(())
         },
     )?;
-    let queue = QueueKey {
-        shard: destination.shard,
-        tenant,
-        destination: destination.number,
-    };
-    Ok(Signs {
-        latest: counts.latest,
-        recent,
-        overdue: match destination.state {
-            DestinationState::Active => overdue(read, queue, now)?,
-            DestinationState::Paused
-            | DestinationState::Disabled { .. }
-            | DestinationState::Removed { .. } => Span::ZERO,
-        },
-        disabled: matches!(destination.state, DestinationState::Disabled { .. }),
-        blocked: destination.spec.hold_behind_dead && counts.dead > 0 && any_waits(read, queue)?,
-    })
+    Ok(recent)
 }
 
 /// How long the first row of a queue has been due.
