@@ -1,10 +1,13 @@
 //! Prints tables of aligned columns, readable for people and `awk`.
 
-use comfy_table::{ContentArrangement, Table};
+use comfy_table::{ColumnConstraint, ContentArrangement, Table, Width};
 
 use crate::cli::format;
 
-/// Prints a table.
+/// Narrower than this, a wrapped column is harder to read than a long line.
+const WRAPPED_WIDTH_MIN: u16 = 20;
+
+/// Prints a table. On a terminal its last column wraps.
 pub(super) fn table(heads: &[&str], rows: impl IntoIterator<Item = Vec<String>>) -> String {
     let mut table = Table::new();
     table.load_style(comfy_table::presets::NOTHING);
@@ -14,6 +17,19 @@ pub(super) fn table(heads: &[&str], rows: impl IntoIterator<Item = Vec<String>>)
         table.add_row(row.iter().map(|cell| format::one_line(cell)));
     }
     let columns = heads.len();
+    let others = table
+        .column_max_content_widths()
+        .into_iter()
+        .rev()
+        .skip(1)
+        .fold(0_u16, |sum, width| sum.saturating_add(width).saturating_add(2));
+    let room = table
+        .width()
+        .map(|width| width.saturating_sub(others))
+        .filter(|room| *room >= WRAPPED_WIDTH_MIN);
+    if let (Some(room), Some(last)) = (room, table.column_iter_mut().last()) {
+        last.set_constraint(ColumnConstraint::UpperBoundary(Width::Fixed(room)));
+    }
     for (at, column) in table.column_iter_mut().enumerate() {
         column.set_padding((0, if at + 1 == columns { 0 } else { 2 }));
     }
