@@ -10,6 +10,7 @@ pub mod keyring;
 pub mod metrics;
 mod notices;
 pub mod sandbox;
+pub mod scripts;
 pub mod serve;
 pub mod services;
 pub mod shards;

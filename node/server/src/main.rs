@@ -3,9 +3,16 @@
 use std::process::ExitCode;
 
 use pushrail_server::cli;
+use pushrail_server::scripts;
 use pushrail_server::serve;
 
 fn main() -> ExitCode {
+    if std::env::args_os()
+        .nth(1)
+        .is_some_and(|first| first == scripts::WORKER_ARGUMENT)
+    {
+        return scripts::work();
+    }
     match cli::read() {
         Ok(cli) => cli::run(cli.verb, |flags| serve::main(&flags)),
         Err(code) => code,

@@ -1,0 +1,102 @@
+//! A child process as the node sees it. Invariant: the node limits the size of every reply and the wait for it.
+
+use std::io;
+use std::os::unix::process::ExitStatusExt;
+use std::path::Path;
+use std::process::Stdio;
+use std::time::Duration;
+
+use prost::Message;
+use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::process::{ChildStdin, ChildStdout, Command};
+use tokio::time::timeout;
+
+use super::failure::{Failure, ScriptError};
+use super::limits::{REPLY_BYTES_MAX, REPLY_TIMEOUT};
+use super::messages::{Reply, Request, frame};
+
+/// This first argument makes the binary a child that runs scripts.
+pub const WORKER_ARGUMENT: &str = "run-scripts";
+
+/// A start or a second try gets this long, because a slow answer then means a busy machine.
+const LONG_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Owns a confined child, and kills it when dropped.
+pub(super) struct Child {
+    process: tokio::process::Child,
+    requests: ChildStdin,
+    replies: BufReader<ChildStdout>,
+}
+
+impl Child {
+    /// Starts a child and waits until it is confined.
+    pub(super) async fn start(program: &Path) -> io::Result<Self> {
+        let mut process = Command::new(program)
+            .arg0("pushrail")
+            .arg(WORKER_ARGUMENT)
+            .env_clear()
+            // Ctrl-C must not reach the child while the node still drains its work.
+            .process_group(0)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::null())
+            .kill_on_drop(true)
+            .spawn()?;
+        let requests = process.stdin.take().expect("it is piped");
+        let replies = BufReader::new(process.stdout.take().expect("it is piped"));
+        let mut child = Self {
+            process,
+            requests,
+            replies,
+        };
+        match timeout(LONG_TIMEOUT, child.read()).await??.exit_reason {
+            Some(reason) => Err(io::Error::other(reason)),
+            None => Ok(child),
+        }
+    }
+
+    /// Sends a request and reads its reply. After an error the child must be dropped.
+    pub(super) async fn exchange(&mut self, request: &Request) -> Result<Reply, ScriptError> {
+        let round_trip = async {
+            self.requests.write_all(&frame(request)).await?;
+            self.read().await
+        };
+        match timeout(
+            if request.fresh {
+                LONG_TIMEOUT
+            } else {
+                REPLY_TIMEOUT
+            },
+            round_trip,
+        )
+        .await
+        {
+            Ok(Ok(reply)) if (1..=request.runs.len()).contains(&reply.answers.len()) => Ok(reply),
+            Ok(_) if self.was_killed().await => Err(ScriptError::Unavailable("the child was killed".into())),
+            Ok(_) => Err(Failure::new("it crashed the JavaScript engine").into()),
+            // The child's watchdog reports a script that computes too long, so silence is not the script's fault.
+            Err(_) => Err(ScriptError::Unavailable("the child did not answer".into())),
+        }
+    }
+
+    async fn read(&mut self) -> io::Result<Reply> {
+        let length = self.replies.read_u32().await? as usize;
+        if length > REPLY_BYTES_MAX {
+            return Err(io::ErrorKind::InvalidData.into());
+        }
+        let mut bytes = vec![0; length];
+        self.replies.read_exact(&mut bytes).await?;
+        Reply::decode(bytes.as_slice()).map_err(io::Error::other)
+    }
+
+    /// Tells a signal from outside, such as a service manager's, from a crash.
+    async fn was_killed(&mut self) -> bool {
+        let Ok(Ok(status)) = timeout(REPLY_TIMEOUT, self.process.wait()).await else {
+            return false;
+        };
+        matches!(
+            status.signal(),
+            Some(libc::SIGKILL | libc::SIGTERM | libc::SIGINT | libc::SIGHUP | libc::SIGQUIT)
+        )
+    }
+}

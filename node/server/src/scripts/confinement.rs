@@ -1,0 +1,92 @@
+//! Confines the child, in case a script takes over the engine.
+//! Invariant: afterwards the process can only compute, read requests and write replies.
+
+use std::collections::BTreeMap;
+use std::error::Error;
+use std::fs;
+use std::os::fd::RawFd;
+
+use rustix::process::{DumpableBehavior, Resource, Rlimit, getrlimit, set_dumpable_behavior, setrlimit};
+use seccompiler::SeccompCmpOp::{self, Eq, MaskedEq};
+use seccompiler::{
+    BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCondition, SeccompFilter, SeccompRule,
+};
+
+use super::limits::PROCESS_BYTES_MAX;
+
+/// These system calls are allowed with any arguments. All exist on both x86_64 and aarch64.
+const ALLOWED: &[libc::c_long] = &[
+    libc::SYS_brk,
+    libc::SYS_mremap,
+    libc::SYS_munmap,
+    libc::SYS_futex,
+    libc::SYS_clock_gettime,
+    libc::SYS_gettimeofday,
+    libc::SYS_clock_nanosleep,
+    libc::SYS_nanosleep,
+    libc::SYS_restart_syscall,
+    libc::SYS_getrandom,
+    // Rust's handler of SIGSEGV restores the default action and returns; without these a crash would loop.
+    libc::SYS_rt_sigaction,
+    libc::SYS_rt_sigreturn,
+    libc::SYS_exit,
+    libc::SYS_exit_group,
+];
+
+/// Confines all threads of this process for good. They may read only standard input and write only to `replies`.
+pub(super) fn confine(replies: RawFd) -> Result<(), Box<dyn Error>> {
+    // When memory runs out the kernel should kill the child and not the node. Some containers refuse this wish.
+    drop(fs::write("/proc/self/oom_score_adj", "1000"));
+    set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
+    for (resource, limit) in [
+        (Resource::Core, 0),
+        (Resource::Fsize, 0),
+        (Resource::Nofile, 0),
+        (Resource::Nproc, 0),
+        (Resource::Data, PROCESS_BYTES_MAX),
+    ] {
+        let limit = Some(limit.min(getrlimit(resource).maximum.unwrap_or(u64::MAX)));
+        setrlimit(
+            resource,
+            Rlimit {
+                current: limit,
+                maximum: limit,
+            },
+        )?;
+    }
+    seccompiler::apply_filter_all_threads(&allow_list(replies)?)?;
+    match fs::metadata("/") {
+        Ok(_) => Err("seccomp has no effect".into()),
+        Err(_) => Ok(()),
+    }
+}
+
+fn allow_list(replies: RawFd) -> Result<BpfProgram, seccompiler::BackendError> {
+    let bits = |value: i32| u64::from(value.cast_unsigned());
+    let argument = |index, operator: SeccompCmpOp, value| {
+        SeccompCondition::new(index, SeccompCmpArgLen::Dword, operator, bits(value))
+    };
+    let not_executable = argument(2, MaskedEq(bits(libc::PROT_EXEC)), 0)?;
+    // A mapping of a file would read an inherited descriptor; the other kinds would evade the limit of memory.
+    let kinds = libc::MAP_ANONYMOUS | libc::MAP_SHARED | libc::MAP_GROWSDOWN;
+    let private_memory = argument(3, MaskedEq(bits(kinds)), libc::MAP_ANONYMOUS)?;
+    let mut rules: BTreeMap<_, _> = ALLOWED.iter().map(|&call| (call, Vec::new())).collect();
+    for (call, conditions) in [
+        (libc::SYS_read, vec![argument(0, Eq, libc::STDIN_FILENO)?]),
+        (libc::SYS_write, vec![argument(0, Eq, replies)?]),
+        (libc::SYS_mmap, vec![not_executable.clone(), private_memory]),
+        (libc::SYS_mprotect, vec![not_executable]),
+        (libc::SYS_madvise, vec![argument(2, Eq, libc::MADV_DONTNEED)?]),
+    ] {
+        rules.insert(call, vec![SeccompRule::new(conditions)?]);
+    }
+    // Other calls fail and do not kill: the C library looks for time zone files, and takes UTC without them.
+    let refuse = SeccompAction::Errno(libc::EPERM.cast_unsigned());
+    SeccompFilter::new(
+        rules,
+        refuse,
+        SeccompAction::Allow,
+        std::env::consts::ARCH.try_into()?,
+    )?
+    .try_into()
+}

@@ -1,0 +1,227 @@
+//! Runs one tenant's scripts. Expressions are compiled once, and share a context that is kept.
+//! Invariant: all that an expression can reach is either frozen (`freeze.js`) or made for this run alone.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use rquickjs::{Coerced, Context, Ctx, FromJs, Function, Object, Persistent, Value};
+
+use super::failure::Failure;
+use super::handler;
+use super::limits::{
+    CACHED_SOURCE_BYTES_MAX, IDLE_BYTES_MAX, SETUP_TIME, TURN_TIME, cpu_time_max, memory_bytes_max,
+};
+use super::messages::{Answer, Output, Request, Run, ScriptEvent, ScriptKind};
+use super::runtime::{
+    Stop, attempt, evaluate, json_output, new_context, parse, payload_text, resolve, text_output,
+};
+use super::syntax::{Form, classify};
+use super::watchdog::within;
+
+type KeptFunction = Persistent<Function<'static>>;
+
+/// Holds what a child keeps for a tenant. After a limit it must be dropped.
+#[derive(Default)]
+pub(super) struct Engine {
+    // Order: values are dropped before their runtime.
+    /// Holds the scripts by kind and source.
+    compiled: [HashMap<String, Compiled>; 2],
+    source_bytes: usize,
+    realm: Option<Realm>,
+    time_since_measured: Duration,
+}
+
+#[derive(Clone)]
+enum Compiled {
+    Expression(KeptFunction),
+    Program,
+}
+
+impl Engine {
+    /// Answers one run. `is_shared` says that the next run is a filter on the same event.
+    pub(super) fn run(&mut self, request: &Request, run: &Run, is_shared: bool) -> Result<Answer, Failure> {
+        let source = &request.sources[run.source as usize];
+        let event = run.event.map(|index| &request.events[index as usize]);
+        let answer = within(SETUP_TIME, || {
+            let output = match (self.compile(run.kind(), source)?, event) {
+                (Compiled::Expression(_), None) => return Ok(Answer::default()),
+                (Compiled::Program, None) => return handler::check(source).map(|()| Answer::default()),
+                (Compiled::Expression(function), Some(event)) if run.kind() == ScriptKind::Filter => {
+                    let matched = self
+                        .realm(event.payload.len())?
+                        .filter(&function, source, event, is_shared)?;
+                    return Ok(Answer {
+                        matched,
+                        ..Answer::default()
+                    });
+                }
+                (Compiled::Expression(function), Some(event)) => self
+                    .realm(event.payload.len())?
+                    .transform(function, source, event)?,
+                (Compiled::Program, Some(event)) => handler::transform(source, &run.target, event)?,
+            };
+            Ok(Answer {
+                output: Some(output.validate()?),
+                ..Answer::default()
+            })
+        });
+        if !is_shared && let Some(realm) = &mut self.realm {
+            realm.shared_input = None;
+        }
+        answer
+    }
+
+    /// Returns the engine unless it has grown too large to keep.
+    pub(super) fn end_turn(mut self, time: Duration) -> Option<Self> {
+        self.time_since_measured += time;
+        if let Some(realm) = &mut self.realm {
+            realm.shared_input = None;
+            // Measuring walks the heap, which costs more than a short turn.
+            if self.time_since_measured > TURN_TIME / 2 {
+                self.time_since_measured = Duration::ZERO;
+                if realm.context.runtime().memory_usage().malloc_size > IDLE_BYTES_MAX {
+                    return None;
+                }
+            }
+        }
+        (self.source_bytes <= CACHED_SOURCE_BYTES_MAX).then_some(self)
+    }
+
+    fn compile(&mut self, kind: ScriptKind, source: &str) -> Result<Compiled, Failure> {
+        if let Some(compiled) = self.compiled[kind as usize].get(source) {
+            return Ok(compiled.clone());
+        }
+        let compiled = match within(cpu_time_max(0), || classify(kind, source))? {
+            Form::Program => Compiled::Program,
+            Form::Expression(text) => Compiled::Expression(self.realm(0)?.compile(kind, text)?),
+        };
+        self.source_bytes += source.len();
+        self.compiled[kind as usize].insert(source.to_owned(), compiled.clone());
+        Ok(compiled)
+    }
+
+    /// Returns the realm, with enough memory for a payload of this size.
+    fn realm(&mut self, payload_bytes: usize) -> Result<&mut Realm, Failure> {
+        let realm = self.realm.take().map_or_else(Realm::new, Ok)?;
+        if realm.shared_input.is_none() {
+            realm
+                .context
+                .runtime()
+                .set_memory_limit(memory_bytes_max(payload_bytes));
+        }
+        Ok(self.realm.insert(realm))
+    }
+}
+
+/// Holds a context whose built-in objects are frozen.
+struct Realm {
+    // Order: values are dropped before their runtime.
+    /// Holds the current event, frozen, while several filters read it.
+    shared_input: Option<Persistent<Object<'static>>>,
+    freeze_input: KeptFunction,
+    context: Context,
+}
+
+impl Realm {
+    fn new() -> Result<Self, Failure> {
+        let context = new_context(0)?;
+        let freeze_input = context.with(|ctx| {
+            let function: Function<'_> = attempt(&ctx, "", || Ok(ctx.eval(include_str!("freeze.js"))?))?;
+            Ok::<_, Failure>(Persistent::save(&ctx, function))
+        })?;
+        Ok(Self {
+            shared_input: None,
+            freeze_input,
+            context,
+        })
+    }
+
+    fn compile(&self, kind: ScriptKind, text: &str) -> Result<KeptFunction, Failure> {
+        let id = if kind == ScriptKind::Transform { "id" } else { "" };
+        let before = format!("'use strict'; Object.freeze(({{ data, type, attributes, time, {id} }}) => (");
+        self.context.with(|ctx| {
+            let function: Function<'_> =
+                attempt(&ctx, text, || Ok(evaluate(&ctx, &before, text, "))")?.get()?))?;
+            Ok(Persistent::save(&ctx, function))
+        })
+    }
+
+    fn filter(
+        &mut self,
+        function: &KeptFunction,
+        source: &str,
+        event: &ScriptEvent,
+        is_shared: bool,
+    ) -> Result<bool, Failure> {
+        self.context.with(|ctx| {
+            let new_input = || attempt(&ctx, source, || input(&ctx, ScriptKind::Filter, event));
+            let decide = |input| {
+                let call = || truthiness(function.clone().restore(&ctx)?.call((input,))?);
+                within(cpu_time_max(event.payload.len()), || attempt(&ctx, source, call))
+            };
+            if is_shared && self.shared_input.is_none() {
+                let input = new_input()?;
+                let freeze = || {
+                    Ok(self
+                        .freeze_input
+                        .clone()
+                        .restore(&ctx)?
+                        .call::<_, ()>((input.clone(),))?)
+                };
+                attempt(&ctx, source, freeze)?;
+                self.shared_input = Some(Persistent::save(&ctx, input));
+            }
+            if let Some(shared) = self.shared_input.clone() {
+                match decide(shared.restore(&ctx).expect("this runtime saved it")) {
+                    // The filter may have tried to change the event, as `sort` does. It gets a copy of its own.
+                    Err(failure) if !failure.is_limit => {}
+                    result => return result,
+                }
+            }
+            decide(new_input()?)
+        })
+    }
+
+    fn transform(
+        &self,
+        function: KeptFunction,
+        source: &str,
+        event: &ScriptEvent,
+    ) -> Result<Output, Failure> {
+        self.context.with(|ctx| {
+            let input = attempt(&ctx, source, || input(&ctx, ScriptKind::Transform, event))?;
+            let call = || {
+                let value = resolve(function.restore(&ctx)?.call((input,))?)?;
+                if value.is_string() {
+                    text_output(value, "text/plain; charset=utf-8")
+                } else {
+                    json_output(value)
+                }
+            };
+            within(cpu_time_max(event.payload.len()), || attempt(&ctx, source, call))
+        })
+    }
+}
+
+fn input<'js>(ctx: &Ctx<'js>, kind: ScriptKind, event: &ScriptEvent) -> Result<Object<'js>, Stop> {
+    let input = Object::new(ctx.clone())?;
+    let json = parse(ctx, kind, &event.payload)?;
+    input.set(
+        "data",
+        json.map_or_else(|| payload_text(ctx, &event.payload), Ok)?,
+    )?;
+    input.set("type", &event.event_type)?;
+    input.set("attributes", event.attributes.clone())?;
+    input.set("time", &event.time)?;
+    input.set("id", &event.id)?;
+    Ok(input)
+}
+
+fn truthiness(value: Value<'_>) -> Result<bool, Stop> {
+    if value.is_function() || value.is_promise() {
+        return Err(Stop::Refused(
+            "it gave a function or a promise instead of true or false",
+        ));
+    }
+    Ok(Coerced::<bool>::from_js(&value.ctx().clone(), value)?.0)
+}

@@ -1,0 +1,78 @@
+//! Why a script gave no result. Invariant: only `message` may hold data of a payload, never `what`.
+
+use std::time::Duration;
+
+use super::limits::MESSAGE_BYTES_MAX;
+
+/// Says why a script gave no result.
+#[derive(Clone, Debug, PartialEq, thiserror::Error)]
+pub enum ScriptError {
+    /// The script is at fault.
+    #[error("{what}{}{message}", if .message.is_empty() { "" } else { ": " })]
+    Failed {
+        /// Names the position or the limit, and never holds payload data.
+        what: String,
+        /// Holds what the script threw, in one short line. It may be empty, and may hold payload data.
+        message: String,
+    },
+    /// The node is at fault, and the caller tries again later.
+    #[error("scripts cannot run on this node: {0}")]
+    Unavailable(String),
+}
+
+/// Carries a script's fault from the child to the node.
+#[derive(Clone, prost::Message)]
+pub(super) struct Failure {
+    #[prost(string, tag = "1")]
+    pub what: String,
+    #[prost(string, tag = "2")]
+    pub message: String,
+    /// The run hit a limit, so it may succeed in a fresh runtime.
+    #[prost(bool, tag = "3")]
+    pub is_limit: bool,
+}
+
+impl Failure {
+    pub(super) fn new(what: impl Into<String>) -> Self {
+        Self {
+            what: what.into(),
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn limit(what: impl Into<String>) -> Self {
+        Self {
+            is_limit: true,
+            ..Self::new(what)
+        }
+    }
+
+    pub(super) fn out_of_time(budget: Duration) -> Self {
+        Self::limit(format!("it took longer than {} ms", budget.as_millis()))
+    }
+
+    pub(super) fn out_of_memory() -> Self {
+        Self::limit("it used too much memory")
+    }
+
+    pub(super) fn with_message(self, message: &str) -> Self {
+        Self {
+            message: one_line(message),
+            ..self
+        }
+    }
+}
+
+impl From<Failure> for ScriptError {
+    fn from(failure: Failure) -> Self {
+        Self::Failed {
+            what: one_line(&failure.what),
+            message: one_line(&failure.message),
+        }
+    }
+}
+
+fn one_line(text: &str) -> String {
+    let (start, _) = text.split_at(text.floor_char_boundary(MESSAGE_BYTES_MAX));
+    start.replace(|c: char| c.is_control() || c.is_whitespace(), " ")
+}

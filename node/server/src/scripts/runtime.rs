@@ -1,0 +1,195 @@
+//! What expressions and handlers share: a limited QuickJS runtime, and the conversion of its values and exceptions.
+
+use rquickjs::context::EvalOptions;
+use rquickjs::{Coerced, Context, Ctx, FromJs, Function, Runtime, Value};
+
+use super::failure::Failure;
+use super::limits::{STACK_BYTES_MAX, memory_bytes_max};
+use super::messages::{Output, ScriptKind};
+use super::watchdog;
+
+/// Stack traces name the customer's text so.
+const FILE_NAME: &str = "<script>";
+
+/// Drops the console's output, writes a `BigInt` as a JSON number, and removes precise clocks and finalizers.
+const PRELUDE: &str = "
+    globalThis.console = new Proxy({}, { get: () => () => {} });
+    Object.defineProperty(BigInt.prototype, 'toJSON', { writable: true, value() { return JSON.rawJSON(`${this}`) } });
+    for (const name of ['Atomics', 'FinalizationRegistry', 'SharedArrayBuffer', 'WeakRef', 'performance'])
+        delete globalThis[name];";
+
+/// Parses JSON, and gives a `BigInt` for each integer that a number might round.
+const PARSE_EXACTLY: &str = r"text => JSON.parse(text, (key, value, { source }) =>
+    typeof value === 'number' && !Number.isSafeInteger(value) && /^-?\d+$/.test(source) ? BigInt(source) : value)";
+
+/// Says why a step in the engine stopped. An exception is still pending in its context.
+pub(super) enum Stop {
+    Engine(rquickjs::Error),
+    Refused(&'static str),
+}
+
+impl From<rquickjs::Error> for Stop {
+    fn from(error: rquickjs::Error) -> Self {
+        Self::Engine(error)
+    }
+}
+
+/// Creates a context in a runtime of its own.
+pub(super) fn new_context(payload_bytes: usize) -> Result<Context, Failure> {
+    let runtime = Runtime::new().map_err(|_| Failure::out_of_memory())?;
+    runtime.set_memory_limit(memory_bytes_max(payload_bytes));
+    runtime.set_max_stack_size(STACK_BYTES_MAX);
+    runtime.set_interrupt_handler(Some(Box::new(watchdog::is_expired)));
+    let context = Context::full(&runtime).map_err(|_| Failure::out_of_memory())?;
+    context.with(|ctx| attempt(&ctx, "", || Ok(ctx.eval::<(), _>(PRELUDE)?)))?;
+    Ok(context)
+}
+
+/// Evaluates a customer's text. Invariant: that text begins on line 2, which [`position`] relies on.
+pub(super) fn evaluate<'js>(
+    ctx: &Ctx<'js>,
+    before: &str,
+    text: &str,
+    after: &str,
+) -> rquickjs::Result<Value<'js>> {
+    let mut options = EvalOptions::default();
+    options.strict = false;
+    options.filename = Some(FILE_NAME.into());
+    ctx.eval_with_options(format!("{before}\n{text}\n{after}"), options)
+}
+
+/// Runs a step and then the promise jobs that it left, so that none runs during another event.
+pub(super) fn attempt<T>(
+    ctx: &Ctx<'_>,
+    source: &str,
+    step: impl FnOnce() -> Result<T, Stop>,
+) -> Result<T, Failure> {
+    let result = step().map_err(|stop| match stop {
+        Stop::Refused(what) => Failure::new(what),
+        Stop::Engine(rquickjs::Error::Exception) => describe(&ctx.catch(), source),
+        Stop::Engine(rquickjs::Error::Allocation) => Failure::out_of_memory(),
+        Stop::Engine(error) => Failure::new("its result cannot be used").with_message(&error.to_string()),
+    });
+    run_jobs(ctx);
+    drop(ctx.catch());
+    result
+}
+
+/// Returns a promise's value, or any other value as it is.
+pub(super) fn resolve(value: Value<'_>) -> Result<Value<'_>, Stop> {
+    let Some(promise) = value.as_promise() else {
+        return Ok(value);
+    };
+    run_jobs(value.ctx());
+    Ok(promise
+        .result()
+        .ok_or(Stop::Refused("its promise never settles"))??)
+}
+
+/// Jobs remain only once the time is up, and then the runtime is dropped.
+fn run_jobs(ctx: &Ctx<'_>) {
+    while ctx.drain_jobs().is_err() && !watchdog::is_expired() {}
+}
+
+/// Turns a thrown value into a failure. This may run the script's getters, so it counts as the script's time.
+pub(super) fn describe(thrown: &Value<'_>, source: &str) -> Failure {
+    let message = to_text(thrown.clone()).unwrap_or_default();
+    // The engine throws null when it has no memory left for an error.
+    if thrown.is_null() || message.starts_with("InternalError: out of memory") {
+        return Failure::out_of_memory();
+    }
+    if message.starts_with("RangeError: Maximum call stack size") {
+        return Failure::limit("it recursed too deeply");
+    }
+    let what = position(thrown, source).map(|(line, column)| format!("line {line}, column {column}"));
+    Failure::new(what.as_deref().unwrap_or("it threw an exception")).with_message(&message)
+}
+
+/// Returns an error's line and column within `source`. The engine counts bytes; people count characters.
+pub(super) fn position(thrown: &Value<'_>, source: &str) -> Option<(usize, usize)> {
+    let stack: String = thrown.as_object()?.get("stack").ok()?;
+    let mut numbers = stack
+        .split_once(FILE_NAME)?
+        .1
+        .split([':', ')', '\n'])
+        .skip(1)
+        .map(str::parse::<usize>);
+    let (line, byte) = match (numbers.next()?.ok()?, numbers.next()?.ok()?) {
+        (0 | 1, _) => (1, 1),
+        (line, byte) => (line - 1, byte),
+    };
+    let (text, found) = source.trim_end().split('\n').zip(1..=line).last()?;
+    let before = text
+        .char_indices()
+        .take_while(|(index, _)| found < line || index + 1 < byte);
+    Some((found, before.count() + 1))
+}
+
+/// Parses a payload, or returns `None` if it is not JSON.
+pub(super) fn parse<'js>(
+    ctx: &Ctx<'js>,
+    kind: ScriptKind,
+    payload: &[u8],
+) -> Result<Option<Value<'js>>, Stop> {
+    let Some(text) = str::from_utf8(payload).ok().filter(|text| !text.contains('\0')) else {
+        return Ok(None);
+    };
+    let parsed = if kind == ScriptKind::Transform && may_have_large_integer(payload) {
+        ctx.eval::<Function<'_>, _>(PARSE_EXACTLY)?.call((text,))
+    } else {
+        ctx.json_parse(text)
+    };
+    if let Err(rquickjs::Error::Exception) = parsed {
+        let thrown = ctx.catch();
+        let is_syntax = to_text(thrown.clone())?.starts_with("SyntaxError");
+        return if is_syntax {
+            Ok(None)
+        } else {
+            Err(ctx.throw(thrown).into())
+        };
+    }
+    Ok(Some(parsed?))
+}
+
+/// Looks for as many digits as 2^53 has, except at the start of a string or a fraction.
+fn may_have_large_integer(json: &[u8]) -> bool {
+    let (mut digits, mut before) = (0, b' ');
+    json.iter().any(|&byte| {
+        (digits, before) = if byte.is_ascii_digit() {
+            (digits + 1, before)
+        } else {
+            (0, byte)
+        };
+        digits == 16 && !matches!(before, b'"' | b'.')
+    })
+}
+
+/// Returns a payload as a string, with U+FFFD for bytes that are not UTF-8.
+pub(super) fn payload_text<'js>(ctx: &Ctx<'js>, payload: &[u8]) -> rquickjs::Result<Value<'js>> {
+    Ok(rquickjs::String::from_str(ctx.clone(), &String::from_utf8_lossy(payload))?.into_value())
+}
+
+/// Converts a value as a template string does.
+pub(super) fn to_text(value: Value<'_>) -> rquickjs::Result<String> {
+    Coerced::<rquickjs::String<'_>>::from_js(&value.ctx().clone(), value)?
+        .0
+        .to_string_lossy()
+}
+
+/// Returns an output with `value` as its JSON body.
+pub(super) fn json_output(value: Value<'_>) -> Result<Output, Stop> {
+    let json = value.ctx().clone().json_stringify(value)?;
+    let json = json.ok_or(Stop::Refused(
+        "it gave undefined or a function instead of a payload",
+    ))?;
+    text_output(json.into_value(), "application/json")
+}
+
+/// Returns an output with the string `value` as its body.
+pub(super) fn text_output(value: Value<'_>, content_type: &str) -> Result<Output, Stop> {
+    Ok(Output {
+        body: to_text(value)?.into(),
+        content_type: content_type.into(),
+        ..Output::default()
+    })
+}

@@ -1,0 +1,82 @@
+//! Tells an expression from a program, without running either.
+//! Invariant: an accepted expression cannot close the function that wraps it, and so cannot keep state outside it.
+
+use rquickjs::{Ctx, Value};
+
+use super::failure::Failure;
+use super::messages::ScriptKind;
+use super::runtime::{describe, evaluate, new_context, position};
+
+/// Says what a source is.
+pub(super) enum Form<'a> {
+    /// Holds the expression without its trailing semicolon.
+    Expression(&'a str),
+    Program,
+}
+
+/// Classifies a source, or returns its syntax error.
+pub(super) fn classify(kind: ScriptKind, source: &str) -> Result<Form<'_>, Failure> {
+    let code = skip_filler(source);
+    if code.is_empty() {
+        return Err(Failure::new("it is empty"));
+    }
+    // Parsing declares a program's globals, so it gets a context that is thrown away.
+    new_context(0)?.with(|ctx| {
+        // A lone function is a valid expression too.
+        let first_word = code.split(|c: char| !c.is_alphanumeric()).next();
+        let is_function = matches!(first_word, Some("function" | "async" | "handler"));
+        let expression_error = match (kind, is_function) {
+            (ScriptKind::Filter, true) => {
+                return Err(Failure::new("a filter is an expression, not a function"));
+            }
+            (ScriptKind::Transform, true) => None,
+            (_, false) => match find_expression(&ctx, source) {
+                Ok(expression) => return Ok(Form::Expression(expression)),
+                Err(error) if kind == ScriptKind::Filter => return Err(describe(&error, source)),
+                Err(error) => Some(error),
+            },
+        };
+        let Err(error) = parse(&ctx, "throw 0;", source, "") else {
+            return Ok(Form::Program);
+        };
+        // The author probably meant the form that parsed further.
+        let further = expression_error.filter(|other| position(other, source) > position(&error, source));
+        Err(describe(&further.unwrap_or(error), source))
+    })
+}
+
+fn find_expression<'a, 'js>(ctx: &Ctx<'js>, source: &'a str) -> Result<&'a str, Value<'js>> {
+    // No stray closing bracket matches both kinds.
+    let check = |text| {
+        parse(ctx, "'use strict'; throw 0; (", text, ")")?;
+        parse(ctx, "'use strict'; throw 0; [", text, "]").map(|()| text)
+    };
+    // Only the parser knows whether a semicolon is part of a string or a comment.
+    let splits = source.match_indices(';').map(|(index, _)| source.split_at(index));
+    let mut candidates = splits.filter(|(_, rest)| skip_filler(rest).is_empty());
+    check(source).or_else(|error| candidates.find_map(|(text, _)| check(text).ok()).ok_or(error))
+}
+
+/// The text is valid if evaluation gets as far as the `throw 0` in `before`.
+fn parse<'js>(ctx: &Ctx<'js>, before: &str, text: &str, after: &str) -> Result<(), Value<'js>> {
+    drop(evaluate(ctx, before, text, after));
+    let thrown = ctx.catch();
+    if thrown.is_int() { Ok(()) } else { Err(thrown) }
+}
+
+/// Skips white space, semicolons and comments.
+fn skip_filler(mut text: &str) -> &str {
+    loop {
+        text = text.trim_start_matches(|c: char| c.is_whitespace() || matches!(c, ';' | '\u{feff}'));
+        if text.starts_with("//") {
+            text = text.split_once(['\n', '\r']).map_or("", |(_, rest)| rest);
+        } else if let Some((_, rest)) = text
+            .strip_prefix("/*")
+            .and_then(|comment| comment.split_once("*/"))
+        {
+            text = rest;
+        } else {
+            return text;
+        }
+    }
+}

@@ -1,0 +1,64 @@
+//! Limits the CPU time of the script that runs in this child. Waiting for a busy machine does not count.
+//! The engine polls the deadline between instructions; a thread catches the native loops that never poll.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use rustix::time::{ClockId, clock_gettime};
+
+use super::failure::Failure;
+
+/// The thread looks this often, and gives the engine this long to stop by itself.
+const INTERVAL: Duration = Duration::from_millis(40);
+
+static TIMER: Mutex<Option<Timer>> = Mutex::new(None);
+
+#[derive(Clone, Copy)]
+struct Timer {
+    budget: Duration,
+    deadline: Duration,
+}
+
+/// Runs `work`, and fails if it used more than `budget`, even if the script caught the interruption.
+pub(super) fn within<T>(budget: Duration, work: impl FnOnce() -> Result<T, Failure>) -> Result<T, Failure> {
+    let deadline = cpu_time() + budget;
+    let outer = timer().replace(Timer { budget, deadline });
+    let result = work();
+    *timer() = outer;
+    if cpu_time() > deadline {
+        Err(Failure::out_of_time(budget))
+    } else {
+        result
+    }
+}
+
+/// Says whether the running script has used up its time.
+pub(super) fn is_expired() -> bool {
+    timer().is_some_and(|timer| cpu_time() > timer.deadline)
+}
+
+/// Waits for a script that the engine cannot stop, reports it and ends the process.
+pub(super) fn watch(report: impl FnOnce(Failure)) -> ! {
+    loop {
+        std::thread::park_timeout(INTERVAL);
+        // Invariant: the lock is held until the exit, so the run cannot finish and leave the blame to the next.
+        let guard = timer();
+        if let Some(timer) = *guard
+            && cpu_time() > timer.deadline + INTERVAL
+        {
+            report(Failure::out_of_time(timer.budget));
+            std::process::exit(1);
+        }
+    }
+}
+
+/// Returns the CPU time that this process has used.
+pub(super) fn cpu_time() -> Duration {
+    clock_gettime(ClockId::ProcessCPUTime)
+        .try_into()
+        .expect("CPU time is not negative")
+}
+
+fn timer() -> MutexGuard<'static, Option<Timer>> {
+    TIMER.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,117 @@
+//! The child's main loop. Order: it confines itself before it reads the first request.
+//! It ends when its standard input closes, which the kernel sees to however the node ends.
+
+use std::collections::VecDeque;
+use std::fs::File;
+use std::io::{self, Read, Write};
+use std::os::fd::{AsFd, AsRawFd};
+use std::process::ExitCode;
+use std::sync::{Arc, Barrier, Mutex, MutexGuard, PoisonError};
+
+use bytes::Bytes;
+use prost::Message;
+
+use super::confinement::confine;
+use super::engine::Engine;
+use super::limits::{BATCH_BYTES, RUNTIMES_MAX, TURN_TIME};
+use super::messages::{Answer, Reply, Request, frame};
+use super::watchdog;
+
+/// Runs scripts for the parent process until it ends.
+pub fn work() -> ExitCode {
+    match serve() {
+        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => ExitCode::SUCCESS,
+        _ => ExitCode::FAILURE,
+    }
+}
+
+fn serve() -> io::Result<()> {
+    // Standard output itself would split a reply at its last line feed.
+    let pipe = File::from(io::stdout().as_fd().try_clone_to_owned()?);
+    let outbox = Arc::new(Outbox {
+        pipe,
+        answers: Mutex::default(),
+    });
+    start_watchdog(Arc::clone(&outbox))?;
+    if let Err(error) = confine(outbox.pipe.as_raw_fd()) {
+        return outbox.send(Some(format!("it cannot be confined: {error}")));
+    }
+    let mut input = io::stdin().lock();
+    // The most recently used engine comes first.
+    let mut engines = VecDeque::<(String, Engine)>::new();
+    loop {
+        outbox.send(None)?;
+        let request = read(&mut input)?;
+        let index = engines.iter().position(|(tenant, _)| *tenant == request.tenant);
+        let kept = index
+            .and_then(|index| engines.remove(index))
+            .filter(|_| !request.fresh);
+        let engine = kept.map(|(_, engine)| engine).unwrap_or_default();
+        if let Some(engine) = run_batch(engine, &request, &outbox) {
+            engines.push_front((request.tenant, engine));
+            engines.truncate(RUNTIMES_MAX);
+        }
+    }
+}
+
+fn start_watchdog(outbox: Arc<Outbox>) -> io::Result<()> {
+    static STARTED: Barrier = Barrier::new(2);
+    std::thread::Builder::new().spawn(move || {
+        STARTED.wait();
+        watchdog::watch(|failure| {
+            outbox.answers().push(failure.into());
+            drop(outbox.send(Some("a script could not be interrupted".into())));
+        })
+    })?;
+    // Order: a starting thread makes system calls that the confinement refuses.
+    STARTED.wait();
+    Ok(())
+}
+
+fn read(input: &mut impl Read) -> io::Result<Request> {
+    let mut length = [0; 4];
+    input.read_exact(&mut length)?;
+    let mut bytes = vec![0; u32::from_be_bytes(length) as usize];
+    input.read_exact(&mut bytes)?;
+    Request::decode(Bytes::from(bytes)).map_err(io::Error::other)
+}
+
+/// Answers runs until the tenant's turn is over, and returns the engine if it may be kept.
+fn run_batch(mut engine: Engine, request: &Request, outbox: &Outbox) -> Option<Engine> {
+    let started = watchdog::cpu_time();
+    let mut bytes = 0;
+    for (index, run) in request.runs.iter().enumerate() {
+        let next = request.runs.get(index + 1);
+        let is_shared = run.event.is_some() && next.is_some_and(|next| next.event == run.event);
+        let answer = engine.run(request, run, is_shared).unwrap_or_else(Answer::from);
+        let hit_limit = answer.failure.as_ref().is_some_and(|failure| failure.is_limit);
+        bytes += answer.encoded_len();
+        outbox.answers().push(answer);
+        if hit_limit {
+            return None;
+        }
+        // Stopping between the filters of one event means parsing it again.
+        let turn_time = if is_shared { 5 * TURN_TIME } else { TURN_TIME };
+        if bytes >= BATCH_BYTES || watchdog::cpu_time() > started + turn_time {
+            break;
+        }
+    }
+    engine.end_turn(watchdog::cpu_time().saturating_sub(started))
+}
+
+/// Collects a batch's answers where the watchdog can send them too.
+struct Outbox {
+    pipe: File,
+    answers: Mutex<Vec<Answer>>,
+}
+
+impl Outbox {
+    fn send(&self, exit_reason: Option<String>) -> io::Result<()> {
+        let answers = std::mem::take(&mut *self.answers());
+        (&self.pipe).write_all(&frame(&Reply { answers, exit_reason }))
+    }
+
+    fn answers(&self) -> MutexGuard<'_, Vec<Answer>> {
+        self.answers.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
