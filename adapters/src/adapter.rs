@@ -5,18 +5,18 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use pushrail_model::event::{Details, Event};
+use pushrail_model::event::Details;
 use pushrail_model::ids::{AttemptNumber, DeliveryId};
 use pushrail_model::limits;
 use pushrail_model::outcome::Observed;
 use pushrail_model::time::{Span, Timestamp};
 
 use crate::net::Net;
-use crate::payload;
 use crate::settings::{Credential, Invalid};
 use crate::shown::{Head, ShownRequest};
 use crate::spec::{Batch, Spec};
 use crate::values::Given;
+use crate::webhooks::overrides::Overrides;
 
 /// A kind of destination: what it is, as data. One static each, all listed in [`crate::registry`].
 pub trait Adapter: Send + Sync {
@@ -36,11 +36,6 @@ pub trait Adapter: Send + Sync {
 /// A configured destination, ready to send; kept by the caller as long as settings and credential stay the same.
 #[async_trait]
 pub trait Link: Send + Sync {
-    /// The exact bytes this event becomes; kept with the attempt where they differ from the payload.
-    fn encode(&self, event: &Event) -> Result<Bytes, Fault> {
-        payload::open(&event.new.payload)
-    }
-
     /// How many events go together here.
     fn batch(&self) -> Batch {
         Batch::SINGLE
@@ -75,8 +70,10 @@ pub struct Dispatch<'a> {
     pub event_type: &'a str,
     /// What the payload is.
     pub content_type: &'a str,
-    /// What [`Link::encode`] made of the event.
+    /// The payload, or what a transform made of it.
     pub body: Bytes,
+    /// What a transform changed of a webhook's request.
+    pub overrides: Option<&'a Overrides>,
     /// What its publisher said of it beside type and payload.
     pub details: &'a Details,
     /// When the event was accepted, in the state's time.

@@ -156,6 +156,7 @@ fn read(answer: Answer, code: Option<String>, now: Option<Timestamp>) -> Reply {
             excerpt: answer.excerpt,
             excerpt_cut: answer.excerpt_cut,
             remote: answer.remote,
+            excerpt_sealed: false,
         },
         fault: code.map(Fault::Code),
         took: Span::ZERO,

@@ -4,11 +4,9 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use bytes::Bytes;
-use pushrail_model::event::Event;
 use pushrail_model::outcome::{Cause, Failure, Outcome};
 
-use crate::adapter::{Dispatch, Fault, Link, Reply};
+use crate::adapter::{Dispatch, Link, Reply};
 use crate::rules;
 use crate::shown::ShownRequest;
 use crate::spec::{Batch, Spec};
@@ -23,10 +21,6 @@ pub(crate) struct Overlap {
 
 #[async_trait]
 impl Link for Overlap {
-    fn encode(&self, event: &Event) -> Result<Bytes, Fault> {
-        self.newest.encode(event)
-    }
-
     fn batch(&self) -> Batch {
         self.newest.batch()
     }

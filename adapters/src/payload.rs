@@ -1,4 +1,4 @@
-//! The one place where payloads are opened: the publisher's bytes out of what is kept.
+//! Unpacks payloads that are not sealed: the publisher's bytes out of what is kept.
 
 use bytes::Bytes;
 use pushrail_model::limits;
@@ -11,6 +11,7 @@ pub fn open(payload: &Payload) -> Result<Bytes, Fault> {
     let promised = usize::try_from(payload.plain_bytes).map_err(|_| Fault::Unsendable)?;
     let plain = match payload.encoding {
         Encoding::Identity => payload.bytes.clone(),
+        Encoding::Age => return Err(Fault::Unsendable),
         Encoding::Lz4 => {
             // The promise bounds what is allocated, so it is bounded first.
             if promised > limits::PAYLOAD_BYTES_HARD_MAX {

@@ -364,6 +364,7 @@ pub fn cause_name(cause: Cause) -> &'static str {
         Cause::TooLarge => "too large",
         Cause::FailedWithBatch => "bystander",
         Cause::Expired => "expired",
+        Cause::Script => "script",
         Cause::Unknown => "unknown",
     }
 }

@@ -8,13 +8,14 @@ use std::{env, fs};
 
 use prost_types::{DescriptorProto, FileDescriptorProto, FileDescriptorSet};
 
-const FILES: [&str; 19] = [
+const FILES: [&str; 20] = [
     "google/api/http.proto",
     "google/api/annotations.proto",
     "pushrail/v1/json.proto",
     "pushrail/v1/access.proto",
     "pushrail/v1/types.proto",
     "pushrail/v1/publisher.proto",
+    "pushrail/v1/previews.proto",
     "pushrail/v1/tenants.proto",
     "pushrail/v1/destinations.proto",
     "pushrail/v1/routes.proto",

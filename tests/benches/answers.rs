@@ -22,7 +22,9 @@ use tonic::Status;
 /// Queries of each type.
 const QUESTIONS: usize = 200;
 const FEW: usize = 10_000;
-/// Events that the load and the receiver remember at a time.
+/// Destinations of each event: a webhook, and others that take batches, so that millions of attempts take minutes.
+const DESTINATIONS: usize = 20;
+/// Attempts that the load and the receiver remember at a time.
 const PART: usize = 250_000;
 const LONG: Duration = Duration::from_secs(3600);
 
@@ -69,6 +71,21 @@ async fn set_up(api: &ApiClient, receiver: &Receiver) {
     api.create_tenant("acme").await.unwrap();
     api.create_webhook(&webhook).await.unwrap();
     api.create_route("acme", "orders.*", "orders").await.unwrap();
+    for number in 1..DESTINATIONS {
+        let name = format!("bulk-{number}");
+        let settings =
+            serde_json::json!({ "url": receiver.url("/bulk"), "mode": "batch", "batch": { "events": 250 } });
+        let request = v1::CreateDestinationRequest {
+            tenant: String::from("acme"),
+            destination: name.clone(),
+            kind: String::from("cloudevents"),
+            settings: settings.to_string(),
+            ..Default::default()
+        };
+        api.destinations().create(request).await.unwrap();
+        api.create_route("acme", "orders.*", &name).await.unwrap();
+    }
+    api.create_route("acme", "meanwhile", "orders").await.unwrap();
 }
 
 fn plan(name: &str, events: usize) -> Plan {
@@ -84,7 +101,8 @@ fn plan(name: &str, events: usize) -> Plan {
 }
 
 /// Publishes events and waits until all are delivered or dead; returns some of them.
-async fn fill(cluster: &Cluster, name: &str, events: usize) -> Vec<String> {
+async fn fill(cluster: &Cluster, name: &str, attempts: usize) -> Vec<String> {
+    let events = attempts / DESTINATIONS;
     let begun = Instant::now();
     let acknowledged = Load::start(cluster.apis(), plan(name, events))
         .finish(LONG)
@@ -92,11 +110,21 @@ async fn fill(cluster: &Cluster, name: &str, events: usize) -> Vec<String> {
         .unwrap();
     let api = cluster.api(1);
     eventually("nothing is scheduled any more", LONG, || async {
-        let counts = api.destination("acme", "orders").await.unwrap().counts.unwrap();
-        (counts.scheduled == 0).then_some(()).ok_or(format!("{counts:?}"))
+        let all = api
+            .destinations()
+            .list(v1::ListDestinationsRequest::default())
+            .await
+            .unwrap()
+            .into_inner()
+            .destinations;
+        let scheduled: u64 = all.iter().map(|one| one.counts.unwrap().scheduled).sum();
+        (scheduled == 0).then_some(()).ok_or(format!("{scheduled}"))
     })
     .await;
-    println!("{events} published and delivered in {:.1?}", begun.elapsed());
+    println!(
+        "{events} published and {attempts} attempts made in {:.1?}",
+        begun.elapsed()
+    );
     let step = acknowledged.len() / QUESTIONS + 1;
     acknowledged
         .into_iter()
@@ -112,6 +140,7 @@ async fn measure(cluster: &Cluster, api: &ApiClient, events: &[String], name: &s
     let calm = Plan {
         batch: 10,
         callers: 1,
+        event_types: vec![String::from("meanwhile")],
         ..plan(&format!("{name}-meanwhile"), usize::MAX)
     };
     let load = Load::start(cluster.apis(), calm);

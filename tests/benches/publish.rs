@@ -1,5 +1,6 @@
-//! Measures publishing one by one, delivered meanwhile, beside the same on another binary (`OTHER`: its path). The two take
-//! turns with `EVENTS` (default: 10,000) in every round, so that a busy machine slows both.
+//! Measures publishing one by one, delivered meanwhile: plain, with a filter, with a transform, with private payloads, and
+//! plain on another binary (`OTHER`: its path). They take turns with
+//! `EVENTS` (default: 10,000) in every round, so that a busy machine slows both.
 
 #![allow(
     clippy::print_stdout,
@@ -10,14 +11,16 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use harness::api_client::Webhook;
 use harness::cluster::{Cluster, Shape};
 use harness::eventually::eventually;
 use harness::load::{Load, Plan};
 use harness::receiver::Receiver;
+use pushrail_api::v1;
 
 const ROUNDS: usize = 7;
 const DESTINATIONS: usize = 12;
+const KEYS: &str = "credentials.keys=bench:MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=";
+const RECIPIENT: &str = "age1ejvh2sgun7844d4lsxtm9htcqlwmpank5g2fvhv8adlvsg7xm9wswflkkn";
 const LONG: Duration = Duration::from_secs(600);
 
 #[tokio::main]
@@ -27,12 +30,12 @@ async fn main() {
         return;
     }
     let receiver = Receiver::start().await;
-    let cluster = Cluster::three().await;
+    let cluster = Cluster::start(Shape::three().set(KEYS)).await;
     let other = match std::env::var_os("OTHER") {
         Some(program) => Some(Cluster::start(Shape::three().program(Path::new(&program))).await),
         None => None,
     };
-    let mut ways = vec![("plain", &cluster)];
+    let mut ways = Vec::from(["plain", "filter", "transform", "private"].map(|way| (way, &cluster)));
     ways.extend(other.as_ref().map(|other| ("other", other)));
     for (tenant, cluster) in &ways {
         set_up(cluster, tenant, &receiver).await;
@@ -59,14 +62,33 @@ async fn main() {
 
 async fn set_up(cluster: &Cluster, tenant: &str, receiver: &Receiver) {
     let api = cluster.api(1);
-    api.create_tenant(tenant).await.unwrap();
+    let only = |way: &str, text: &str| (tenant == way).then(|| text.to_owned());
+    let request = v1::CreateTenantRequest {
+        tenant: tenant.to_owned(),
+        recipients: Vec::from_iter(only("private", RECIPIENT)),
+        ..Default::default()
+    };
+    api.tenants().create(request).await.unwrap();
     // Several, so that all nodes deliver, whichever shards they have.
     for number in 0..DESTINATIONS {
         let name = format!("hook-{number}");
-        api.create_webhook(&Webhook::new(tenant, &name, &receiver.url("/hook")))
-            .await
-            .unwrap();
-        api.create_route(tenant, &name, &name).await.unwrap();
+        let request = v1::CreateDestinationRequest {
+            tenant: tenant.to_owned(),
+            destination: name.clone(),
+            kind: "webhook".to_owned(),
+            settings: serde_json::json!({ "url": receiver.url("/hook") }).to_string(),
+            transform: only("transform", "({id: data.number, text: data.filler})").unwrap_or_default(),
+            ..Default::default()
+        };
+        api.destinations().create(request).await.unwrap();
+        let request = v1::CreateRouteRequest {
+            tenant: tenant.to_owned(),
+            pattern: name.clone(),
+            destination: name,
+            filter: only("filter", "data.number >= 0 && !['x', 'y'].includes(data.load)").unwrap_or_default(),
+            ..Default::default()
+        };
+        api.routes().create(request).await.unwrap();
     }
 }
 

@@ -167,6 +167,7 @@ async fn replay_a_dead_letter(api: &ApiClient) {
         tenant: "acme".to_owned(),
         deliveries: vec![letter.delivery],
         request_id: "again".to_owned(),
+        retransform: false,
     };
     api.dead_letters().replay(by("ann", replay)).await.unwrap();
 }

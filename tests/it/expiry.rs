@@ -2,11 +2,12 @@
 
 use std::time::{Duration, SystemTime};
 
-use harness::api_client::{event, linearizable};
+use harness::api_client::{Webhook, event, linearizable};
 use harness::behaviour::Behaviour;
 use harness::eventually::eventually;
 use pushrail_api::v1;
 
+use crate::terminal::{Terminal, has};
 use crate::world::{SOON, World};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -57,4 +58,31 @@ async fn an_event_that_expires_is_a_dead_letter_that_can_be_replayed() {
     api.dead_letters().start_job(replay).await.unwrap();
     let arrived = world.arrived(&hook, 2).await;
     assert!(arrived.contains_key(&receipt.event));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_event_that_waits_for_a_retry_expires_on_time_and_is_no_failure_of_its_destination() {
+    let mut world = World::three().await;
+    let slowly = |hook: &mut Webhook| {
+        (hook.waits, hook.window) = (vec![Duration::from_secs(3600)], Duration::from_secs(7200))
+    };
+    world
+        .webhook_with("acme", "hook", Behaviour::always(500), slowly)
+        .await;
+    let terminal = Terminal::of(&mut world);
+
+    let event = terminal.runs("pushrail publish --type hook.made --data 1 --expires-at 3s -o name");
+
+    has(
+        &terminal.story_says(&event, "⇒ dead").await,
+        "`expires_at` had passed",
+    );
+    let health = world
+        .api()
+        .destination("acme", "hook")
+        .await
+        .unwrap()
+        .health
+        .unwrap();
+    assert_eq!(health.failures, world.receiver.requests().len() as u64);
 }

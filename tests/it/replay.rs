@@ -42,6 +42,7 @@ async fn a_replayed_dead_letter_arrives_as_the_same_event_in_a_new_run() {
             .map(|letter| letter.delivery.clone())
             .collect(),
         request_id: String::from("replay-1"),
+        retransform: false,
     };
     let first = api
         .dead_letters()
@@ -129,6 +130,7 @@ async fn one_tenant_cannot_replay_another_s_dead_letter() {
         tenant: String::from("globex"),
         deliveries: vec![letter.delivery],
         request_id: String::new(),
+        retransform: false,
     };
     let results = api
         .dead_letters()

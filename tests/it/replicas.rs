@@ -56,7 +56,7 @@ pub(crate) async fn same_state_everywhere(cluster: &mut Cluster) {
 }
 
 /// The directory of the present database, which a file beside it names.
-fn state_of(data: &Path) -> PathBuf {
+pub(crate) fn state_of(data: &Path) -> PathBuf {
     let state = data.join("state");
     let text = fs::read_to_string(state.join("CURRENT")).unwrap();
     // Its name, then a checksum.

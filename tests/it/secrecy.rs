@@ -176,6 +176,7 @@ async fn work(world: &mut World) {
         tenant: "acme".to_owned(),
         deliveries: letters.into_iter().map(|letter| letter.delivery).collect(),
         request_id: "replay".to_owned(),
+        retransform: false,
     };
     world.api().dead_letters().replay(request).await.unwrap();
     eventually("they are tried again", SOON, || async {

@@ -11,6 +11,7 @@ use pushrail_api::v1;
 use pushrail_api::v1::delivery_result::Outcome;
 use pushrail_api::v1::{DeadLetterJob, DeadLetterJobState};
 
+use crate::terminal::Terminal;
 use crate::world::{SOON, World};
 
 /// Waits until a job meets a condition, through any running node.
@@ -141,4 +142,29 @@ async fn what_waits_for_hours_is_sent_at_once_when_somebody_asks() {
 
     assert_eq!(chosen.results[0].destination, "orders");
     assert_eq!(world.receiver.taken(&hook.path).len(), 20);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replay_puts_no_more_before_a_new_event_than_its_destination_takes_in_two_seconds() {
+    let mut world = World::three().await;
+    let hook = world.webhook("acme", "hook", Behaviour::default()).await;
+    Load::start(world.cluster.apis(), World::plan("first", &[hook], 300))
+        .finish(SOON)
+        .await
+        .unwrap();
+    settled(&world.api(), &world.endpoints, SOON).await.unwrap();
+    let terminal = Terminal::of(&mut world);
+    terminal.runs("pushrail destinations update hook --rate-limit 5");
+
+    let job = terminal.runs("pushrail deliveries replay --since 1h --destination hook -o name");
+
+    job_is(&world, &job, "the job takes some", |job| job.taken >= 20).await;
+    let counts = world
+        .api()
+        .destination("acme", "hook")
+        .await
+        .unwrap()
+        .counts
+        .unwrap();
+    assert!(counts.scheduled <= 10, "{counts:?}");
 }

@@ -175,13 +175,19 @@ impl HttpKind for Configured {
                 headers.insert(name, header(&headers::encoded(value))?);
             }
         }
+        let (mut method, mut url) = (&self.method, &self.url);
+        if let Some(overrides) = dispatch.overrides {
+            headers.extend(overrides.headers.clone());
+            method = overrides.method.as_ref().unwrap_or(method);
+            url = overrides.url.as_ref().unwrap_or(url);
+        }
         headers.insert(CONTENT_TYPE, header(dispatch.content_type)?);
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
         self.signatures
             .sign(&mut headers, &dispatch.event_id, timestamp, &dispatch.body)?;
         Ok(Request {
-            method: self.method.clone(),
-            url: self.url.clone(),
+            method: method.clone(),
+            url: url.clone(),
             headers,
             body: dispatch.body.clone(),
         })

@@ -108,6 +108,7 @@ async fn replay(client: &Client, tenant: &str, deliveries: &[String]) -> Result<
         tenant: tenant.to_owned(),
         deliveries: deliveries.to_vec(),
         request_id: random_id("order"),
+        retransform: false,
     };
     let results = client.replay_dead_letters(request).await?.results;
     let taken = results

@@ -4,10 +4,14 @@
 pub(crate) mod dead_letters;
 pub(crate) mod destination_test;
 pub(crate) mod error;
+pub(crate) mod expunge;
+pub(crate) mod filters;
 pub(crate) mod follow;
 pub(crate) mod log;
 pub(crate) mod pack;
 pub(crate) mod prepare;
+pub(crate) mod preview;
+pub(crate) mod private;
 pub(crate) mod publish;
 pub(crate) mod query;
 pub(crate) mod quotas;
@@ -28,6 +32,7 @@ use crate::api::destination_test::DestinationTester;
 use crate::api::quotas::Quotas;
 use crate::api::routing::RoutingTables;
 use crate::keyring::Keyring;
+use crate::scripts::Scripts;
 
 /// The configured limits of the API.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,6 +51,7 @@ struct Inner {
     replica: Replica,
     net: Net,
     keyring: Arc<Keyring>,
+    scripts: Scripts,
     limits: ApiLimits,
     tester: DestinationTester,
     routing: RoutingTables,
@@ -64,6 +70,7 @@ impl Api {
         keyring: Arc<Keyring>,
         limits: ApiLimits,
         tester: DestinationTester,
+        scripts: Scripts,
     ) -> Self {
         let inner = Inner {
             replica,
@@ -71,6 +78,7 @@ impl Api {
             keyring,
             limits,
             tester,
+            scripts,
             routing: RoutingTables::default(),
             quotas: Quotas::default(),
             hash_key: OnceLock::new(),
@@ -135,6 +143,8 @@ impl Api {
             quotas: &self.inner.quotas,
             hash_key: &self.inner.hash_key,
             are_notices,
+            scripts: &self.inner.scripts,
+            keyring: &self.inner.keyring,
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Converts between the model and the API's messages. Every `match` is exhaustive, so that a new variant of the
 //! model needs a conversion here.
 
+mod attempt;
 pub(crate) mod destination;
 pub(crate) mod health;
 
@@ -11,19 +12,20 @@ use pushrail_adapters::payload;
 use pushrail_adapters::shown::Head;
 use pushrail_api::v1;
 use pushrail_model::api_key::Role;
-use pushrail_model::attempt::{AttemptRecord, Refusal as RefusedBatch};
 use pushrail_model::delivery::{Delivery, DeliveryState, NEVER};
 use pushrail_model::event::Event;
-use pushrail_model::ids::{AttemptId, DeliveryId, EventId, EventSeq, TenantId};
-use pushrail_model::outcome::{Cause, FailureClass, Outcome};
+use pushrail_model::ids::{DeliveryId, TenantId};
+use pushrail_model::outcome::Cause;
+use pushrail_model::payload::Payload;
 use pushrail_model::quota::Quota;
 use pushrail_model::retention::Retention;
 use pushrail_model::time::{self, Span};
-use pushrail_model::verdict::{DeathReason, Verdict};
+use pushrail_model::verdict::DeathReason;
 use pushrail_raft::view::Freshness;
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::api::error::{ApiError, FieldError};
+pub(crate) use crate::convert::attempt::{attempt, failure};
 
 /// Parses the requested freshness.
 pub(crate) fn freshness(consistency: Option<&v1::Consistency>) -> Result<Freshness, ApiError> {
@@ -61,6 +63,12 @@ pub(crate) fn moment(moment: time::Timestamp) -> Option<Timestamp> {
         seconds: i64::try_from(moment.0 / 1_000_000).unwrap_or(i64::MAX),
         nanos: i32::try_from(moment.0 % 1_000_000).unwrap_or_default() * 1000,
     })
+}
+
+/// Writes a time as RFC 3339, in UTC.
+pub(crate) fn rfc3339(at: time::Timestamp) -> String {
+    let micros = i64::try_from(at.0).unwrap_or(i64::MAX);
+    jiff::Timestamp::from_microsecond(micros).map_or_else(|_| at.0.to_string(), |at| at.to_string())
 }
 
 /// Converts a time in a request; times before 1970 become 1970.
@@ -117,6 +125,15 @@ pub(crate) fn retention_of(retention: Option<&v1::Retention>) -> Retention {
     }
 }
 
+/// A payload as callers get it: a sealed one stays sealed. `None`: it cannot be unpacked.
+pub(crate) fn payload(kept: &Payload) -> Option<bytes::Bytes> {
+    // One that has gone keeps its length on record.
+    match kept.is_sealed() || kept.bytes.is_empty() {
+        true => Some(kept.bytes.clone()),
+        false => payload::open(kept).ok(),
+    }
+}
+
 /// Converts an event.
 pub(crate) fn event(tenant: &TenantId, event: &Event, payload: bytes::Bytes) -> v1::Event {
     let key = event.new.idempotency.as_ref();
@@ -129,6 +146,7 @@ pub(crate) fn event(tenant: &TenantId, event: &Event, payload: bytes::Bytes) -> 
         idempotency_key: key.map(|key| key.key.clone()).unwrap_or_default(),
         accepted: moment(event.accepted),
         door_node: event.new.received_by.0,
+        sealed: event.new.payload.is_sealed(),
         payload_dropped: event.stripped.and_then(moment),
         attributes: event.new.details.attributes.clone(),
         ordering_key: event.new.details.ordering_key.clone(),
@@ -257,121 +275,8 @@ pub(crate) fn cause(cause: Cause) -> v1::Cause {
         Cause::TooLarge => v1::Cause::TooLarge,
         Cause::FailedWithBatch => v1::Cause::Bystander,
         Cause::Expired => v1::Cause::Expired,
+        Cause::Script => v1::Cause::Script,
         Cause::Unknown => v1::Cause::Unknown,
-    }
-}
-
-/// Converts an attempt, with at most `excerpt_bytes_max` of the response.
-pub(crate) fn attempt(
-    record: &AttemptRecord,
-    id: DeliveryId,
-    destination: &str,
-    excerpt_bytes_max: usize,
-) -> v1::Attempt {
-    let attempt = &record.attempt;
-    let observed = &attempt.observed;
-    let excerpt = observed
-        .excerpt
-        .slice(..observed.excerpt.len().min(excerpt_bytes_max));
-    let attempt_id = AttemptId {
-        delivery: id,
-        run: attempt.run,
-        number: attempt.number,
-        epoch: attempt.epoch,
-    };
-    v1::Attempt {
-        attempt: attempt_id.to_string(),
-        delivery: id.to_string(),
-        event: id.event.to_string(),
-        destination: destination.to_owned(),
-        run: attempt.run.0,
-        number: attempt.number.0,
-        epoch: attempt.epoch.0,
-        node: attempt.node.0,
-        started: moment(attempt.start),
-        took: span(attempt.took),
-        failure: failure(&attempt.outcome),
-        status: observed.status.map(u32::from),
-        detail: observed.detail.clone(),
-        excerpt_cut: observed.excerpt_cut || excerpt.len() < observed.excerpt.len(),
-        excerpt,
-        retry_after: observed.retry_after.and_then(span),
-        remote: observed.remote.clone(),
-        verdict: Some(verdict(attempt.verdict)),
-        recorded: moment(record.recorded),
-        effective: record.effective,
-        next_due: record.next_due.and_then(moment),
-        exchange: attempt.exchange.map(|exchange| v1::Exchange {
-            first_attempt: AttemptId {
-                delivery: sibling(id, exchange.first, exchange.place),
-                run: exchange.run,
-                number: exchange.number,
-                epoch: attempt.epoch,
-            }
-            .to_string(),
-            events: exchange.events,
-            bytes: exchange.bytes,
-        }),
-        refusals: attempt.refusals.iter().map(|one| refused(one, id)).collect(),
-        sent_payload: attempt.sent.as_ref().and_then(|sent| payload::open(sent).ok()),
-    }
-}
-
-fn refused(refusal: &RefusedBatch, id: DeliveryId) -> v1::Refusal {
-    let observed = &refusal.observed;
-    v1::Refusal {
-        first_delivery: sibling(id, refusal.first, refusal.place).to_string(),
-        started: moment(refusal.start),
-        took: span(refusal.took),
-        events: refusal.events,
-        failure: failure(&Outcome::Failed(refusal.failure.clone())),
-        status: observed.status.map(u32::from),
-        detail: observed.detail.clone(),
-        excerpt: observed.excerpt.clone(),
-        excerpt_cut: observed.excerpt_cut,
-    }
-}
-
-/// Returns the id of another delivery in the same batch.
-fn sibling(id: DeliveryId, seq: EventSeq, place: u16) -> DeliveryId {
-    DeliveryId {
-        event: EventId { seq, ..id.event },
-        place,
-    }
-}
-
-/// Converts a failure; `None` if the event was delivered.
-pub(crate) fn failure(outcome: &Outcome) -> Option<v1::Failure> {
-    let Outcome::Failed(failure) = outcome else {
-        return None;
-    };
-    let class = match failure.class {
-        FailureClass::Transient => v1::FailureClass::Transient,
-        FailureClass::Permanent => v1::FailureClass::Permanent,
-    };
-    Some(v1::Failure {
-        class: i32::from(class),
-        cause: i32::from(cause(failure.cause)),
-        why: failure.why.clone(),
-        disables_destination: failure.disables,
-    })
-}
-
-fn verdict(verdict: Verdict) -> v1::Verdict {
-    let verdict = match verdict {
-        Verdict::Settle => v1::verdict::Verdict::Settle(v1::verdict::Settle {}),
-        Verdict::Retry {
-            after, retries_max, ..
-        } => v1::verdict::Verdict::Retry(v1::verdict::Retry {
-            after: span(after),
-            retries_max,
-        }),
-        Verdict::DeadLetter(reason) => v1::verdict::Verdict::Bury(v1::verdict::Bury {
-            reason: i32::from(death(reason)),
-        }),
-    };
-    v1::Verdict {
-        verdict: Some(verdict),
     }
 }
 

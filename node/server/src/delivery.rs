@@ -24,6 +24,7 @@ use crate::delivery::launch::Launcher;
 use crate::delivery::link_cache::LinkCache;
 use crate::delivery::message::{Message, Shutdown};
 use crate::delivery::queue::{Bounds, Queue};
+use crate::scripts::Scripts;
 use crate::telemetry::chain;
 
 mod attempt;
@@ -36,11 +37,13 @@ mod inspect;
 mod launch;
 pub(crate) mod link_cache;
 mod message;
+mod outgoing;
 mod owned_shards;
 pub(crate) mod pace;
 mod queue;
 mod recorder;
 mod round_robin;
+mod sealing;
 mod unrecorded;
 mod verdict;
 
@@ -79,6 +82,7 @@ impl Delivery {
         node: NodeId,
         replica: Replica,
         links: LinkCache,
+        scripts: Scripts,
         config: &DeliveryConfig,
         supervisor: &Supervisor,
     ) -> io::Result<Self> {
@@ -92,6 +96,8 @@ impl Delivery {
         let context = AttemptContext {
             node,
             replica,
+            scripts,
+            keyring: Arc::clone(&links.keyring),
             attempt_timeout: config.attempt_timeout,
         };
         let bounds = Bounds {

@@ -104,9 +104,29 @@ fn count_credentials(view: &dyn Read, keyring: &Keyring) -> Result<u64, StoreErr
             break;
         }
     }
+    counts[SealState::Retiring as usize] += retiring_event_keys(view, keyring)?;
     keyring.set_conflict(conflict);
     for seal_state in SealState::ALL {
         gauge!(names::CREDENTIALS, "state" => seal_state.name()).set(counts[seal_state as usize] as f64);
     }
     Ok(counts[SealState::Locked as usize])
+}
+
+/// Counts keys of private events under a retiring key, up to the first page that has some: 0 says that it may go.
+fn retiring_event_keys(view: &dyn Read, keyring: &Keyring) -> Result<u64, StoreError> {
+    if !keyring.is_rotating() {
+        return Ok(0);
+    }
+    let mut after = None;
+    loop {
+        let mut keys = query::working_keys::list(view, after.as_ref(), PAGE)?;
+        let retiring = keys
+            .iter()
+            .filter(|key| keyring.seal_state(&key.sealed) == SealState::Retiring)
+            .count();
+        after = keys.pop();
+        if retiring > 0 || after.is_none() {
+            return Ok(retiring as u64);
+        }
+    }
 }

@@ -18,6 +18,7 @@ use crate::config::CredentialsConfig;
 use crate::keyring::key::{Key, id_of, read};
 use crate::text_file;
 
+mod event_keys;
 mod key;
 
 /// First byte of a sealed credential; no JSON object begins with it.
@@ -211,6 +212,10 @@ impl Keyring {
         destination: &DestinationId,
         plain: &[u8],
     ) -> Result<Bytes, Locked> {
+        self.seal_for(&owner(tenant, destination), plain)
+    }
+
+    fn seal_for(&self, owner: &[u8], plain: &[u8]) -> Result<Bytes, Locked> {
         let conflict = self.conflict.load(Ordering::Acquire);
         let Some(key) = self.keys.first() else {
             return match conflict {
@@ -224,7 +229,7 @@ impl Keyring {
         let nonce: [u8; NONCE_BYTES] = rand::random();
         let payload = Payload {
             msg: plain,
-            aad: &bound_to(tenant, destination, &key.name),
+            aad: &bound_to(owner, &key.name),
         };
         let sealed = key
             .cipher
@@ -246,6 +251,10 @@ impl Keyring {
         destination: &DestinationId,
         stored: &Bytes,
     ) -> Result<Bytes, Locked> {
+        self.open_for(&owner(tenant, destination), stored)
+    }
+
+    fn open_for(&self, owner: &[u8], stored: &Bytes) -> Result<Bytes, Locked> {
         if !is_sealed(stored) {
             return Ok(stored.clone());
         }
@@ -261,7 +270,7 @@ impl Keyring {
         };
         let payload = Payload {
             msg: sealed,
-            aad: &bound_to(tenant, destination, name),
+            aad: &bound_to(owner, name),
         };
         match key.cipher.decrypt(&XNonce::from(nonce), payload) {
             Ok(plain) => Ok(plain.into()),
@@ -337,14 +346,17 @@ fn parts(stored: &Bytes) -> Option<(&str, [u8; NONCE_BYTES], &[u8])> {
 
 /// The data that a sealed credential is bound to, so that it cannot be moved to another destination. Names hold no
 /// zero byte.
-fn bound_to(tenant: &TenantId, destination: &DestinationId, key: &str) -> Vec<u8> {
+fn owner(tenant: &TenantId, destination: &DestinationId) -> Vec<u8> {
     let parts = [
         DOMAIN,
         tenant.as_str().as_bytes(),
         destination.as_str().as_bytes(),
-        key.as_bytes(),
     ];
     parts.join(&0)
+}
+
+fn bound_to(owner: &[u8], key: &str) -> Vec<u8> {
+    [owner, key.as_bytes()].join(&0)
 }
 
 /// Warns if other users can read the keys.

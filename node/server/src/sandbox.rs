@@ -238,6 +238,7 @@ fn config(directory: &Directory, number: usize, ports: &NodePorts) -> Result<Con
     config.http_listen = loopback(ports.http);
     // The receiver is on this machine.
     config.delivery.allowed_networks = vec![ipnet::Ipv4Net::new_assert([127, 0, 0, 0].into(), 8).into()];
+    config.credentials.keys_file = Some(directory.keys_file()?);
     config.shutdown.limit = Duration::from_secs(5);
     Ok(config)
 }

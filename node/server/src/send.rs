@@ -81,6 +81,7 @@ mod tests {
             details: Box::leak(Box::default()),
             created: Timestamp(1),
             now: Timestamp(2),
+            overrides: None,
         }
     }
 

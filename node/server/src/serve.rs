@@ -33,6 +33,7 @@ use crate::http::{self, Health};
 use crate::http_api;
 use crate::keyring::{Keyring, KeyringError};
 use crate::readiness::Readiness;
+use crate::scripts::Scripts;
 use crate::serve::listener::{Listener, listen, serve_api, serve_http};
 use crate::shards::balancer;
 use crate::telemetry::{self, chain};
@@ -148,10 +149,12 @@ pub async fn start(config: Config, environment: Environment) -> Result<Running, 
     )
     .await?;
     let supervisor = Supervisor::default();
+    let scripts = Scripts::default();
     let delivery = Delivery::start(
         config.node_id,
         replica.clone(),
         LinkCache::new(net.clone(), Arc::clone(&keyring)),
+        scripts.clone(),
         &config.delivery,
         &supervisor,
     )
@@ -163,7 +166,7 @@ pub async fn start(config: Config, environment: Environment) -> Result<Running, 
         payload_bytes_max: config.publish.payload_bytes_max,
     };
     let tester = DestinationTester::new(config.delivery.attempt_timeout);
-    let api = Api::new(replica.clone(), net, keyring, limits, tester);
+    let api = Api::new(replica.clone(), net, keyring, limits, tester, scripts);
     let notices = notices::run(api.clone(), config.notices.tenant.clone());
     background.push(tokio::spawn(supervisor.fallible_task("notices", notices)));
     let guard = Guard::new(

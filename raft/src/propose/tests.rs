@@ -105,6 +105,7 @@ fn command() -> Command {
         request_id: "r1".to_owned(),
         retention: Default::default(),
         actor: None,
+        recipients: Vec::new(),
     })
 }
 
@@ -286,6 +287,7 @@ async fn a_command_larger_than_an_entry_is_refused_at_the_door() {
         request_id: "r1".to_owned(),
         retention: Default::default(),
         actor: None,
+        recipients: Vec::new(),
     });
 
     let error = world

@@ -198,6 +198,7 @@ pub(crate) fn tenant(id: &str) -> Command {
         request_id: format!("make-{id}"),
         retention: Default::default(),
         actor: None,
+        recipients: Vec::new(),
     })
 }
 

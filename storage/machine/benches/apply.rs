@@ -195,6 +195,7 @@ fn set_up(log: &mut Log) -> Tenant {
         retention: Default::default(),
         quota: Default::default(),
         actor: None,
+        recipients: Vec::new(),
     }));
     log.apply(Command::PutDestination(PutDestination {
         tenant: "acme".parse().unwrap(),
@@ -217,6 +218,7 @@ fn set_up(log: &mut Log) -> Tenant {
         destination: "hook".parse().unwrap(),
         request_id,
         actor: None,
+        filter: String::new(),
     }));
     let partition = Partition::of(&"acme".parse().unwrap());
     log.apply(Command::AssignShards(AssignShards {
@@ -258,6 +260,8 @@ fn event(tenant: &Tenant, sort: Sort, number: usize) -> NewEvent {
             attributes: (sort == Sort::Found).then_some(order).into_iter().collect(),
             ..Details::default()
         },
+        filter_errors: Vec::new(),
+        working_key: None,
     }
 }
 
@@ -269,7 +273,8 @@ fn attempt(partition: Partition, tenant: &Tenant, seq: EventSeq, at: u64, sort: 
     Attempt {
         exchange: None,
         refusals: Vec::new(),
-        sent: None,
+        transformed_by: None,
+        transformed: None,
         delivery: DeliveryKey {
             partition,
             tenant: tenant.number,

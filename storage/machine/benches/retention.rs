@@ -267,6 +267,7 @@ fn set_up(log: &mut Log) -> Vec<Tenant> {
                 dead_letters: kept,
                 idempotency_keys: Some(limits::IDEMPOTENCY_WINDOW_MAX),
             },
+            recipients: Vec::new(),
         }));
         log.apply(Command::PutDestination(PutDestination {
             tenant: id.parse().unwrap(),
@@ -289,6 +290,7 @@ fn set_up(log: &mut Log) -> Vec<Tenant> {
             destination: "hook".parse().unwrap(),
             request_id: "r1".to_owned(),
             actor: None,
+            filter: String::new(),
         }));
     }
     query::config::tenants(&log.store.view(), None, TENANTS).unwrap()
@@ -331,6 +333,8 @@ fn event(tenant: &Tenant, entry: u64, place: usize) -> NewEvent {
         destinations: vec![DestinationNo(1)],
         received_by: NodeId(1),
         details: Default::default(),
+        filter_errors: Vec::new(),
+        working_key: None,
     }
 }
 
@@ -349,7 +353,8 @@ fn attempt(partition: Partition, tenant: &Tenant, seq: EventSeq, start: Timestam
     Attempt {
         exchange: None,
         refusals: Vec::new(),
-        sent: None,
+        transformed_by: None,
+        transformed: None,
         delivery: DeliveryKey {
             partition,
             tenant: tenant.number,

@@ -1,4 +1,4 @@
-//! The attempt log: its only writer. Every attempt that happened is on record once, whatever its verdict moved.
+//! The attempt log: its only writer, but for `expunge`. Every attempt that happened is on record once, whatever its verdict moved.
 
 use pushrail_model::attempt::Attempt;
 use pushrail_model::delivery::{AttemptMark, Delivery};
@@ -8,7 +8,7 @@ use pushrail_model::time::Timestamp;
 
 use crate::codec::encode_attempt_record;
 use crate::context::Context;
-use crate::keys::{AttemptKey, FailedAttemptKey, Key};
+use crate::keys::{AttemptKey, FailedAttemptKey, Key, TransformedKey};
 use crate::store::{Read, StoreError};
 use crate::tables;
 
@@ -48,10 +48,15 @@ pub(crate) fn record(
     if delivery.marks.len() >= limits::ATTEMPT_MARKS_MAX {
         delivery.marks.remove(0);
     }
-    delivery.marks.push(AttemptMark {
-        start: attempt.start,
-        run: attempt.run,
-        number: attempt.number,
-        epoch: attempt.epoch,
-    });
+    delivery.marks.push(attempt.mark());
+    if let Some(transformed) = &attempt.transformed {
+        tables::put(
+            context.txn,
+            &TransformedKey::of(&attempt.delivery, &attempt.mark()),
+            transformed,
+        );
+        if attempt.run == delivery.run {
+            delivery.transformed_by.get_or_insert(attempt.mark());
+        }
+    }
 }

@@ -91,6 +91,7 @@ fn state(state: &ObjectState) -> Object {
             description,
             retention,
             quota,
+            recipients,
         } => {
             let Retention {
                 attempts,
@@ -110,11 +111,17 @@ fn state(state: &ObjectState) -> Object {
             limits.number("bytes_per_second", quota.bytes_per_second);
             limits.number("deliveries_waiting", quota.deliveries_waiting);
             object.object("quota", limits);
+            object.texts("recipients", recipients.iter().cloned());
         }
         ObjectState::Destination { spec, state } => destination(&mut object, spec, state),
-        ObjectState::Route { pattern, destination } => {
+        ObjectState::Route {
+            pattern,
+            destination,
+            filter,
+        } => {
             object.text("pattern", &pattern.to_string());
             object.text("destination", destination.as_str());
+            object.text("filter", filter);
         }
         ObjectState::Job {
             kind,
@@ -124,6 +131,7 @@ fn state(state: &ObjectState) -> Object {
             taken,
             passed,
             window,
+            retransform,
         } => {
             object.text("kind", &name::<proto::JobKind>(kind.to_field(), "JOB_KIND_"));
             if let Some(cause) = cause {
@@ -133,6 +141,9 @@ fn state(state: &ObjectState) -> Object {
             object.number("total", total.unwrap_or_default());
             object.number("taken", *taken);
             object.number("passed", *passed);
+            if *retransform {
+                object.text("retransform", "true");
+            }
             if let Some(window) = window {
                 object.text("since", &moment(window.since));
                 if window.until < Timestamp::MAX {
@@ -181,6 +192,7 @@ fn destination(object: &mut Object, spec: &DestinationSpec, state: &DestinationS
         rate_limit,
         hold_behind_dead,
         disable_after,
+        transform,
         description,
         labels,
     } = spec;
@@ -196,6 +208,7 @@ fn destination(object: &mut Object, spec: &DestinationSpec, state: &DestinationS
         object.number("disable_after", disable_after.0);
     }
     object.text("description", description);
+    object.text("transform", transform);
     let mut texts = Object::default();
     for (name, text) in labels {
         texts.text(name, text);
@@ -394,6 +407,7 @@ mod tests {
                 before: Some(ObjectState::Route {
                     pattern: "order.*".parse().unwrap(),
                     destination: "hook".parse().unwrap(),
+                    filter: String::new(),
                 }),
                 ..ChangeDetails::new(&"acme".parse().unwrap(), "all", Action::RouteRemoved)
             },

@@ -100,6 +100,7 @@ pub(crate) fn tenant(tenant: &Tenant) -> Option<ObjectState> {
         description: tenant.description.clone(),
         retention: tenant.retention,
         quota: tenant.quota,
+        recipients: tenant.recipients.clone(),
     })
 }
 
@@ -126,6 +127,7 @@ pub(crate) fn api_key(key: &ApiKey) -> Option<ObjectState> {
 pub(crate) fn route(route: &Route) -> Option<ObjectState> {
     Some(ObjectState::Route {
         pattern: route.pattern.clone(),
+        filter: route.filter.clone(),
         destination: route.destination_id.clone(),
     })
 }

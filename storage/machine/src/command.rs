@@ -3,6 +3,7 @@
 //! Invariant: a rejected command has written nothing; handlers check before they write.
 
 mod accept_events;
+mod advance_expunge;
 mod advance_job;
 mod assign_shards;
 mod batch;
@@ -17,6 +18,8 @@ mod drop_events;
 mod drop_requests;
 mod drop_retained;
 mod expire_dead_letters;
+mod expunge_event;
+mod expunge_tenant;
 mod format;
 mod index_attempts;
 mod init_cluster;
@@ -33,6 +36,7 @@ mod remove_destination;
 mod remove_route;
 mod remove_tenant;
 mod rewrap_credentials;
+mod rewrap_keys;
 mod rotate_credential;
 mod set_destination_state;
 mod set_job_state;
@@ -61,6 +65,7 @@ pub use crate::command::drop_requests::{Left, RequestRow};
 pub use crate::command::expire_dead_letters::LetterRef;
 pub use crate::command::init_cluster::InitCluster;
 pub use crate::command::rewrap_credentials::Rewrap;
+pub use crate::command::rewrap_keys::SealedKey;
 pub use crate::command::set_destination_state::WantedState;
 pub use crate::event_index::EventIndexRow;
 
@@ -182,4 +187,12 @@ commands! {
     set_job_state::SetJobState,
     /// A destination disabled at which nothing has arrived for days.
     disable_destination::DisableDestination,
+    /// The payload of an event erased.
+    expunge_event::ExpungeEvent,
+    /// The erasure of all payloads of a tenant begun.
+    expunge_tenant::ExpungeTenant,
+    /// A step of that.
+    advance_expunge::AdvanceExpunge,
+    /// Keys of private events sealed by another key of the ring.
+    rewrap_keys::RewrapKeys,
 }

@@ -4,6 +4,7 @@ mod change_chain;
 mod dead_letters;
 mod index;
 mod ordering;
+mod payloads;
 mod settings;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -85,6 +86,7 @@ impl Check {
         self.events(read)?;
         self.attempts(read)?;
         ordering::check(self, read)?;
+        payloads::check(self, read)?;
         index::events(self, read)?;
         index::attempts(self, read)?;
         change_chain::chains(self, read)?;
@@ -269,7 +271,7 @@ impl Check {
             if let Some(retained) = retained {
                 let (named, chosen) = (&retained.destinations, &event.new.destinations);
                 let all = named.len() == chosen.len() && chosen.iter().all(|number| named.contains(number));
-                self.expect(all && retained.stripped == event.stripped.is_some(), || {
+                self.expect(all && (!retained.stripped || event.stripped.is_some()), || {
                     format!("{key:?} is retained as {retained:?}, and is not so")
                 });
             }

@@ -110,6 +110,7 @@ fn object(job: &Job) -> ObjectState {
         taken: job.taken,
         passed: job.passed,
         window: job.window,
+        retransform: job.retransform,
     }
 }
 

@@ -360,6 +360,30 @@ key!(
     /// How far the indexes reach back.
     Meta, IndexReachKey {} tag 60
 );
+key!(
+    /// What a transform returned, by the attempt that ran it.
+    Transformed, TransformedKey {
+        partition: Partition,
+        tenant: TenantNo,
+        seq: EventSeq,
+        destination: DestinationNo,
+        run: Run,
+        number: AttemptNumber,
+        epoch: Epoch,
+    }
+);
+key!(
+    /// The key to a private event.
+    WorkingKeys, HeldKeyKey { partition: Partition, tenant: TenantNo, seq: EventSeq }
+);
+key!(
+    /// The last entry that erased rows of one type.
+    Meta, ErasureKey { what: u8 } tag 70
+);
+key!(
+    /// The latest erasure of a tenant's payloads.
+    Meta, ExpungeKey { partition: Partition, tenant: TenantNo } tag 71
+);
 
 #[cfg(test)]
 mod tests;

@@ -5,7 +5,7 @@
 
 use pushrail_model::attempt::Attempt;
 use pushrail_model::dead_letter::DeadLetter;
-use pushrail_model::delivery::{Delivery, DeliveryKey, DeliveryState, NEVER};
+use pushrail_model::delivery::{Content, Delivery, DeliveryKey, DeliveryState, NEVER};
 use pushrail_model::ids::Run;
 use pushrail_model::outcome::{Cause, Outcome};
 use pushrail_model::time::{Span, Timestamp};
@@ -16,6 +16,7 @@ use crate::keys::{CauseCountKey, DeadLetterKey, DueKey, Key};
 use crate::ordering;
 use crate::store::StoreError;
 use crate::tables::{self, damaged};
+use crate::working_keys;
 
 /// A delivery begins: due then, in its first run.
 pub(crate) fn begin(
@@ -25,6 +26,7 @@ pub(crate) fn begin(
     place: u16,
     due: Timestamp,
     order_group: Option<u64>,
+    content: Content,
 ) -> Result<(), StoreError> {
     let waits = match order_group {
         Some(group) => ordering::join(context, key, group)?,
@@ -43,7 +45,11 @@ pub(crate) fn begin(
         marks: Vec::new(),
         discarded_by: String::new(),
         order_group,
+        content,
+        transformed_by: None,
+        cancelled_by_transform: false,
     };
+    working_keys::count(context, key, &delivery, false)?;
     enter(context, target, key, &delivery);
     tables::put(context.txn, key, &delivery);
     Ok(())
@@ -143,7 +149,7 @@ pub(crate) fn expire(
     stand(context, target, key, delivery, state)
 }
 
-/// Its destination was removed: it ends as it is.
+/// Its destination was removed, or its transform said so: it ends as it is.
 pub(crate) fn cancel(
     context: &mut Context<'_, '_>,
     target: DestinationContext,
@@ -163,7 +169,8 @@ fn stand(
     state: DeliveryState,
 ) -> Result<(), StoreError> {
     leave(context, target, key, &delivery)?;
-    delivery.state = state;
+    let was_open = std::mem::replace(&mut delivery.state, state).is_open();
+    working_keys::count(context, key, &delivery, was_open)?;
     enter(context, target, key, &delivery);
     tables::put(context.txn, key, &delivery);
     match state {
@@ -214,9 +221,11 @@ pub(crate) fn run_again(
         Some(group) if !ordering::is_in(context.txn, key, group)? => ordering::join(context, key, group)?,
         Some(_) | None => false,
     };
+    let was_open = delivery.state.is_open();
     delivery.state = DeliveryState::Scheduled {
         due: if waits { NEVER } else { context.now },
     };
+    working_keys::count(context, key, &delivery, was_open)?;
     delivery.run = Run(delivery.run.0 + 1);
     delivery.attempts_made = 0;
     delivery.first_due = context.now;
@@ -227,7 +236,7 @@ pub(crate) fn run_again(
     Ok(())
 }
 
-/// Nothing moves, but it remembers an attempt that came late.
+/// Its state stays, but it remembers something: an attempt that came late, or that its payload is gone.
 pub(crate) fn remember(context: &mut Context<'_, '_>, key: &DeliveryKey, delivery: &Delivery) {
     tables::put(context.txn, key, delivery);
 }

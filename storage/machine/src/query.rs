@@ -12,6 +12,7 @@ pub mod delivery;
 pub mod due;
 pub mod event;
 pub mod events;
+pub mod expunges;
 pub mod health;
 pub mod jobs;
 pub mod members;
@@ -25,6 +26,7 @@ pub mod replays;
 pub mod requests;
 pub mod stats;
 pub mod upkeep;
+pub mod working_keys;
 
 use pushrail_model::time::Timestamp;
 

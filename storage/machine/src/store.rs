@@ -84,11 +84,15 @@ pub enum Table {
     FailedAttempts,
     /// day, partition, tenant, when, log index → the attempts that an entry recorded.
     AttemptsByRecord,
+    /// partition, tenant, seq, destination, run, number, epoch → what a transform returned.
+    Transformed,
+    /// partition, tenant, seq → the key to a private event, while a delivery of it is open.
+    WorkingKeys,
 }
 
 impl Table {
     /// All of them, in order.
-    pub const ALL: [Self; 38] = [
+    pub const ALL: [Self; 40] = [
         Self::Meta,
         Self::Tenants,
         Self::TenantNames,
@@ -127,6 +131,8 @@ impl Table {
         Self::EventIndex,
         Self::FailedAttempts,
         Self::AttemptsByRecord,
+        Self::Transformed,
+        Self::WorkingKeys,
     ];
 }
 

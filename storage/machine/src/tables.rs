@@ -6,6 +6,7 @@ pub(crate) mod change_heads;
 pub(crate) mod cluster;
 pub(crate) mod counts;
 pub(crate) mod events;
+pub(crate) mod expunges;
 pub(crate) mod idempotency;
 pub(crate) mod index_reach;
 pub(crate) mod names;
@@ -15,6 +16,7 @@ pub(crate) mod removed;
 pub(crate) mod requests;
 pub(crate) mod retained;
 pub(crate) mod sessions;
+pub(crate) mod transformed;
 
 use std::fmt::Write;
 use std::ops::ControlFlow;

@@ -1,10 +1,10 @@
 //! One try of a delivery, as the owner reports it and as the attempt log keeps it.
 
-use crate::delivery::DeliveryKey;
+use crate::delivery::{AttemptMark, DeliveryKey};
 use crate::event::EventType;
 use crate::ids::{AttemptNumber, Epoch, EventSeq, NodeId, Run};
 use crate::outcome::{Failure, Observed, Outcome};
-use crate::payload::Payload;
+use crate::payload::Transformed;
 use crate::time::{Span, Timestamp};
 use crate::verdict::Verdict;
 
@@ -75,8 +75,28 @@ pub struct Attempt {
     pub exchange: Option<Exchange>,
     /// Batches that were refused before it with this event in them, oldest first: they used up no attempt.
     pub refusals: Vec<Refusal>,
-    /// The payload as it was sent; `None`: as it was published.
-    pub sent: Option<Payload>,
+    /// The attempt that ran the transform whose result this one sent; `None`: it sent the event as it was published.
+    pub transformed_by: Option<AttemptMark>,
+    /// That result, where this attempt ran the transform. It is stored once, apart from the record.
+    pub transformed: Option<Transformed>,
+}
+
+impl Attempt {
+    /// What its delivery remembers it by.
+    pub fn mark(&self) -> AttemptMark {
+        AttemptMark {
+            start: self.start,
+            run: self.run,
+            number: self.number,
+            epoch: self.epoch,
+        }
+    }
+
+    /// What was seen on the wire, also of the batches that were refused before.
+    pub fn observations(&mut self) -> impl Iterator<Item = &mut Observed> {
+        let refused = self.refusals.iter_mut().map(|refusal| &mut refusal.observed);
+        refused.chain([&mut self.observed])
+    }
 }
 
 /// An attempt in the log.

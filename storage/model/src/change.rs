@@ -86,6 +86,14 @@ pub enum Action {
     JobPaused,
     /// A job that was stopped goes on.
     JobResumed,
+    /// Chosen deliveries were started again, with their destination's present transform.
+    DeliveriesRetransformed,
+    /// The payload of an event was erased.
+    EventExpunged,
+    /// All payloads of a tenant are being erased.
+    ExpungeStarted,
+    /// All payloads of a tenant were erased.
+    ExpungeDone,
 }
 
 /// How an object stood, without its credential.
@@ -99,6 +107,8 @@ pub enum ObjectState {
         retention: Retention,
         /// How much it may publish.
         quota: Quota,
+        /// For whom the payloads of new events are sealed; none: they are not.
+        recipients: Vec<String>,
     },
     /// A destination.
     Destination {
@@ -113,6 +123,8 @@ pub enum ObjectState {
         pattern: Pattern,
         /// To which destination.
         destination: DestinationId,
+        /// Its filter; empty: none.
+        filter: String,
     },
     /// A job.
     Job {
@@ -130,6 +142,8 @@ pub enum ObjectState {
         passed: u64,
         /// Which deliveries it replays; `None`: dead letters.
         window: Option<JobWindow>,
+        /// Whether deliveries run their destination's present transform, instead of sending the same again.
+        retransform: bool,
     },
     /// A member of the cluster.
     Member {
@@ -145,7 +159,7 @@ pub enum ObjectState {
 pub struct ChangeDetails {
     /// Whose; [`TenantId::none`]: the cluster's.
     pub tenant: TenantId,
-    /// The destination, route or member; empty where it was the tenant itself, or several destinations.
+    /// The destination, route, event or member; empty where it was the tenant itself, or several destinations.
     pub object: String,
     /// What was done.
     pub action: Action,

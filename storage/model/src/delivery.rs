@@ -55,11 +55,29 @@ pub enum DeliveryState {
         /// In the state's time.
         at: Timestamp,
     },
-    /// Its destination was removed before it was delivered.
+    /// Its destination was removed before it was delivered, or its transform cancelled it.
     Cancelled {
         /// In the state's time.
         at: Timestamp,
     },
+}
+
+impl DeliveryState {
+    /// Whether it still needs its event's payload: it is scheduled or dead.
+    pub fn is_open(self) -> bool {
+        matches!(self, Self::Scheduled { .. } | Self::Dead { .. })
+    }
+}
+
+/// How the payload of a delivery's event is kept.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Content {
+    /// Readable.
+    Plain,
+    /// Sealed; the cluster has its key while a delivery is open.
+    Sealed,
+    /// Erased on request.
+    Expunged,
 }
 
 /// Remembers an attempt, so that its record is found without an index.
@@ -98,4 +116,10 @@ pub struct Delivery {
     pub discarded_by: String,
     /// The group that it shares with others of its event's ordering key; `None`: it has no such key.
     pub order_group: Option<u64>,
+    /// How its event's payload is kept.
+    pub content: Content,
+    /// The attempt that ran its transform; retries and replays send the same. `None`: none has run.
+    pub transformed_by: Option<AttemptMark>,
+    /// Whether it is cancelled because its transform said so.
+    pub cancelled_by_transform: bool,
 }

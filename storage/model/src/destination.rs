@@ -59,6 +59,8 @@ pub struct DestinationSpec {
     pub hold_behind_dead: bool,
     /// After how long without a delivery it is disabled; zero: never; `None`: [`limits::DISABLE_AFTER`].
     pub disable_after: Option<Span>,
+    /// JavaScript that makes what is sent out of an event; empty: none.
+    pub transform: String,
     /// For people.
     pub description: String,
     /// Short texts by name, to find it by.
@@ -76,6 +78,7 @@ impl Default for DestinationSpec {
             rate_limit: 0,
             hold_behind_dead: false,
             disable_after: None,
+            transform: String::new(),
             description: String::new(),
             labels: BTreeMap::new(),
         }
@@ -88,7 +91,8 @@ impl DestinationSpec {
         let is_plain = self.labels.is_empty()
             && self.rate_limit == 0
             && !self.hold_behind_dead
-            && self.disable_after.is_none();
+            && self.disable_after.is_none()
+            && self.transform.is_empty();
         if self.kind == "webhook" && is_plain {
             format::FIRST
         } else {

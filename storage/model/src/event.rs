@@ -6,8 +6,8 @@ use std::str::FromStr;
 
 use crate::ids::{DestinationNo, EventId, InvalidId, LogIndex, NodeId, TenantNo};
 use crate::limits;
-use crate::payload::Payload;
-use crate::route::RoutingDecision;
+use crate::payload::{Payload, WorkingKey};
+use crate::route::{DecisionReason, RoutingDecision};
 use crate::time::Timestamp;
 
 /// An event's name, such as `order.paid`: segments of `[A-Za-z0-9_-]` with dots between.
@@ -96,6 +96,31 @@ pub struct NewEvent {
     pub received_by: NodeId,
     /// What the caller said of it beside type and payload.
     pub details: Details,
+    /// Why filters could not be evaluated: one for each such decision, in their order.
+    pub filter_errors: Vec<String>,
+    /// The key to a sealed payload. It is stored apart from the event.
+    pub working_key: Option<WorkingKey>,
+}
+
+impl NewEvent {
+    /// Each decision, with the error of its filter where that failed.
+    pub fn decisions_with_errors(&self) -> impl Iterator<Item = (&RoutingDecision, Option<&str>)> {
+        let mut errors = self.filter_errors.iter().map(String::as_str);
+        self.decisions.iter().map(move |decision| {
+            let failed = decision.reason == DecisionReason::FilterFailed;
+            (decision, failed.then(|| errors.next().unwrap_or_default()))
+        })
+    }
+
+    /// Why nobody knows whether it is meant for this destination: a filter failed, and no other route matched.
+    pub fn filter_error(&self, destination: DestinationNo) -> Option<&str> {
+        let own = || {
+            self.decisions_with_errors()
+                .filter(|(decision, _)| decision.destination == destination)
+        };
+        let matched = own().any(|(decision, _)| decision.reason == DecisionReason::Matched);
+        own().find_map(|(_, error)| error).filter(|_| !matched)
+    }
 }
 
 /// An event as it is kept.

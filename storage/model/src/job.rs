@@ -53,6 +53,8 @@ pub struct JobWindow {
     pub first: EventSeq,
     /// The first event beyond.
     pub end: EventSeq,
+    /// Also what a transform cancelled.
+    pub cancelled_too: bool,
 }
 
 /// A place among what a job goes through, in the order of the keys there: dead letters by their deaths, waiting
@@ -104,4 +106,6 @@ pub struct Job {
     pub window: Option<JobWindow>,
     /// Events a second at most; 0: as many as its destination keeps up with.
     pub rate: u32,
+    /// Whether deliveries run their destination's present transform, instead of sending the same again.
+    pub retransform: bool,
 }

@@ -187,3 +187,9 @@ pub const PAGE_MAX: usize = 1000;
 pub const LIST_PATTERNS_MAX: usize = 32;
 /// How long a list may wait for the next event: callers and what stands between take a longer silence for a lost connection.
 pub const LIST_WAIT_MAX: Span = Span::from_secs(30);
+/// Recipients of a tenant's private payloads: each costs a key exchange for every event.
+pub const RECIPIENTS_MAX: usize = 8;
+/// Keys of private events that one command seals anew.
+pub const COMMAND_KEYS_MAX: usize = 512;
+/// The newest events of a tenant that a filter or a transform is tried on.
+pub const PREVIEW_EVENTS: usize = 100;

@@ -38,6 +38,8 @@ pub enum Cause {
     FailedWithBatch,
     /// Its time was over before it was sent.
     Expired,
+    /// A filter or a transform failed; nothing was sent.
+    Script,
     /// None of these.
     Unknown,
 }
@@ -77,8 +79,20 @@ pub struct Observed {
     pub excerpt: Bytes,
     /// Whether the response went on.
     pub excerpt_cut: bool,
+    /// Whether the excerpt is sealed for the tenant's recipients.
+    pub excerpt_sealed: bool,
     /// How long the receiver asked to wait.
     pub retry_after: Option<Span>,
     /// The address that was dialled, where there was one.
     pub remote: String,
+}
+
+impl Observed {
+    /// Takes away what may repeat a payload; says whether there was any.
+    pub fn erase(&mut self) -> bool {
+        let had_any = !self.excerpt.is_empty() || !self.detail.is_empty();
+        (self.excerpt, self.detail) = (Bytes::new(), String::new());
+        (self.excerpt_cut, self.excerpt_sealed) = (false, false);
+        had_any
+    }
 }

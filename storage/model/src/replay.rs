@@ -57,4 +57,8 @@ pub enum ReplayAnswer {
     DestinationRemoved,
     /// The payload of its event is gone.
     PayloadGone,
+    /// Its event is private, and the cluster has its key no more.
+    KeyNeeded,
+    /// Its transform cancelled it, and was not to run again.
+    Cancelled,
 }

@@ -79,6 +79,8 @@ pub struct Route {
     pub number: RouteNo,
     /// Which event types.
     pub pattern: Pattern,
+    /// A JavaScript expression that must be true of an event; empty: none.
+    pub filter: String,
     /// To which destination.
     pub destination: DestinationNo,
     /// That destination's public id.
@@ -100,6 +102,10 @@ pub enum DecisionReason {
     AlreadyChosen,
     /// The pattern does not match the type.
     TypeDiffers,
+    /// The pattern matches, and the filter gave false.
+    FilterFalse,
+    /// The pattern matches, and the filter could not be evaluated: the delivery becomes a dead letter.
+    FilterFailed,
 }
 
 /// What one route decided about one event.

@@ -14,7 +14,7 @@ pub struct Tenant {
     pub number: TenantNo,
     /// For people.
     pub description: String,
-    /// Moves with every route, and with every destination made or removed: the log index of the last such change.
+    /// Moves with every route, with its recipients, and with every destination made or removed: the log index of the last such change.
     pub routing_revision: LogIndex,
     /// Above that of any tenant of its partition that was removed when made, one more with each change.
     pub version: u64,
@@ -37,6 +37,8 @@ pub struct Tenant {
     pub spent_version: u64,
     /// When it was removed, in the state's time: its row stays, since what it published may still be there.
     pub removed: Option<Timestamp>,
+    /// For whom the payloads of new events are sealed; none: they are not.
+    pub recipients: Vec<String>,
 }
 
 impl Tenant {

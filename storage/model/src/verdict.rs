@@ -29,4 +29,6 @@ pub enum Verdict {
     },
     /// Into the dead-letter queue.
     DeadLetter(DeathReason),
+    /// The transform cancelled the delivery. Nothing was sent, so no attempt goes on record.
+    Cancel,
 }

@@ -106,6 +106,8 @@ pub(crate) fn place(table: Table) -> (Family, u8) {
         Table::EventIndex => (Family::Queue, 60),
         Table::FailedAttempts => (Family::Attempts, 61),
         Table::AttemptsByRecord => (Family::Attempts, 70),
+        Table::Transformed => (Family::Events, 71),
+        Table::WorkingKeys => (Family::Queue, 72),
     }
 }
 

@@ -78,6 +78,7 @@ fn request_of(given: &str) -> String {
         details: Box::leak(Box::default()),
         created: Timestamp::ZERO,
         now: Timestamp(line("now").parse().unwrap()),
+        overrides: None,
     };
 
     let request = configured.request(&[dispatch]).unwrap();

@@ -55,6 +55,11 @@ calls! {
     /// Removes a tenant.
     delete_tenant = TenantsClient.delete(DeleteTenantRequest) -> DeleteTenantResponse,
         |request| named(&mut request.request_id);
+    /// Begins to erase a tenant's payloads.
+    expunge_tenant = TenantsClient.expunge(ExpungeTenantRequest) -> ExpungeTenantResponse,
+        |request| named(&mut request.request_id);
+    /// Returns how far that has come.
+    get_expunge = TenantsClient.get_expunge(GetExpungeRequest) -> GetExpungeResponse, |_| Repeat::Read;
     /// Lists tenants.
     list_tenants = TenantsClient.list(ListTenantsRequest) -> ListTenantsResponse, |_| Repeat::Read;
 
@@ -82,6 +87,9 @@ calls! {
     resume_destination = DestinationsClient.resume(ResumeDestinationRequest) -> ResumeDestinationResponse,
         |request| named(&mut request.request_id);
 
+    /// Tries a transform.
+    preview_transform = DestinationsClient.preview(PreviewTransformRequest) -> PreviewTransformResponse,
+        |_| Repeat::Read;
     /// Tests a destination. The client does not repeat the call: each test sends a request to the receiver.
     test_destination = DestinationsClient.test(TestDestinationRequest) -> TestDestinationResponse,
         |_| Repeat::Harmful;
@@ -95,6 +103,8 @@ calls! {
     /// Removes a route.
     delete_route = RoutesClient.delete(DeleteRouteRequest) -> DeleteRouteResponse,
         |request| named(&mut request.request_id);
+    /// Tries a route.
+    test_route = RoutesClient.test(TestRouteRequest) -> TestRouteResponse, |_| Repeat::Read;
     /// Returns a route.
     get_route = RoutesClient.get(GetRouteRequest) -> GetRouteResponse, |_| Repeat::Read;
     /// Lists a tenant's routes.
@@ -107,6 +117,8 @@ calls! {
     /// Explains an event.
     explain_event = EventsClient.explain(ExplainEventRequest) -> ExplainEventResponse, |_| Repeat::Read;
 
+    /// Erases an event's payload.
+    expunge_event = EventsClient.expunge(ExpungeEventRequest) -> ExpungeEventResponse, |_| Repeat::Harmless;
     /// Sends an event again.
     replay_event = EventsClient.replay(ReplayEventRequest) -> ReplayEventResponse,
         |request| named(&mut request.request_id);

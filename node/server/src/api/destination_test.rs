@@ -189,6 +189,7 @@ impl Api {
             details: &details,
             created: now,
             now,
+            overrides: None,
         };
         let request = link.show(std::slice::from_ref(&dispatch));
         let began = Instant::now();

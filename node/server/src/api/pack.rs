@@ -11,6 +11,8 @@ use pushrail_model::shard::Partition;
 
 /// Bytes of an event besides its payload and decisions: names, hashes, framing.
 const ENVELOPE_BYTES: usize = 512;
+/// Bytes of a private event's key with its recipients, at most.
+const WORKING_KEY_BYTES: usize = 640;
 /// Bytes of one routing decision.
 const DECISION_BYTES: usize = 12;
 
@@ -93,6 +95,8 @@ fn size(event: &NewEvent) -> usize {
             .map(|(name, value)| name.len() + value.len() + 8)
             .sum::<usize>()
         + event.decisions.len() * DECISION_BYTES
+        + event.filter_errors.iter().map(String::len).sum::<usize>()
+        + event.working_key.as_ref().map_or(0, |_| WORKING_KEY_BYTES)
         + ENVELOPE_BYTES
 }
 
@@ -119,6 +123,8 @@ mod tests {
             destinations: Vec::new(),
             received_by: NodeId(1),
             details: Default::default(),
+            filter_errors: Vec::new(),
+            working_key: None,
         }
     }
 

@@ -28,6 +28,8 @@ pub(crate) struct Prepared {
     pub(crate) tenant: TenantId,
     pub(crate) event_type: EventType,
     pub(crate) content_type: String,
+    /// The payload as it came.
+    pub(crate) plain: Bytes,
     pub(crate) payload: Payload,
     pub(crate) idempotency: Option<IdempotencyKey>,
     pub(crate) details: Details,
@@ -106,6 +108,7 @@ pub(crate) fn prepare(
         tenant,
         event_type,
         content_type,
+        plain: incoming.payload.clone(),
         payload: compress(incoming.payload),
         idempotency,
         details,
@@ -146,7 +149,7 @@ fn content_hash(
 }
 
 /// Compresses a payload if that saves at least an eighth.
-fn compress(plain: Bytes) -> Payload {
+pub(crate) fn compress(plain: Bytes) -> Payload {
     let plain_bytes = u32::try_from(plain.len()).unwrap_or(u32::MAX);
     let kept = |encoding, bytes| Payload {
         encoding,

@@ -1,4 +1,4 @@
-//! Publishes events: prepare, route, pack, propose. Repeats this for events whose tenant's routes changed
+//! Publishes events: prepare, filter, route, seal, pack, propose. Repeats this for events whose tenant's routes changed
 //! meanwhile, on a state that has the change.
 //!
 //! Invariant: an error says *not accepted* only if that is certain.
@@ -25,7 +25,10 @@ use crate::api::pack::{Packed, pack};
 use crate::api::prepare::{Prepared, prepare};
 use crate::api::query::check_format;
 use crate::api::quotas::Quotas;
-use crate::api::routing::{Routing, RoutingTables};
+use crate::api::routing::{Filtered, Routing, RoutingTables};
+use crate::api::{filters, private};
+use crate::keyring::Keyring;
+use crate::scripts::Scripts;
 
 /// How often an event is routed before publishing fails.
 const ROUNDS: usize = 3;
@@ -58,6 +61,8 @@ pub(crate) struct Publisher<'a, L> {
     pub(crate) routing: &'a RoutingTables,
     pub(crate) quotas: &'a Quotas,
     pub(crate) hash_key: &'a OnceLock<u64>,
+    pub(crate) scripts: &'a Scripts,
+    pub(crate) keyring: &'a Keyring,
     /// Whether these are notices of Pushrail itself: they use up no quota.
     pub(crate) are_notices: bool,
 }
@@ -118,15 +123,23 @@ impl<L: Log> Publisher<'_, L> {
         until: Instant,
     ) -> Option<LogIndex> {
         let tenants = self.tenants(waiting, until).await;
-        let mut events = Vec::with_capacity(waiting.len());
+        let (mut places, mut known) = (Vec::new(), Vec::new());
         for (place, prepared) in waiting {
             match tenants.get(&prepared.tenant) {
                 Some(Ok(routing)) => {
-                    let partition = Partition::of(&prepared.tenant);
-                    events.push((*place, partition, self.route(prepared, routing)));
+                    places.push(*place);
+                    known.push((prepared, routing.as_ref()));
                 }
                 Some(Err(error)) => set(results, *place, Err(error.clone())),
                 None => set(results, *place, Err(unknown_tenant(&prepared.tenant))),
+            }
+        }
+        let filtered = filters::evaluate(self.scripts, &known, self.are_notices, self.log.now(), until).await;
+        let mut events = Vec::with_capacity(known.len());
+        for ((place, (prepared, routing)), filtered) in places.into_iter().zip(known).zip(filtered) {
+            match filtered.and_then(|filtered| self.route(prepared, routing, filtered)) {
+                Ok(event) => events.push((place, Partition::of(&prepared.tenant), event)),
+                Err(error) => set(results, place, Err(error)),
             }
         }
         let packed = pack(events);
@@ -195,20 +208,34 @@ impl<L: Log> Publisher<'_, L> {
         found
     }
 
-    fn route(&self, prepared: &Prepared, routing: &Routing) -> NewEvent {
-        let routed = routing.decide(&prepared.event_type, self.are_notices);
-        NewEvent {
+    fn route(
+        &self,
+        prepared: &Prepared,
+        routing: &Routing,
+        filtered: Filtered,
+    ) -> Result<NewEvent, ApiError> {
+        let routed = routing.decide(&prepared.event_type, self.are_notices, filtered);
+        let (payload, working_key) = if routing.recipients.is_empty() {
+            (prepared.payload.clone(), None)
+        } else {
+            let tenant = (Partition::of(&prepared.tenant), routing.tenant);
+            let (payload, key) = private::seal(self.keyring, tenant, &routing.recipients, &prepared.plain)?;
+            (payload, Some(key).filter(|_| !routed.destinations.is_empty()))
+        };
+        Ok(NewEvent {
             tenant: routing.tenant,
             event_type: prepared.event_type.clone(),
             content_type: prepared.content_type.clone(),
-            payload: prepared.payload.clone(),
+            payload,
+            working_key,
+            filter_errors: routed.filter_errors,
             idempotency: prepared.idempotency.clone(),
             routing_revision: routing.revision,
             decisions: routed.decisions,
             destinations: routed.destinations,
             received_by: self.node,
             details: prepared.details.clone(),
-        }
+        })
     }
 
     async fn propose(

@@ -15,6 +15,9 @@ pub(crate) const NOTICES: &str = "pushrail.";
 /// Largest number of cached tenants; beyond it the cache is cleared.
 const TENANTS_MAX: usize = 4096;
 
+/// What the filters of an event gave, or why they could not be evaluated.
+pub(crate) type Filtered = Vec<Result<bool, String>>;
+
 /// The routing of one event.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Routed {
@@ -22,6 +25,8 @@ pub(crate) struct Routed {
     pub(crate) decisions: Vec<RoutingDecision>,
     /// The chosen destinations, each once, in the order of their routes.
     pub(crate) destinations: Vec<DestinationNo>,
+    /// Why filters could not be evaluated, in the order of their decisions.
+    pub(crate) filter_errors: Vec<String>,
 }
 
 /// A tenant's routes at one revision.
@@ -29,13 +34,26 @@ pub(crate) struct Routed {
 pub(crate) struct Routing {
     pub(crate) tenant: TenantNo,
     pub(crate) revision: LogIndex,
+    /// For whom payloads are sealed.
+    pub(crate) recipients: Vec<String>,
     routes: Vec<Route>,
+    /// The routes that have a filter, by their place, with its source.
+    filters: Vec<(usize, Arc<str>)>,
 }
 
 impl Routing {
     /// Routes an event of this type. A notice goes only where a route asks for notices by name.
-    pub(crate) fn decide(&self, event_type: &EventType, is_notice: bool) -> Routed {
-        decide(&self.routes, event_type, is_notice)
+    pub(crate) fn decide(&self, event_type: &EventType, is_notice: bool, filtered: Filtered) -> Routed {
+        decide(&self.routes, event_type, is_notice, filtered)
+    }
+
+    /// The filters to evaluate for an event of this type, in the order in which [`Routing::decide`] takes their results.
+    pub(crate) fn filters(&self, event_type: &EventType, is_notice: bool) -> Vec<Arc<str>> {
+        let wanted = self
+            .filters
+            .iter()
+            .filter(|(place, _)| type_matches(&self.routes[*place], event_type, is_notice));
+        wanted.map(|(_, source)| Arc::clone(source)).collect()
     }
 
     /// Whether any route asks for notices.
@@ -49,19 +67,33 @@ fn names_notices(route: &Route) -> bool {
     route.pattern.as_str().starts_with(NOTICES)
 }
 
-/// Routes an event: each matching route chooses its destination, and only the first one delivers.
-pub(crate) fn decide(routes: &[Route], event_type: &EventType, is_notice: bool) -> Routed {
+fn type_matches(route: &Route, event_type: &EventType, is_notice: bool) -> bool {
+    (!is_notice || names_notices(route)) && route.pattern.matches(event_type)
+}
+
+/// Routes an event: each matching route chooses its destination, and only the first one delivers. A route whose filter
+/// failed chooses it too, so that there is a delivery to become a dead letter.
+fn decide(routes: &[Route], event_type: &EventType, is_notice: bool, filtered: Filtered) -> Routed {
     let mut routed = Routed::default();
-    let mut chosen = BTreeSet::new();
+    let (mut matched, mut chosen) = (BTreeSet::new(), BTreeSet::new());
+    let mut filtered = filtered.into_iter();
     for route in routes {
-        let may_match = !is_notice || names_notices(route);
-        let reason = if !may_match || !route.pattern.matches(event_type) {
-            DecisionReason::TypeDiffers
-        } else if chosen.insert(route.destination) {
+        let passes = type_matches(route, event_type, is_notice).then(|| match route.filter.is_empty() {
+            true => Ok(true),
+            false => filtered.next().expect("each filter has a result"),
+        });
+        if matches!(passes, Some(Ok(true) | Err(_))) && chosen.insert(route.destination) {
             routed.destinations.push(route.destination);
-            DecisionReason::Matched
-        } else {
-            DecisionReason::AlreadyChosen
+        }
+        let reason = match passes {
+            None => DecisionReason::TypeDiffers,
+            Some(Ok(false)) => DecisionReason::FilterFalse,
+            Some(Ok(true)) if matched.insert(route.destination) => DecisionReason::Matched,
+            Some(Ok(true)) => DecisionReason::AlreadyChosen,
+            Some(Err(why)) => {
+                routed.filter_errors.push(why);
+                DecisionReason::FilterFailed
+            }
         };
         routed.decisions.push(RoutingDecision {
             route: route.number,
@@ -92,10 +124,19 @@ impl RoutingTables {
         {
             return Ok(Some(known));
         }
+        let routes = config::routes(view, &tenant)?;
+        let filtered = routes
+            .iter()
+            .enumerate()
+            .filter(|(_, route)| !route.filter.is_empty());
         let routing = Arc::new(Routing {
             tenant: tenant.number,
             revision: tenant.routing_revision,
-            routes: config::routes(view, &tenant)?,
+            filters: filtered
+                .map(|(place, route)| (place, route.filter.as_str().into()))
+                .collect(),
+            routes,
+            recipients: tenant.recipients,
         });
         let mut tenants = self.lock();
         if tenants.len() >= TENANTS_MAX && !tenants.contains_key(id) {
@@ -128,6 +169,7 @@ mod tests {
             version: 1,
             created: Timestamp::ZERO,
             first: RouteNo(number),
+            filter: String::new(),
         }
     }
 
@@ -140,7 +182,7 @@ mod tests {
             route(4, "order.paid", 9),
         ];
 
-        let routed = decide(&routes, &"order.paid".parse().unwrap(), false);
+        let routed = decide(&routes, &"order.paid".parse().unwrap(), false, Vec::new());
 
         let reasons: Vec<DecisionReason> = routed.decisions.iter().map(|decision| decision.reason).collect();
         assert_eq!(
@@ -161,18 +203,23 @@ mod tests {
         let event_type = "pushrail.destination.failing".parse().unwrap();
 
         assert_eq!(
-            decide(&routes, &event_type, true).destinations,
+            decide(&routes, &event_type, true, Vec::new()).destinations,
             [DestinationNo(8)]
         );
         assert_eq!(
-            decide(&routes, &event_type, false).destinations,
+            decide(&routes, &event_type, false, Vec::new()).destinations,
             [DestinationNo(7), DestinationNo(8)]
         );
     }
 
     #[test]
     fn an_event_that_no_route_wants_goes_nowhere() {
-        let routed = decide(&[route(1, "order.*", 7)], &"invoice.sent".parse().unwrap(), false);
+        let routed = decide(
+            &[route(1, "order.*", 7)],
+            &"invoice.sent".parse().unwrap(),
+            false,
+            Vec::new(),
+        );
 
         assert_eq!(routed.destinations, []);
         assert_eq!(routed.decisions.len(), 1);

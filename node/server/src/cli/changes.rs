@@ -107,7 +107,7 @@ impl Resource for Change {
             some(&actor.address),
             some(&self.tenant),
             some(&match self.node {
-                0 => format!("{}{}", self.destination, self.route),
+                0 => format!("{}{}{}", self.destination, self.route, self.event),
                 node => format!("node {node}"),
             }),
             format::plain(&format::change(self.fact)),

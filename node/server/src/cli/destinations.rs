@@ -10,6 +10,7 @@ use pushrail_api::v1::{
 use crate::cli::change_args::{Confirm, Version, removed};
 use crate::cli::connection_args::{ConnectionArgs, Fresh, RequestId, TenantFlag, text};
 use crate::cli::error::CliError;
+use crate::cli::preview;
 use crate::cli::session::{Session, Trying as _};
 
 mod change;
@@ -88,6 +89,8 @@ pub(super) enum Verb {
     },
     /// Send a signed test event, also to a paused destination, and show request and response
     Test(send_test::SendTest),
+    /// Show what a transform makes of an event and of the last 100, before it is saved; sends nothing
+    Preview(preview::Preview),
 }
 
 pub(super) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
@@ -107,6 +110,7 @@ pub(super) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             let answer = client.get_destination(request).await;
             session.show_one(answer.trying(|| format!("show destination {destination}"))?)
         }
+        Verb::Preview(what) => preview::transform(session, what).await,
         Verb::List(list) => field_args::list(session, list).await,
         Verb::Update(update) => change::update(session, *update).await,
         Verb::Rotate(rotate) => change::rotate(session, rotate).await,

@@ -53,6 +53,9 @@ pub(super) enum Verb {
         /// Count the dead letters of a destination and show when they died; replay nothing
         #[arg(long, requires = "all", conflicts_with_all = ["deliveries", "wait", "request_id"])]
         dry_run: bool,
+        /// Run the destination's present transform, instead of sending the same payload again
+        #[arg(long)]
+        retransform: bool,
     },
     /// Discard dead letters for good; their attempts stay on record
     Discard {
@@ -145,7 +148,9 @@ pub(super) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
                 &answer.trying(|| format!("show dead letter {delivery}"))?,
             )
         }
-        Verb::Replay { which, dry_run: true } => {
+        Verb::Replay {
+            which, dry_run: true, ..
+        } => {
             let request = CountDeadLettersRequest {
                 tenant: which.tenant.tenant,
                 destination: which.destination.unwrap_or_default(),
@@ -154,14 +159,25 @@ pub(super) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             };
             count::dead_letters(session, request, which.rate_limit.unwrap_or_default()).await
         }
-        Verb::Replay { which, .. } if which.all => begin(session, which, DeadLetterJobKind::Replay).await,
-        Verb::Replay { which, .. } => {
-            chosen::replay(session, &which.tenant.tenant, which.deliveries, &which.request).await
+        Verb::Replay {
+            which, retransform, ..
+        } if which.all => begin(session, which, DeadLetterJobKind::Replay, retransform).await,
+        Verb::Replay {
+            which, retransform, ..
+        } => {
+            chosen::replay(
+                session,
+                &which.tenant.tenant,
+                which.deliveries,
+                retransform,
+                &which.request,
+            )
+            .await
         }
         Verb::Discard { which, confirm } => {
             confirm.check("discard dead letters")?;
             if which.all {
-                return begin(session, which, DeadLetterJobKind::Discard).await;
+                return begin(session, which, DeadLetterJobKind::Discard, false).await;
             }
             chosen::discard(session, &which.tenant.tenant, which.deliveries, &which.request).await
         }
@@ -214,10 +230,16 @@ async fn causes(session: &Session, list: List) -> Result<(), CliError> {
     session.list(&list.pages, tried, page).await
 }
 
-async fn begin(session: &Session, which: Which, kind: DeadLetterJobKind) -> Result<(), CliError> {
+async fn begin(
+    session: &Session,
+    which: Which,
+    kind: DeadLetterJobKind,
+    retransform: bool,
+) -> Result<(), CliError> {
     let wish = jobs::NewJob {
         tenant: which.tenant.tenant,
         kind,
+        retransform,
         destination: which.destination.unwrap_or_default(),
         cause: which.cause.unwrap_or_default(),
         rate_limit: which.rate_limit.unwrap_or_default(),

@@ -6,18 +6,20 @@ use clap::{Args, Subcommand};
 use pushrail_api::v1::{Event, ExplainEventRequest, GetEventRequest, ListEventsRequest};
 use serde_json::Value;
 
+use crate::cli::change_args::Confirm;
 use crate::cli::connection_args::{ConnectionArgs, Format, Fresh, Pages, TenantFlag, text};
 use crate::cli::error::CliError;
 use crate::cli::explain::Routes;
 use crate::cli::filter_args::Period;
+use crate::cli::identity::IdentityFlag;
 use crate::cli::input::pair;
 use crate::cli::resource::{Resource, StateInfo};
 use crate::cli::session::{Output, Session, Trying as _};
 use crate::cli::table::pairs;
 use crate::cli::times::Times;
-use crate::cli::{explain, format, json};
+use crate::cli::{explain, expunge, format, json};
 
-/// List, show, explain and replay events
+/// List, show, explain, replay and expunge events
 #[derive(Debug, Args)]
 pub struct Noun {
     #[command(flatten)]
@@ -42,6 +44,8 @@ pub(super) enum Verb {
         #[arg(long)]
         payload: bool,
         #[command(flatten)]
+        identity: IdentityFlag,
+        #[command(flatten)]
         fresh: Fresh,
     },
     /// Explain what happened to an event: its routes, deliveries and attempts, and what happens next
@@ -55,10 +59,22 @@ pub(super) enum Verb {
         #[arg(long)]
         all: bool,
         #[command(flatten)]
+        identity: IdentityFlag,
+        #[command(flatten)]
         fresh: Fresh,
     },
     /// Send an event again, also where it was delivered; the receiver gets the same payload and event id
     Replay(replay::Replay),
+    /// Erase an event's payload and the answers to it, and discard its open deliveries; the facts of its attempts stay
+    Expunge {
+        /// The event's id
+        #[arg(value_parser = text)]
+        event: String,
+        #[command(flatten)]
+        tenant: TenantFlag,
+        #[command(flatten)]
+        confirm: Confirm,
+    },
 }
 
 /// The filters of the list.
@@ -159,11 +175,17 @@ impl Resource for Event {
 pub(super) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
     match verb {
         Verb::Replay(replay) => replay::run(session, replay).await,
+        Verb::Expunge {
+            event,
+            tenant,
+            confirm,
+        } => expunge::event(session, tenant.tenant, event, confirm).await,
         Verb::List(filters) => list(session, filters).await,
         Verb::Get {
             event,
             tenant,
             payload,
+            identity,
             fresh,
         } => {
             let request = GetEventRequest {
@@ -175,7 +197,16 @@ pub(super) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             let answer = answer.trying(|| format!("show event {event}"));
             let answer = answer.map_err(|error| fresh.found(error))?;
             let reflected = StateInfo::new(&answer.applied, answer.age);
-            let found = answer.event.unwrap_or_default();
+            let mut found = answer.event.unwrap_or_default();
+            if let Some(opener) = identity.opener(&found)? {
+                found.sealed = !opener.open(&mut found.payload);
+            }
+            if payload && found.payload_dropped.is_some() {
+                return Err(CliError::failed(
+                    format!("show the payload of {event}"),
+                    "it was expunged, or is past its retention",
+                ));
+            }
             if payload {
                 return session.write(&found.payload);
             }
@@ -191,8 +222,10 @@ pub(super) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             event,
             tenant,
             all,
+            identity,
             fresh,
         } => {
+            let opener = identity.fetch(session, &tenant.tenant, &event).await?;
             let routes = if all { Routes::All } else { Routes::Matched };
             let request = ExplainEventRequest {
                 tenant: tenant.tenant,
@@ -201,7 +234,11 @@ pub(super) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             };
             let answer = session.client.explain_event(request).await;
             let story = answer.trying(|| format!("explain event {event}"));
-            let story = story.map_err(|error| fresh.found(error))?;
+            let mut story = story.map_err(|error| fresh.found(error))?;
+            if let Some(opener) = opener {
+                let attempts = story.deliveries.iter_mut().flat_map(|one| &mut one.attempts);
+                attempts.for_each(|attempt| opener.attempt(attempt));
+            }
             session.show(&Output {
                 text: explain::render(&story, routes, &session.times.at(story.now)),
                 json: json::explained(&story),
@@ -226,20 +263,15 @@ fn details(session: &Session, event: &Event) -> String {
         ("accepted", session.times.with_distance(event.accepted)),
         ("through", format!("node {}", event.door_node)),
         ("idempotency key", explain::key(&event.idempotency_key)),
-        (
-            "payload",
-            match event.payload_dropped {
-                None => format::bytes(event.payload.len()),
-                Some(_) => format!(
-                    "dropped by retention at {}",
-                    session.times.with_distance(event.payload_dropped)
-                ),
-            },
-        ),
     ];
+    if !event.sealed && event.payload_dropped.is_none() {
+        rows.push(("payload", format::bytes(event.payload.len())));
+    }
     rows.extend(explain::details(event, &session.times));
     let mut text = pairs(&rows);
-    text.push_str(&payload(&event.payload));
+    if !event.sealed {
+        text.push_str(&payload(&event.payload));
+    }
     text
 }
 

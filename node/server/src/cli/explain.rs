@@ -1,22 +1,20 @@
 //! Prints the explanation of an event: its routing, each delivery with every attempt, and what happens next.
 
+mod attempt;
+
 use pushrail_api::v1::{
-    Attempt, DecisionReason, DestinationState, Event, ExplainEventResponse, ExplainedDelivery, Owner,
-    Refusal, RoutingDecision, next_step, verdict,
+    DecisionReason, DestinationState, Event, ExplainEventResponse, ExplainedDelivery, Owner, RoutingDecision,
+    next_step,
 };
 
-use pushrail_model::ids::DeliveryId;
-
-use crate::cli::times::{self, Times};
-use crate::cli::{attempts, destinations, format};
-
-/// Characters of a response shown with an attempt.
-const EXCERPT_LETTERS_MAX: usize = 160;
+use crate::cli::explain::attempt::one_attempt;
+use crate::cli::times::Times;
+use crate::cli::{destinations, format, identity};
 
 /// Which routing decisions are shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Routes {
-    /// Those that matched; others are counted.
+    /// Those whose pattern matched; others are counted.
     Matched,
     /// All.
     All,
@@ -59,7 +57,16 @@ pub(super) fn details(event: &Event, times: &Times) -> Vec<(&'static str, String
         .map(|(name, value)| format!("{name}={value}"))
         .collect();
     let moment = |at: Option<_>| at.map(|at| times.with_distance(Some(at))).unwrap_or_default();
+    let payload = match event.payload_dropped {
+        Some(_) => format!(
+            "expunged, or dropped by retention, at {}",
+            moment(event.payload_dropped)
+        ),
+        None if event.sealed => identity::sealed("get", &event.tenant, &event.event),
+        None => String::new(),
+    };
     let all = [
+        ("payload", payload),
         ("happened", moment(event.time)),
         ("deliver at", moment(event.deliver_at)),
         ("expires at", moment(event.expires_at)),
@@ -84,7 +91,13 @@ fn routing(text: &mut String, decisions: &[RoutingDecision], routes: Routes) {
         return;
     }
     let matches = |decision: &&RoutingDecision| decision.reason() != DecisionReason::TypeDiffers;
-    let matched = decisions.iter().filter(matches).count();
+    let sends = |decision: &&RoutingDecision| {
+        matches!(
+            decision.reason(),
+            DecisionReason::Matched | DecisionReason::AlreadyChosen
+        )
+    };
+    let matched = decisions.iter().filter(sends).count();
     let shown: Vec<&RoutingDecision> = match routes {
         Routes::Matched => decisions.iter().filter(matches).collect(),
         Routes::All => decisions.iter().collect(),
@@ -116,12 +129,17 @@ fn routing(text: &mut String, decisions: &[RoutingDecision], routes: Routes) {
                 ("+", "matched; another route had chosen this destination already")
             }
             DecisionReason::TypeDiffers => ("-", "the type does not match"),
+            DecisionReason::FilterFalse => ("-", "its filter gave false"),
+            DecisionReason::FilterFailed => ("!", "its filter failed"),
             DecisionReason::Unspecified => ("?", "for a reason that this version does not know"),
         };
         text.push_str(&format!(
             "  {mark} {:ids$}  {:patterns$} → {:targets$}  {why}\n",
             decision.route, decision.pattern, decision.destination
         ));
+        if !decision.filter_error.is_empty() {
+            text.push_str(&format!("      {}\n", decision.filter_error));
+        }
     }
 }
 
@@ -150,10 +168,11 @@ pub(super) fn one_delivery(text: &mut String, tenant: &str, one: &ExplainedDeliv
                 text.push_str(&format!("  replayed: run {run}\n"));
             }
         }
-        one_attempt(text, attempt, times);
+        one_attempt(text, tenant, attempt, times);
     }
     if one.attempts.is_empty() {
         text.push_str(match delivery.attempts_made {
+            0 if delivery.ended.is_some() => "  nothing was sent\n",
             0 => "  no attempt is on record yet\n",
             _ => "  its attempts are older than attempts are kept\n",
         });
@@ -164,110 +183,6 @@ pub(super) fn one_delivery(text: &mut String, tenant: &str, one: &ExplainedDeliv
         ));
     }
     text.push_str(&format!("  ⇒ {}\n", next(tenant, one, times)));
-}
-
-fn one_attempt(text: &mut String, attempt: &Attempt, times: &Times) {
-    let status = attempt
-        .status
-        .map(|status| format!("{status} "))
-        .unwrap_or_default();
-    let took = times::length_of(attempt.took)
-        .map(times::length)
-        .unwrap_or_default();
-    text.push_str(&format!(
-        "  #{:<2} {}  {status}{}, took {took}, by node {}\n",
-        attempt.number,
-        times.moment(attempt.started),
-        attempts::outcome(attempt),
-        attempt.node
-    ));
-    let mut lines = Vec::new();
-    if let Some(exchange) = &attempt.exchange {
-        lines.push(match exchange.events.saturating_sub(1) {
-            1 => "sent together with another event".to_owned(),
-            others => format!("sent together with {others} other events"),
-        });
-    }
-    lines.extend(attempt.refusals.iter().map(|one| refusal(one, &attempt.delivery)));
-    if let Some(failure) = &attempt.failure {
-        // With a response, the detail would only repeat the status.
-        let said = attempt
-            .status
-            .is_some_and(|status| attempt.detail.contains(&status.to_string()));
-        let detail = if said || attempt.detail.is_empty() {
-            String::new()
-        } else {
-            format!(" ({})", attempt.detail)
-        };
-        lines.push(format!("{}{detail}", failure.why));
-        if failure.disables_destination {
-            lines.push("this disabled the destination".to_owned());
-        }
-        if let Some(excerpt) = excerpt(&attempt.excerpt, attempt.excerpt_cut) {
-            lines.push(excerpt);
-        }
-    }
-    if let Some(asked) = times::length_of(attempt.retry_after) {
-        lines.push(format!("the receiver asked to wait {}", times::length(asked)));
-    }
-    if !attempt.effective {
-        lines.push("it came too late to change anything".to_owned());
-    } else if let Some(verdict::Verdict::Retry(retry)) = attempt
-        .verdict
-        .as_ref()
-        .and_then(|verdict| verdict.verdict.as_ref())
-    {
-        // Not `after`: a retry beyond the window became a dead letter when it was recorded.
-        if attempt.next_due.is_some() {
-            let after = times::length_of(retry.after)
-                .map(times::length)
-                .unwrap_or_default();
-            lines.push(format!(
-                "waits {after}: next due at {}",
-                times.moment(attempt.next_due)
-            ));
-        }
-    }
-    for line in lines {
-        text.push_str(&format!("      {line}\n"));
-    }
-}
-
-/// Prints an earlier request that was refused because of another event.
-fn refusal(refusal: &Refusal, delivery: &str) -> String {
-    let why = refusal.failure.as_ref().map(|failure| failure.why.as_str());
-    let told = match refusal.first_delivery == delivery {
-        true => excerpt(&refusal.excerpt, refusal.excerpt_cut).map(|answer| format!(" ({answer})")),
-        false => {
-            let first = refusal.first_delivery.parse::<DeliveryId>().ok();
-            first.map(|first| format!("; the answer is on record at {}", first.event))
-        }
-    };
-    format!(
-        "before it, {} together were refused because of one of them: {}{}",
-        format::count(
-            usize::try_from(refusal.events).unwrap_or_default(),
-            "event",
-            "events"
-        ),
-        why.unwrap_or_default(),
-        told.unwrap_or_default()
-    )
-}
-
-fn excerpt(excerpt: &[u8], cut: bool) -> Option<String> {
-    let body = String::from_utf8_lossy(excerpt);
-    let body: String = body
-        .chars()
-        .map(|letter| if letter.is_control() { ' ' } else { letter })
-        .collect();
-    let body = body.trim();
-    if body.is_empty() {
-        return None;
-    }
-    let shown: String = body.chars().take(EXCERPT_LETTERS_MAX).collect();
-    let more = cut || shown.len() < body.len();
-    Some(format!("answer: {shown}{}", if more { "…" } else { "" }))
 }
 
 fn next(tenant: &str, one: &ExplainedDelivery, times: &Times) -> String {
@@ -327,6 +242,10 @@ fn next(tenant: &str, one: &ExplainedDelivery, times: &Times) -> String {
             };
             format!("discarded{by} at {}", times.with_distance(discarded.at))
         }
+        Some(next_step::Step::Cancelled(cancelled)) if cancelled.by_transform => format!(
+            "cancelled by its transform at {}",
+            times.with_distance(cancelled.at)
+        ),
         Some(next_step::Step::Cancelled(cancelled)) => {
             let by = match cancelled.by.as_str() {
                 "" => String::new(),

@@ -91,6 +91,13 @@ pub(super) fn count(number: usize, one: &str, many: &str) -> String {
     format!("{number} {}", if number == 1 { one } else { many })
 }
 
+/// The beginning of a script, for a table.
+pub(super) fn beginning(script: &str) -> String {
+    let line = script.split_whitespace().collect::<Vec<_>>().join(" ");
+    let more = if line.chars().count() > 40 { "…" } else { "" };
+    format!("{line:.40}{more}")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -10,6 +10,8 @@ use serde_json::Value;
 use crate::cli::change_args::{Confirm, Version, linearizable, removed};
 use crate::cli::connection_args::{ConnectionArgs, Fresh, Pages, RequestId, TenantFlag, text};
 use crate::cli::error::CliError;
+use crate::cli::format;
+use crate::cli::preview::{self, FilterFlags};
 use crate::cli::resource::{Detailed, Resource};
 use crate::cli::session::{Session, Trying as _};
 use crate::cli::times::Times;
@@ -40,8 +42,12 @@ pub(super) enum Verb {
         #[arg(long, value_parser = text)]
         destination: String,
         #[command(flatten)]
+        filter: FilterFlags,
+        #[command(flatten)]
         request: RequestId,
     },
+    /// Try a pattern and a filter on an event and on the last 100, before they are saved
+    Test(preview::TestRoute),
     /// Show a route
     Get {
         /// The route's id
@@ -53,7 +59,7 @@ pub(super) enum Verb {
         fresh: Fresh,
     },
     /// Change a route for events that are published from now on
-    #[command(group(clap::ArgGroup::new("what").required(true).multiple(true).args(["pattern", "destination"])))]
+    #[command(group(clap::ArgGroup::new("what").required(true).multiple(true).args(["pattern", "destination", "filter", "filter_file", "no_filter"])))]
     Update {
         /// The route's id
         #[arg(value_parser = text)]
@@ -66,6 +72,8 @@ pub(super) enum Verb {
         /// The destination's id
         #[arg(long, value_parser = text)]
         destination: Option<String>,
+        #[command(flatten)]
+        filter: FilterFlags,
         #[command(flatten)]
         version: Version,
         #[command(flatten)]
@@ -103,6 +111,7 @@ pub(super) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             route,
             tenant,
             pattern,
+            filter,
             destination,
             request,
         } => {
@@ -113,11 +122,13 @@ pub(super) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
                     route: route.unwrap_or_default(),
                     pattern: pattern.clone(),
                     destination: destination.clone(),
+                    filter: filter.source().unwrap_or_default(),
                     request_id,
                 })
             };
             session.show_change(session.change(tried, &request, make).await?)
         }
+        Verb::Test(test) => preview::route(session, test).await,
         Verb::Get { route, tenant, fresh } => {
             let request = GetRouteRequest {
                 tenant: tenant.tenant,
@@ -131,6 +142,7 @@ pub(super) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             route,
             tenant,
             pattern,
+            filter,
             destination,
             version,
             request,
@@ -153,6 +165,7 @@ pub(super) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
                     route: route.clone(),
                     version,
                     pattern,
+                    filter: filter.source(),
                     destination,
                     request_id,
                 })
@@ -197,7 +210,7 @@ pub(super) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
 impl Resource for Route {
     const ONE: &'static str = "route";
     const MANY: &'static str = "routes";
-    const HEADS: &'static [&'static str] = &["route", "pattern", "destination", "created"];
+    const HEADS: &'static [&'static str] = &["route", "pattern", "destination", "created", "filter"];
 
     fn id(&self) -> String {
         self.route.clone()
@@ -209,6 +222,7 @@ impl Resource for Route {
             self.pattern.clone(),
             self.destination.clone(),
             times.moment(self.created),
+            format::beginning(&self.filter),
         ]
     }
 
@@ -227,5 +241,8 @@ impl Detailed for Route {
             ("created", times.with_distance(self.created)),
             ("version", self.version.to_string()),
         ]
+        .into_iter()
+        .chain((!self.filter.is_empty()).then(|| ("filter", self.filter.clone())))
+        .collect()
     }
 }

@@ -12,6 +12,7 @@ use serde_json::Value;
 use crate::cli::change_args::{Confirm, Version, linearizable, removed};
 use crate::cli::connection_args::{ConnectionArgs, Fresh, Pages, RequestId, text};
 use crate::cli::error::CliError;
+use crate::cli::expunge;
 use crate::cli::free_text::FreeText;
 use crate::cli::quota_args::{self, QuotaArgs};
 use crate::cli::resource::{Detailed, Resource};
@@ -43,6 +44,9 @@ pub(super) enum Verb {
         retention: RetentionArgs,
         #[command(flatten)]
         quota: QuotaArgs,
+        /// Seal the payloads of new events for this age recipient, age1…; all that are given replace those before
+        #[arg(long = "recipient", value_name = "RECIPIENT", value_parser = text)]
+        recipients: Vec<String>,
         #[command(flatten)]
         request: RequestId,
     },
@@ -66,6 +70,12 @@ pub(super) enum Verb {
         retention: RetentionArgs,
         #[command(flatten)]
         quota: QuotaArgs,
+        /// Seal the payloads of new events for this age recipient, age1…; all that are given replace those before
+        #[arg(long = "recipient", value_name = "RECIPIENT", value_parser = text)]
+        recipients: Vec<String>,
+        /// Seal the payloads of new events no more
+        #[arg(long, conflicts_with = "recipients")]
+        no_recipients: bool,
         /// Reset the retention that is not given to its defaults
         #[arg(long)]
         keep_defaults: bool,
@@ -81,6 +91,16 @@ pub(super) enum Verb {
         tenant: String,
         #[command(flatten)]
         version: Version,
+        #[command(flatten)]
+        confirm: Confirm,
+        #[command(flatten)]
+        request: RequestId,
+    },
+    /// Erase the payloads of all events that a tenant has published, and discard their open deliveries
+    Expunge {
+        /// The tenant's id; it may have been removed
+        #[arg(value_parser = text)]
+        tenant: String,
         #[command(flatten)]
         confirm: Confirm,
         #[command(flatten)]
@@ -103,6 +123,7 @@ pub(super) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             description,
             retention,
             quota,
+            recipients,
             request,
         } => {
             let tenant = tenant.unwrap_or_default();
@@ -114,6 +135,7 @@ pub(super) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
                     request_id,
                     retention: Some(retention.to_message()),
                     quota: quota.over(None),
+                    recipients,
                 })
             };
             session.show_change(session.change(tried, &request, make).await?)
@@ -131,7 +153,9 @@ pub(super) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             description,
             retention,
             quota,
+            recipients,
             keep_defaults,
+            no_recipients,
             version,
             request,
         } => {
@@ -149,6 +173,8 @@ pub(super) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
                     retention: Some(retention.to_message()),
                     retention_reset: keep_defaults,
                     quota: quota.over(seen.quota),
+                    recipients,
+                    recipients_reset: no_recipients,
                     request_id,
                 })
             };
@@ -172,6 +198,11 @@ pub(super) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             let answer = session.change(|| tried, &request, delete).await?;
             removed(session, "tenant", &tenant, &answer.token)
         }
+        Verb::Expunge {
+            tenant,
+            confirm,
+            request,
+        } => expunge::tenant(session, tenant, confirm, &request).await,
         Verb::List { pages, fresh } => {
             let tried = || "list tenants".to_owned();
             let page = |page_size, page_token| {
@@ -230,6 +261,11 @@ impl Detailed for Tenant {
         if let Some(quota) = self.quota.filter(|quota| *quota != Quota::default()) {
             details.push(("quota", quota_args::in_words(&quota)));
         }
+        details.extend(
+            self.recipients
+                .iter()
+                .map(|recipient| ("sealed for", recipient.clone())),
+        );
         details
     }
 }

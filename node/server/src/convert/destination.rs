@@ -26,6 +26,7 @@ pub(crate) struct DestinationFields<'a> {
     labels: Option<&'a v1::Labels>,
     rate_limit: Option<u32>,
     hold_behind_dead: Option<bool>,
+    transform: Option<&'a str>,
     disable_after: Option<&'a prost_types::Duration>,
 }
 
@@ -39,6 +40,7 @@ impl<'a> From<&'a v1::CreateDestinationRequest> for DestinationFields<'a> {
             labels: request.labels.as_ref(),
             rate_limit: Some(request.rate_limit),
             hold_behind_dead: Some(request.hold_behind_dead),
+            transform: Some(&request.transform),
             disable_after: request.disable_after.as_ref(),
         }
     }
@@ -57,6 +59,7 @@ impl<'a> From<&'a v1::UpdateDestinationRequest> for DestinationFields<'a> {
             labels: request.labels.as_ref(),
             rate_limit: request.rate_limit,
             hold_behind_dead: request.hold_behind_dead,
+            transform: request.transform.as_deref(),
             disable_after: request.disable_after.as_ref(),
         }
     }
@@ -91,6 +94,7 @@ impl DestinationFields<'_> {
             disable_after: validator
                 .disable_after(self.disable_after)
                 .or(present.disable_after),
+            transform: self.transform.map_or(present.transform, str::to_owned),
             ..present
         }
     }
@@ -121,6 +125,7 @@ pub(crate) fn fields(spec: &DestinationSpec, state: &DestinationState) -> Vec<(&
         ("rate_limit", rate_in_words(spec.rate_limit)),
         ("hold_behind_dead", hold_in_words(spec.hold_behind_dead)),
         ("disable_after", disable_in_words(spec.disable_after)),
+        ("transform", spec.transform.clone()),
         ("state", state),
     ]
 }
@@ -181,6 +186,7 @@ pub(crate) fn message(
         rate_limit: rate_limit(&destination.spec),
         hold_behind_dead: destination.spec.hold_behind_dead,
         disable_after: span(destination.spec.disabled_after().unwrap_or(Span::ZERO)),
+        transform: destination.spec.transform.clone(),
         probing: false,
         health,
         state: i32::from(state),

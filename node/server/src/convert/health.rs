@@ -62,6 +62,7 @@ pub(crate) fn failure(last: LastFailure) -> String {
         Cause::Missing => "target not found",
         Cause::Rejected => "event refused",
         Cause::TooLarge => "event too large",
+        Cause::Script => "a filter or the transform failed",
         Cause::Duplicate | Cause::FailedWithBatch | Cause::Expired | Cause::Unknown => "unknown cause",
     };
     match last.status {

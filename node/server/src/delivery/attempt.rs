@@ -2,11 +2,13 @@
 //! loop spawns it.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use metrics::{counter, histogram};
-use pushrail_adapters::adapter::{Adapter, Dispatch, Reply};
+use pushrail_adapters::adapter::{Adapter, Dispatch, Fault, Reply};
 use pushrail_adapters::settings::Invalid;
+use pushrail_adapters::webhooks::overrides::Overrides;
 use pushrail_adapters::{registry, rules};
 use pushrail_machine::query;
 use pushrail_machine::query::due::DueDelivery;
@@ -15,7 +17,7 @@ use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::destination::Destination;
 use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::{AttemptNumber, DeliveryId, Epoch, EventSeq, NodeId, Run};
-use pushrail_model::outcome::{Failure, FailureClass, Outcome};
+use pushrail_model::outcome::{Failure, FailureClass, Observed, Outcome};
 use pushrail_model::retry::Jitter;
 use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::verdict::{DeathReason, Verdict};
@@ -25,8 +27,12 @@ use crate::delivery::batch_reply::{SentBatch, SplitReply};
 use crate::delivery::fence::FenceGuard;
 use crate::delivery::link_cache::OpenLink;
 use crate::delivery::message::ReturnedDelivery;
+use crate::delivery::outgoing::{self, Outgoing, Withheld};
+use crate::delivery::sealing::Sealing;
 use crate::delivery::verdict::{self, VerdictInput};
+use crate::keyring::Keyring;
 use crate::metrics::{ATTEMPT_DURATION_SECONDS, ATTEMPTS_TOTAL, PUBLISH_TO_RECEIVER_SECONDS};
+use crate::scripts::Scripts;
 use crate::send::{GRACE, send};
 
 const WINDOW_OVER: &str = "its retry window was over, and its destination had failed all the time";
@@ -36,6 +42,8 @@ pub(crate) struct AttemptContext {
     pub(crate) node: NodeId,
     pub(crate) replica: Replica,
     pub(crate) attempt_timeout: Duration,
+    pub(crate) scripts: Scripts,
+    pub(crate) keyring: Arc<Keyring>,
 }
 
 /// The deliveries of one exchange.
@@ -81,13 +89,17 @@ pub(crate) async fn make(
     job: Job,
     fence_guard: FenceGuard,
 ) -> (Vec<Attempt>, Vec<ReturnedDelivery>) {
-    let prepared: Vec<_> = job
-        .due
-        .iter()
-        .map(|due| (due, prepare(context, &job, due)))
-        .collect();
+    let tenant = job.link.as_ref().map_or("", |ready| ready.tenant.as_str());
+    let making = outgoing::make(&context.scripts, &context.keyring, tenant, &job.due);
+    let (fence_guard, made, unchanged) = if job.due.iter().any(outgoing::runs_transform) {
+        // A slow transform must not delay the pauses of other destinations.
+        let (fence_guard, made) = fence_guard.released_during(making).await;
+        (fence_guard, made, is_unchanged(context, &job))
+    } else {
+        (fence_guard, making.await, true)
+    };
     let lease = context.replica.lease_at(fence_guard.index());
-    if !lease.is_held() {
+    if !lease.is_held() || !unchanged {
         let returned = job.due.iter().map(|due| ReturnedDelivery {
             seq: due.event.id.seq,
             refused: None,
@@ -95,42 +107,137 @@ pub(crate) async fn make(
         return (Vec::new(), returned.collect());
     }
     let start = lease.state_now().max(job.decided);
-    let began = Instant::now();
     // Order: from here on the attempt counts as started, and the fence may pass it.
     drop(fence_guard);
-    let (mut sent, mut batch, mut replies) = (Vec::new(), Vec::new(), Vec::new());
-    for (due, prepared) in prepared {
-        // A replay sends an event even after its expiry.
-        let expired =
-            due.delivery.run == Run(1) && due.event.new.details.expires_at.is_some_and(|at| at <= start);
-        match prepared {
+    let (mut sent, mut attempts, mut replies) = (Vec::new(), Vec::new(), Vec::new());
+    for (due, outgoing) in job.due.iter().zip(made) {
+        let expired = verdict::expiry(due).is_some_and(|at| at <= start);
+        match (&job.link, outgoing) {
             _ if expired => replies.push((due, Reply::expired("its `expires_at` had passed"))),
             _ if job.window_over => replies.push((due, Reply::expired(WINDOW_OVER))),
-            Ok(dispatch) => {
-                sent.push(due);
-                batch.push(dispatch);
-            }
-            Err(reply) => replies.push((due, *reply)),
+            (Err(invalid), _) => replies.push((due, Reply::unopened(invalid))),
+            (Ok(_), Err(why)) => attempts.push(withheld(context, &job, due, start, &why)),
+            (Ok(_), Ok(outgoing)) => sent.push((due, outgoing)),
         }
     }
-    let (Ok(ready), false) = (&job.link, batch.is_empty()) else {
-        return (
-            conclude_all(context, &job, start, began, replies).await,
-            Vec::new(),
-        );
+    let (own, returned) = match &job.link {
+        Ok(ready) if !sent.is_empty() => exchange(context, &job, ready, start, &sent).await,
+        Ok(_) | Err(_) => Default::default(),
     };
+    attempts.extend(conclude_all(context, &job, start, Instant::now(), replies).await);
+    attempts.extend(own);
+    (attempts, returned)
+}
+
+/// Whether the destination still is as it was when the job was decided. Its row is in memory, so this stays on the thread.
+fn is_unchanged(context: &AttemptContext, job: &Job) -> bool {
+    let QueueKey {
+        shard,
+        tenant,
+        destination,
+    } = job.queue;
+    let view = context.replica.view();
+    let present = query::config::destination_by_number(&view, shard.partition(), tenant, destination);
+    let ownership = query::assignment::of(&view, shard).ok().flatten();
+    present.is_ok_and(|present| present.as_ref() == job.due.first().map(|due| &due.destination))
+        && ownership.is_some_and(|ownership| ownership.epoch == job.epoch)
+}
+
+/// Sends one request.
+async fn exchange(
+    context: &AttemptContext,
+    job: &Job,
+    ready: &OpenLink,
+    start: Timestamp,
+    sent: &[(&DueDelivery, Outgoing<'_>)],
+) -> (Vec<Attempt>, Vec<ReturnedDelivery>) {
+    let now = context.replica.lease().wall_now();
+    let batch: Vec<_> = sent
+        .iter()
+        .map(|(due, outgoing)| dispatch(ready, due, outgoing, now))
+        .collect();
+    let began = Instant::now();
     let reply = send(ready.link.as_ref(), &batch, context.attempt_timeout + GRACE).await;
     let sent_batch = SentBatch {
-        sent,
+        sent: sent.iter().map(|(due, _)| *due).collect(),
         start,
         took: Span::from_duration(began.elapsed()),
     };
-    let SplitReply { own, returned } = sent_batch.split(&reply, |reply| classify(&job, reply));
-    let alone = replies.len();
-    replies.extend(own);
-    let mut attempts = conclude_all(context, &job, start, began, replies).await;
-    sent_batch.link_attempts(attempts.get_mut(alone..).unwrap_or_default());
+    let SplitReply { own, mut returned } = sent_batch.split(&reply, |reply| classify(job, reply));
+    let mut attempts = conclude_all(context, job, start, began, own).await;
+    sent_batch.link_attempts(&mut attempts);
+
+    let elsewhere = batch
+        .iter()
+        .any(|dispatch| dispatch.overrides.is_some_and(Overrides::has_url));
+    // Attempts have the order of the batch.
+    let mut rest = sent.iter();
+    for attempt in &mut attempts {
+        if let Some((due, outgoing)) = rest.find(|(due, _)| due.event.id.seq == attempt.delivery.seq) {
+            attempt.transformed.clone_from(&outgoing.transformed);
+            attempt.transformed_by = outgoing
+                .transformed
+                .as_ref()
+                .map(|_| attempt.mark())
+                .or(due.delivery.transformed_by);
+        }
+        if let (true, Outcome::Failed(failure)) = (elsewhere, &mut attempt.outcome) {
+            // The 410 applies to the transform's URL.
+            failure.disables = false;
+        }
+    }
+    // Where the destination's own address was not reached, no error can repeat a payload.
+    let unreached = !elsewhere
+        && matches!(
+            reply.fault,
+            Some(Fault::AddressRefused | Fault::Dns | Fault::Connect | Fault::ConnectTimeout | Fault::Tls)
+        );
+    if let Some((_, private)) = sent
+        .iter()
+        .rfind(|(due, _)| due.working_key.is_some() && !unreached)
+    {
+        let refusals = returned
+            .iter_mut()
+            .filter_map(|one| Some(&mut one.refused.as_mut()?.refusal.observed));
+        for observed in attempts
+            .iter_mut()
+            .map(|attempt| &mut attempt.observed)
+            .chain(refusals)
+        {
+            private.sealing.conceal(observed);
+        }
+    }
     (attempts, returned)
+}
+
+/// The attempt of a delivery for which nothing is sent.
+fn withheld(
+    context: &AttemptContext,
+    job: &Job,
+    due: &DueDelivery,
+    start: Timestamp,
+    why: &Withheld,
+) -> Attempt {
+    let (failure, detail) = why.failure();
+    let mut observed = Reply::failed(Fault::Unsendable, detail).observed;
+    if let (Withheld::TransformFailed(_), Ok(sealing)) = (why, Sealing::of(&context.keyring, due)) {
+        sealing.conceal(&mut observed);
+    }
+    let mut attempt = conclude(
+        context,
+        job,
+        due,
+        start,
+        Span::ZERO,
+        Outcome::Failed(failure),
+        observed,
+    );
+    if matches!(why, Withheld::Cancelled) {
+        attempt.verdict = Verdict::Cancel;
+    } else {
+        count(job, due, &attempt);
+    }
+    attempt
 }
 
 async fn conclude_all(
@@ -143,7 +250,16 @@ async fn conclude_all(
     let took = Span::from_duration(began.elapsed());
     let mut attempts = Vec::with_capacity(replies.len());
     for (due, reply) in replies {
-        let mut attempt = conclude(context, job, due, start, took, reply);
+        let mut attempt = conclude(
+            context,
+            job,
+            due,
+            start,
+            took,
+            classify(job, &reply),
+            reply.observed,
+        );
+        count(job, due, &attempt);
         if attempt.verdict == Verdict::DeadLetter(DeathReason::WindowExhausted)
             && let Some(now) = current_destination(context, job, due).await
         {
@@ -161,19 +277,14 @@ async fn conclude_all(
     attempts
 }
 
-fn prepare<'a>(
-    context: &AttemptContext,
-    job: &'a Job,
+fn dispatch<'a>(
+    ready: &'a OpenLink,
     due: &'a DueDelivery,
-) -> Result<Dispatch<'a>, Box<Reply>> {
+    outgoing: &'a Outgoing<'_>,
+    now: Timestamp,
+) -> Dispatch<'a> {
     let DueDelivery { delivery, event, .. } = due;
-    let ready = job.link.as_ref();
-    let ready = ready.map_err(|invalid| Box::new(Reply::unopened(invalid)))?;
-    let body = ready
-        .link
-        .encode(event)
-        .map_err(|fault| Box::new(Reply::failed(fault, "the event could not be put into a request")))?;
-    Ok(Dispatch {
+    Dispatch {
         event_id: event.id.to_string(),
         delivery: DeliveryId {
             event: event.id,
@@ -182,12 +293,13 @@ fn prepare<'a>(
         number: number(due),
         tenant: ready.tenant.as_str(),
         event_type: event.new.event_type.as_str(),
-        content_type: &event.new.content_type,
-        body,
+        content_type: &outgoing.content_type,
+        body: outgoing.body.clone(),
+        overrides: outgoing.overrides.as_ref(),
         details: &event.new.details,
         created: event.accepted,
-        now: context.replica.lease().wall_now(),
-    })
+        now,
+    }
 }
 
 fn classify(job: &Job, reply: &Reply) -> Outcome {
@@ -203,16 +315,9 @@ fn conclude(
     due: &DueDelivery,
     start: Timestamp,
     took: Span,
-    reply: Reply,
+    outcome: Outcome,
+    observed: Observed,
 ) -> Attempt {
-    let outcome = classify(job, &reply);
-    let name = job.kind().map_or("unknown", |adapter| adapter.spec().kind);
-    count(name, &outcome, took);
-    // A replay's first attempt comes long after its event, and says nothing about this cluster's latency.
-    if outcome == Outcome::Delivered && due.delivery.run == Run(1) && number(due) == AttemptNumber(1) {
-        let since = start.plus(took).since(due.event.accepted);
-        histogram!(PUBLISH_TO_RECEIVER_SECONDS, "kind" => name).record(since.as_duration().as_secs_f64());
-    }
     let mut attempt = Attempt {
         delivery: job.key(due),
         place: Some(due.delivery.place),
@@ -224,11 +329,12 @@ fn conclude(
         start,
         took,
         outcome,
-        observed: reply.observed,
+        observed,
         verdict: Verdict::Settle,
         exchange: None,
         refusals: job.refusals.get(&due.event.id.seq).cloned().unwrap_or_default(),
-        sent: None,
+        transformed_by: None,
+        transformed: None,
     };
     attempt.verdict = decide(due, &due.destination, &attempt);
     attempt
@@ -237,7 +343,7 @@ fn conclude(
 /// Decides the verdict under this version of the destination.
 fn decide(due: &DueDelivery, destination: &Destination, attempt: &Attempt) -> Verdict {
     let ended = attempt.start.plus(attempt.took);
-    verdict::decide(
+    let mut verdict = verdict::decide(
         &attempt.outcome,
         &VerdictInput {
             policy: &destination.spec.retry,
@@ -246,7 +352,12 @@ fn decide(due: &DueDelivery, destination: &Destination, attempt: &Attempt) -> Ve
             retry_after: attempt.observed.retry_after,
             jitter: Jitter::from_random(rand::random()),
         },
-    )
+    );
+    if let (Verdict::Retry { after, .. }, Some(expiry)) = (&mut verdict, verdict::expiry(due)) {
+        // It becomes a dead letter then, and the next event with its ordering key may go.
+        *after = expiry.since(ended).min(*after);
+    }
+    verdict
 }
 
 /// Reads the destination from this node's present state. If it was paused during the attempt, its window stands
@@ -259,7 +370,16 @@ async fn current_destination(context: &AttemptContext, job: &Job, due: &DueDeliv
     found.ok()?.ok()?.map(|due| due.destination)
 }
 
-fn count(kind: &'static str, outcome: &Outcome, took: Span) {
+fn count(job: &Job, due: &DueDelivery, attempt: &Attempt) {
+    let Attempt {
+        outcome, start, took, ..
+    } = attempt;
+    let kind = job.kind().map_or("unknown", |adapter| adapter.spec().kind);
+    // A replay's first attempt comes long after its event, and says nothing about this cluster's latency.
+    if *outcome == Outcome::Delivered && attempt.run == Run(1) && attempt.number == AttemptNumber(1) {
+        let since = start.plus(*took).since(due.event.accepted);
+        histogram!(PUBLISH_TO_RECEIVER_SECONDS, "kind" => kind).record(since.as_duration().as_secs_f64());
+    }
     let (outcome, class, cause) = match outcome {
         Outcome::Delivered => ("delivered", "none", "none"),
         Outcome::Failed(Failure { class, cause, .. }) => {

@@ -115,6 +115,7 @@ fn may_be_caused_by_another(failure: &Failure, reported_by_event: bool) -> bool 
 #[cfg(test)]
 mod tests {
     use pushrail_adapters::adapter::{EventReply, Fault};
+    use pushrail_model::delivery::Content;
     use pushrail_model::delivery::{Delivery, DeliveryState};
     use pushrail_model::destination::{Destination, DestinationSpec, DestinationState};
     use pushrail_model::event::{Details, Event, NewEvent};
@@ -138,6 +139,9 @@ mod tests {
                 marks: Vec::new(),
                 discarded_by: String::new(),
                 order_group: None,
+                cancelled_by_transform: false,
+                content: Content::Plain,
+                transformed_by: None,
             },
             event: Event {
                 id: EventId {
@@ -155,6 +159,8 @@ mod tests {
                     destinations: vec![DestinationNo(1)],
                     received_by: NodeId(1),
                     details: Details::default(),
+                    filter_errors: Vec::new(),
+                    working_key: None,
                 },
                 accepted: Timestamp(1),
                 stripped: None,
@@ -180,6 +186,8 @@ mod tests {
                 credential_revision: 0,
                 previous: Vec::new(),
             },
+            transformed: None,
+            working_key: None,
         }
     }
 

@@ -43,6 +43,19 @@ pub(crate) struct FenceGuard {
 }
 
 impl FenceGuard {
+    /// Lets the fence pass while something slow runs. The caller then checks on a new view that its decision still holds.
+    pub(crate) async fn released_during<T>(self, slow: impl Future<Output = T>) -> (Self, T) {
+        let (tracker, index) = (
+            FenceTracker {
+                pending: Arc::clone(&self.pending),
+            },
+            self.index,
+        );
+        drop(self);
+        let result = slow.await;
+        (tracker.guard(index), result)
+    }
+
     /// Index of the view that the attempt was decided on.
     pub(crate) fn index(&self) -> LogIndex {
         self.index

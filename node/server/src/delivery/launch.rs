@@ -61,15 +61,17 @@ impl Launcher {
     }
 }
 
-/// A destination that refuses an event works; so does one that asks for patience about some of them. What expired was not
-/// sent.
+/// A destination that refuses an event works; so does one that asks for patience about some of them. What expired, or was
+/// stopped by a script, was not sent.
 fn result_of(attempts: &[Attempt]) -> ExchangeResult {
     let failures = attempts.iter().map(|attempt| match &attempt.outcome {
         Outcome::Delivered => None,
         Outcome::Failed(failure) => Some(failure),
     });
     let mut sent = failures
-        .filter(|failure| failure.is_none_or(|failure| failure.cause != Cause::Expired))
+        .filter(|failure| {
+            failure.is_none_or(|failure| !matches!(failure.cause, Cause::Expired | Cause::Script))
+        })
         .peekable();
     match sent.peek() {
         None => ExchangeResult::Unknown,

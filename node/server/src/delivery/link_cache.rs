@@ -22,7 +22,7 @@ const LINKS_MAX: usize = 8192;
 /// The open links by destination.
 pub(crate) struct LinkCache {
     net: Net,
-    keyring: Arc<Keyring>,
+    pub(super) keyring: Arc<Keyring>,
     cached: Mutex<HashMap<QueueKey, CachedLink>>,
 }
 

@@ -167,6 +167,8 @@ fn next_batch(waiting: &mut VecDeque<CompletedAttempt>) -> Vec<CompletedAttempt>
     while let Some(completed) = waiting.front() {
         let observed = &completed.attempt.observed;
         bytes += ATTEMPT_BYTES + observed.excerpt.len() + observed.detail.len();
+        let transformed = completed.attempt.transformed.as_ref();
+        bytes += transformed.map_or(0, |sent| sent.body.bytes.len() + sent.request.bytes.len());
         if batch.len() == COMMAND_ATTEMPTS_MAX || (bytes > COMMAND_BYTES_WANTED && !batch.is_empty()) {
             break;
         }
@@ -225,6 +227,7 @@ fn count(batch: &[CompletedAttempt], answers: &[AttemptAnswer]) {
             Verdict::DeadLetter(_) => {
                 counter!(DELIVERIES_TOTAL, "kind" => kind, "outcome" => "dead").increment(1)
             }
+            Verdict::Cancel => {}
             Verdict::Retry { .. } => counter!(RETRIES_SCHEDULED_TOTAL, "kind" => kind).increment(1),
         }
     }
@@ -253,7 +256,8 @@ mod tests {
             attempt: Attempt {
                 exchange: None,
                 refusals: Vec::new(),
-                sent: None,
+                transformed_by: None,
+                transformed: None,
                 delivery: DeliveryKey {
                     partition: queue.shard.partition(),
                     tenant: queue.tenant,

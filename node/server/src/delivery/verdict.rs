@@ -83,9 +83,16 @@ pub(crate) fn window_used(delivery: &Delivery, destination: &Destination, now: T
     Span(now.since(delivery.first_due).0.saturating_sub(held))
 }
 
+/// From when on a delivery is sent no more. A replay that began after that time sends it all the same.
+pub(crate) fn expiry(due: &DueDelivery) -> Option<Timestamp> {
+    let expires_at = due.event.new.details.expires_at;
+    expires_at.filter(|at| due.delivery.run.0 == 1 || due.delivery.first_due < *at)
+}
+
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
+    use pushrail_model::delivery::Content;
     use pushrail_model::delivery::DeliveryState;
     use pushrail_model::destination::{DestinationSpec, DestinationState};
     use pushrail_model::ids::{DestinationNo, Run};
@@ -329,7 +336,7 @@ mod tests {
             );
             match verdict {
                 Verdict::Retry { after, .. } => Some(after),
-                Verdict::Settle | Verdict::DeadLetter(_) => None,
+                Verdict::Cancel | Verdict::Settle | Verdict::DeadLetter(_) => None,
             }
         };
         let day = 86_400;
@@ -369,7 +376,7 @@ mod tests {
         };
         let after = |verdict| match verdict {
             Verdict::Retry { after, .. } => Some(after),
-            Verdict::Settle | Verdict::DeadLetter(_) => None,
+            Verdict::Cancel | Verdict::Settle | Verdict::DeadLetter(_) => None,
         };
 
         let own = after(decide(&transient(false), &shortest));
@@ -398,6 +405,9 @@ mod tests {
             marks: Vec::new(),
             discarded_by: String::new(),
             order_group: None,
+            cancelled_by_transform: false,
+            content: Content::Plain,
+            transformed_by: None,
         };
         let mut destination = Destination {
             id: "hooks".parse().unwrap(),

@@ -3,9 +3,13 @@
 
 use std::fs;
 use std::io;
+use std::io::Write as _;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
@@ -96,6 +100,25 @@ impl Directory {
     /// The data directory of a node.
     pub(super) fn data_dir(&self, node: usize) -> PathBuf {
         self.path.join(format!("node-{node}"))
+    }
+
+    /// The file with the nodes' key ring; it is made at the first start.
+    pub(super) fn keys_file(&self) -> Result<PathBuf, SandboxError> {
+        let path = self.path.join("keys");
+        if !path.exists() {
+            let key = STANDARD.encode(rand::random::<[u8; 32]>());
+            let file = fs::File::options()
+                .write(true)
+                .create_new(true)
+                .mode(0o600)
+                .open(&path);
+            file.and_then(|mut file| writeln!(file, "sandbox:{key}"))
+                .map_err(|source| SandboxError::Directory {
+                    path: path.clone(),
+                    source,
+                })?;
+        }
+        Ok(path)
     }
 
     /// Removes a temporary directory.

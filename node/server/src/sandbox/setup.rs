@@ -46,6 +46,7 @@ pub(super) async fn all(nodes: &[NodePorts; NODES], hooks: &str) -> Result<(), S
             request_id,
             retention: None,
             quota: None,
+            recipients: Vec::new(),
         })
     };
     make("the tenant demo", tenant)

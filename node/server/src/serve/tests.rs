@@ -153,6 +153,7 @@ impl World {
             retention: Default::default(),
             quota: Default::default(),
             actor: None,
+            recipients: Vec::new(),
         });
         replica.propose(tenant).await.unwrap();
         let destination = Command::PutDestination(PutDestination {
@@ -203,6 +204,8 @@ impl World {
                 destinations: vec![self.destination.number],
                 received_by: NodeId(1),
                 details: Default::default(),
+                filter_errors: Vec::new(),
+                working_key: None,
             }],
         });
         let proposed = self.running.replica().propose(command).await.unwrap();

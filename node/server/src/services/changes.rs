@@ -122,6 +122,9 @@ fn changed_objects(change: &Change) -> (&str, &str) {
         Action::TenantCreated
         | Action::TenantUpdated
         | Action::TenantRemoved
+        | Action::EventExpunged
+        | Action::ExpungeStarted
+        | Action::ExpungeDone
         | Action::MemberAdded
         | Action::MemberMoved
         | Action::MemberRemoved
@@ -142,6 +145,7 @@ fn changed_objects(change: &Change) -> (&str, &str) {
         | Action::JobCancelled
         | Action::JobPaused
         | Action::JobResumed
+        | Action::DeliveriesRetransformed
         | Action::DeliveriesReplayed
         | Action::DeliveriesRetried
         | Action::DestinationDisabled => (object, ""),
@@ -196,6 +200,10 @@ fn change_fact(fact: Action) -> ChangeFact {
         Action::DeliveriesRetried => ChangeFact::DeliveriesRetried,
         Action::JobPaused => ChangeFact::JobPaused,
         Action::JobResumed => ChangeFact::JobResumed,
+        Action::DeliveriesRetransformed => ChangeFact::DeliveriesRetransformed,
+        Action::EventExpunged => ChangeFact::EventExpunged,
+        Action::ExpungeStarted => ChangeFact::ExpungeStarted,
+        Action::ExpungeDone => ChangeFact::ExpungeDone,
     }
 }
 
@@ -237,6 +245,11 @@ fn message(id: ChangeId, change: &Change, hash_key: u64) -> v1::Change {
         request: request_tag(change, hash_key),
         node,
         api_key,
+        event: if details.action == Action::EventExpunged {
+            details.object.clone()
+        } else {
+            String::new()
+        },
         number: change.link.as_ref().map_or(0, |link| link.number),
         hash: change
             .link

@@ -251,6 +251,7 @@ impl DeadLetters {
 
         let content_hash = convert::content_hash(&ReplayDeadLettersRequest {
             deliveries: request.deliveries.clone(),
+            retransform: request.retransform,
             ..ReplayDeadLettersRequest::default()
         });
         let replay = StartReplay {
@@ -261,6 +262,8 @@ impl DeadLetters {
             actor: Some(actor),
             by_destination: true,
             of: ReplayOf::DeadLetters,
+            retransform: request.retransform,
+            working_key: None,
         };
         let (answers, token) = self.api.start_replay(replay, deadline).await?;
         let results = request
@@ -277,7 +280,9 @@ impl DeadLetters {
                     | ReplayAnswer::NotWaiting
                     | ReplayAnswer::Discarded
                     | ReplayAnswer::DestinationRemoved
-                    | ReplayAnswer::PayloadGone => Outcome::NotDead,
+                    | ReplayAnswer::PayloadGone
+                    | ReplayAnswer::KeyNeeded
+                    | ReplayAnswer::Cancelled => Outcome::NotDead,
                 };
                 ReplayResult {
                     delivery,

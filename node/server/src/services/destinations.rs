@@ -6,9 +6,10 @@ use pushrail_api::v1::destinations_server;
 use pushrail_api::v1::{
     CreateDestinationRequest, CreateDestinationResponse, DeleteDestinationRequest, DeleteDestinationResponse,
     Destination, GetDestinationRequest, GetDestinationResponse, ListDestinationsRequest,
-    ListDestinationsResponse, PauseDestinationRequest, PauseDestinationResponse, ResumeDestinationRequest,
-    ResumeDestinationResponse, RotateCredentialRequest, RotateCredentialResponse, TestDestinationRequest,
-    TestDestinationResponse, UpdateDestinationRequest, UpdateDestinationResponse,
+    ListDestinationsResponse, PauseDestinationRequest, PauseDestinationResponse, PreviewTransformRequest,
+    PreviewTransformResponse, ResumeDestinationRequest, ResumeDestinationResponse, RotateCredentialRequest,
+    RotateCredentialResponse, TestDestinationRequest, TestDestinationResponse, UpdateDestinationRequest,
+    UpdateDestinationResponse,
 };
 use pushrail_machine::command::WantedState;
 use pushrail_machine::store::Read;
@@ -53,6 +54,17 @@ impl destinations_server::Destinations for Destinations {
             credential: String::from_utf8_lossy(&made.credential).into_owned(),
             token: made.token.to_string(),
         }))
+    }
+
+    async fn preview(
+        &self,
+        request: Request<PreviewTransformRequest>,
+    ) -> Result<Response<PreviewTransformResponse>, Status> {
+        self.api
+            .preview_transform(request.into_inner())
+            .await
+            .map(Response::new)
+            .map_err(status::read)
     }
 
     async fn get(

@@ -3,11 +3,10 @@
 pub(super) mod explain;
 mod list;
 
-use pushrail_adapters::payload;
 use pushrail_api::v1::events_server;
 use pushrail_api::v1::{
-    ExplainEventRequest, ExplainEventResponse, GetEventRequest, GetEventResponse, ListEventsRequest,
-    ListEventsResponse, ReplayEventRequest, ReplayEventResponse,
+    ExplainEventRequest, ExplainEventResponse, ExpungeEventRequest, ExpungeEventResponse, GetEventRequest,
+    GetEventResponse, ListEventsRequest, ListEventsResponse, ReplayEventRequest, ReplayEventResponse,
 };
 use pushrail_machine::query::{self, assignment, config, counts, event};
 use pushrail_machine::store::{Read, StoreError};
@@ -42,6 +41,19 @@ impl events_server::Events for Events {
             .await
             .map(Response::new)
             .map_err(status::read)
+    }
+
+    async fn expunge(
+        &self,
+        request: Request<ExpungeEventRequest>,
+    ) -> Result<Response<ExpungeEventResponse>, Status> {
+        let deadline = deadline::call_deadline(&request);
+        let actor = caller::actor(&self.api, &request).map_err(status::write)?;
+        self.api
+            .expunge_event(request.into_inner(), actor, deadline)
+            .await
+            .map(Response::new)
+            .map_err(status::write)
     }
 
     async fn get(&self, request: Request<GetEventRequest>) -> Result<Response<GetEventResponse>, Status> {
@@ -86,7 +98,7 @@ impl Events {
         };
         let answered = self.api.query_tenant(freshness, &tenant, query).await?;
         let found = answered.value.ok_or_else(|| not_found(id))?;
-        let payload = payload::open(&found.new.payload).map_err(|_| unreadable(id))?;
+        let payload = convert::payload(&found.new.payload).ok_or_else(|| unreadable(id))?;
         Ok(GetEventResponse {
             event: Some(convert::event(&tenant, &found, payload)),
             applied: answered.token.to_string(),

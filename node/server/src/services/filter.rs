@@ -30,6 +30,7 @@ pub(super) fn cause(number: i32) -> Result<Option<Cause>, ApiError> {
         v1::Cause::Rejected => Some(Cause::Rejected),
         v1::Cause::TooLarge => Some(Cause::TooLarge),
         v1::Cause::Bystander => Some(Cause::FailedWithBatch),
+        v1::Cause::Script => Some(Cause::Script),
         v1::Cause::Expired => Some(Cause::Expired),
         v1::Cause::Unknown => Some(Cause::Unknown),
     })

@@ -3,7 +3,8 @@
 use pushrail_api::v1::routes_server;
 use pushrail_api::v1::{
     CreateRouteRequest, CreateRouteResponse, DeleteRouteRequest, DeleteRouteResponse, GetRouteRequest,
-    GetRouteResponse, ListRoutesRequest, ListRoutesResponse, Route, UpdateRouteRequest, UpdateRouteResponse,
+    GetRouteResponse, ListRoutesRequest, ListRoutesResponse, Route, TestRouteRequest, TestRouteResponse,
+    UpdateRouteRequest, UpdateRouteResponse,
 };
 use pushrail_machine::query::config;
 use pushrail_model::ids::{RouteId, TenantId};
@@ -42,6 +43,14 @@ impl routes_server::Routes for Routes {
             route: Some(message(&tenant, &made)),
             token: token.to_string(),
         }))
+    }
+
+    async fn test(&self, request: Request<TestRouteRequest>) -> Result<Response<TestRouteResponse>, Status> {
+        self.api
+            .test_route(request.into_inner())
+            .await
+            .map(Response::new)
+            .map_err(status::read)
     }
 
     async fn get(&self, request: Request<GetRouteRequest>) -> Result<Response<GetRouteResponse>, Status> {
@@ -143,7 +152,7 @@ impl Routes {
             .into_iter()
             .filter(|route| route.id.as_str() > after)
             .collect();
-        let (routes, more) = fit_page(rest, page_request.rows, |_| 1024);
+        let (routes, more) = fit_page(rest, page_request.rows, |route| 1024 + route.filter.len());
         let last = routes
             .last()
             .filter(|_| more)
@@ -164,6 +173,7 @@ fn message(tenant: &str, route: &route::Route) -> Route {
     Route {
         tenant: tenant.to_owned(),
         route: route.id.to_string(),
+        filter: route.filter.clone(),
         pattern: route.pattern.to_string(),
         destination: route.destination_id.to_string(),
         version: route.version,

@@ -2,7 +2,8 @@
 
 use pushrail_api::v1::tenants_server;
 use pushrail_api::v1::{
-    CreateTenantRequest, CreateTenantResponse, DeleteTenantRequest, DeleteTenantResponse, GetTenantRequest,
+    CreateTenantRequest, CreateTenantResponse, DeleteTenantRequest, DeleteTenantResponse,
+    ExpungeTenantRequest, ExpungeTenantResponse, GetExpungeRequest, GetExpungeResponse, GetTenantRequest,
     GetTenantResponse, ListTenantsRequest, ListTenantsResponse, Tenant, UpdateTenantRequest,
     UpdateTenantResponse,
 };
@@ -40,6 +41,31 @@ impl tenants_server::Tenants for Tenants {
             tenant: Some(message(&made)),
             token: token.to_string(),
         }))
+    }
+
+    async fn get_expunge(
+        &self,
+        request: Request<GetExpungeRequest>,
+    ) -> Result<Response<GetExpungeResponse>, Status> {
+        self.api
+            .expunge_progress(request.into_inner())
+            .await
+            .map(Response::new)
+            .map_err(status::read)
+    }
+
+    async fn expunge(
+        &self,
+        request: Request<ExpungeTenantRequest>,
+    ) -> Result<Response<ExpungeTenantResponse>, Status> {
+        let deadline = call_deadline(&request);
+        let failed = status::keyed_write(&request.get_ref().request_id);
+        let actor = caller::actor(&self.api, &request).map_err(failed)?;
+        self.api
+            .expunge_tenant(request.into_inner(), actor, deadline)
+            .await
+            .map(Response::new)
+            .map_err(failed)
     }
 
     async fn get(&self, request: Request<GetTenantRequest>) -> Result<Response<GetTenantResponse>, Status> {
@@ -152,6 +178,7 @@ fn message(tenant: &tenant::Tenant) -> Tenant {
         created: convert::moment(tenant.created),
         destinations: tenant.destinations,
         routes: tenant.routes,
+        recipients: tenant.recipients.clone(),
         retention: Some(convert::retention(&tenant.retention)),
         quota: Some(convert::quota_message(&tenant.quota)),
     }

@@ -46,6 +46,7 @@ impl State {
             retention: Default::default(),
             quota: Default::default(),
             actor: None,
+            recipients: Vec::new(),
         }));
         state.run(Command::PutDestination(PutDestination {
             tenant: "acme".parse().unwrap(),
@@ -117,6 +118,8 @@ impl State {
                 destinations: vec![HOOK],
                 received_by: NodeId(1),
                 details: Default::default(),
+                filter_errors: Vec::new(),
+                working_key: None,
             }],
         }));
         let seq = EventSeq {
@@ -131,7 +134,8 @@ impl State {
         let attempt = Attempt {
             exchange: None,
             refusals: Vec::new(),
-            sent: None,
+            transformed_by: None,
+            transformed: None,
             delivery: DeliveryKey {
                 partition: event.partition,
                 tenant: self.tenant().number,

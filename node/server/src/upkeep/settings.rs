@@ -1,4 +1,4 @@
-//! Finishes changes of settings: removals of destinations, and sealing of credentials. After a change of leader the
+//! Finishes changes of settings: removals of destinations, erasures, and sealing under a new key. After a change of leader the
 //! next one continues.
 
 use std::sync::Arc;
@@ -11,14 +11,15 @@ use pushrail_raft::view::View;
 use crate::keyring::Keyring;
 use crate::telemetry::chain;
 use crate::upkeep::credentials::Credentials;
-use crate::upkeep::removals;
+use crate::upkeep::{event_keys, expunges, removals};
 
 /// How often the leader checks for such work.
 const INTERVAL: Duration = Duration::from_millis(250);
 
 /// Runs until it is dropped. Returns only if the node cannot read its state, with the reason.
 pub(super) async fn run(replica: Replica, keyring: Arc<Keyring>) -> String {
-    let mut credentials = Credentials::new(keyring);
+    let mut credentials = Credentials::new(Arc::clone(&keyring));
+    let mut last_key = None;
     loop {
         tokio::time::sleep(INTERVAL).await;
         let Some(leadership) = replica.leadership() else {
@@ -26,6 +27,8 @@ pub(super) async fn run(replica: Replica, keyring: Arc<Keyring>) -> String {
         };
         let done = async {
             removals::advance(&replica, leadership.term).await?;
+            expunges::advance(&replica, leadership.term).await?;
+            event_keys::advance(&replica, leadership.term, &keyring, &mut last_key).await?;
             credentials.advance(&replica, leadership.term).await
         };
         if let Err(why) = done.await {

@@ -163,6 +163,7 @@ impl Filled {
             retention: Default::default(),
             quota: Default::default(),
             actor: None,
+            recipients: Vec::new(),
         }));
         let partition = Partition::of(&"acme".parse().unwrap());
         for number in 1..=u64::from(RARE.0) {
@@ -181,6 +182,7 @@ impl Filled {
                 destination: name.parse().unwrap(),
                 request_id: name.clone(),
                 actor: None,
+                filter: String::new(),
             }));
             let shard = ShardId::of(partition, &name.parse().unwrap());
             self.apply(Command::AssignShards(AssignShards {
@@ -225,6 +227,8 @@ impl Filled {
                 attributes: BTreeMap::from([("order".to_owned(), number)]),
                 ..Details::default()
             },
+            filter_errors: Vec::new(),
+            working_key: None,
         }
     }
 
@@ -242,7 +246,8 @@ impl Filled {
         Attempt {
             exchange: None,
             refusals: Vec::new(),
-            sent: None,
+            transformed_by: None,
+            transformed: None,
             delivery: DeliveryKey {
                 partition: id.partition,
                 tenant: self.tenant.number,
@@ -324,5 +329,6 @@ fn nobody() -> Tenant {
         quota: Default::default(),
         spent_version: 0,
         removed: None,
+        recipients: Vec::new(),
     }
 }

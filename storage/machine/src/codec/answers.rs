@@ -26,7 +26,9 @@ choice!(
         NotWaiting,
         Discarded,
         DestinationRemoved,
-        PayloadGone
+        PayloadGone,
+        KeyNeeded,
+        Cancelled
     }
 );
 choice!(

@@ -28,6 +28,7 @@ choice!(
         FailedWithBatch,
         Expired,
         Unknown,
+        Script
     }
 );
 choice!(
@@ -63,6 +64,7 @@ message!(
         excerpt_cut,
         retry_after,
         remote,
+        excerpt_sealed
     }
 );
 message!(
@@ -110,7 +112,8 @@ message!(
         event_type,
         exchange,
         refusals,
-        sent,
+        transformed_by,
+        transformed,
     }
 );
 
@@ -122,7 +125,10 @@ pub(crate) fn encode_attempt_record(
     next_due: Option<Timestamp>,
 ) -> Bytes {
     let row = proto::AttemptRecord {
-        attempt: attempt.to_field(),
+        attempt: Some(proto::Attempt {
+            transformed: None,
+            ..attempt.to_wire()
+        }),
         recorded: recorded.0,
         effective,
         next_due: next_due.map(|due| due.0),
@@ -153,6 +159,7 @@ impl Wire for Verdict {
         use proto::verdict::Verdict as Kind;
         proto::Verdict {
             verdict: Some(match *self {
+                Self::Cancel => Kind::Cancel(proto::Cancel {}),
                 Self::Settle => Kind::Settle(proto::Settle {}),
                 Self::Retry {
                     after,
@@ -172,6 +179,7 @@ impl Wire for Verdict {
         use proto::verdict::Verdict as Kind;
         Ok(match chosen(message.verdict, "verdict")? {
             Kind::Settle(proto::Settle {}) => Self::Settle,
+            Kind::Cancel(proto::Cancel {}) => Self::Cancel,
             Kind::Retry(retry) => Self::Retry {
                 after: Field::from_field(retry.after, "after")?,
                 window: Field::from_field(retry.window, "window")?,

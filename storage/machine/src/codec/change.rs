@@ -38,6 +38,10 @@ choice!(
         DeliveriesRetried,
         JobPaused,
         JobResumed,
+        DeliveriesRetransformed,
+        EventExpunged,
+        ExpungeStarted,
+        ExpungeDone,
     }
 );
 
@@ -70,17 +74,24 @@ impl Wire for ObjectState {
                     description,
                     retention,
                     quota,
+                    recipients,
                 } => Kind::Tenant(proto::TenantObject {
                     description: description.clone(),
                     retention: retention.to_field(),
                     quota: quota.to_field(),
+                    recipients: recipients.clone(),
                 }),
                 Self::Destination { spec, state } => Kind::Destination(proto::DestinationObject {
                     spec: spec.as_ref().to_field(),
                     state: state.to_field(),
                 }),
-                Self::Route { pattern, destination } => Kind::Route(proto::RouteObject {
+                Self::Route {
+                    pattern,
+                    destination,
+                    filter,
+                } => Kind::Route(proto::RouteObject {
                     pattern: pattern.to_field(),
+                    filter: filter.clone(),
                     destination: destination.to_field(),
                 }),
                 Self::Job {
@@ -91,6 +102,7 @@ impl Wire for ObjectState {
                     taken,
                     passed,
                     window,
+                    retransform,
                 } => Kind::Job(proto::JobObject {
                     kind: kind.to_field(),
                     cause: cause.to_field(),
@@ -99,6 +111,7 @@ impl Wire for ObjectState {
                     taken: *taken,
                     passed: *passed,
                     window: window.to_field(),
+                    retransform: *retransform,
                 }),
                 Self::Member { addresses } => Kind::Member(addresses.to_wire()),
                 Self::ApiKey(key) => Kind::ApiKey(key.to_wire()),
@@ -111,6 +124,7 @@ impl Wire for ObjectState {
         Ok(match chosen(message.object, "image")? {
             Kind::Tenant(tenant) => Self::Tenant {
                 description: tenant.description,
+                recipients: tenant.recipients,
                 retention: Field::from_field(tenant.retention, "retention")?,
                 quota: Field::from_field(tenant.quota, "quota")?,
             },
@@ -119,6 +133,7 @@ impl Wire for ObjectState {
                 state: Field::from_field(destination.state, "destination state")?,
             },
             Kind::Route(route) => Self::Route {
+                filter: route.filter,
                 pattern: Field::from_field(route.pattern, "pattern")?,
                 destination: Field::from_field(route.destination, "destination id")?,
             },
@@ -127,6 +142,7 @@ impl Wire for ObjectState {
                 cause: Field::from_field(job.cause, "cause")?,
                 state: Field::from_field(job.state, "job state")?,
                 total: job.total,
+                retransform: job.retransform,
                 taken: job.taken,
                 passed: job.passed,
                 window: Field::from_field(job.window, "window")?,

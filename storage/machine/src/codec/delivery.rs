@@ -1,12 +1,12 @@
 //! Deliveries and dead letters, as they are kept.
 
 use pushrail_model::dead_letter::DeadLetter;
-use pushrail_model::delivery::{AttemptMark, Delivery, DeliveryState};
+use pushrail_model::delivery::{AttemptMark, Content, Delivery, DeliveryState};
 use pushrail_model::time::Timestamp;
 
 use crate::codec::error::DecodeError;
 use crate::codec::proto;
-use crate::codec::wire::{Field, chosen, message};
+use crate::codec::wire::{Field, Pair, chosen, message};
 
 message!(
     AttemptMark = AttemptMark {
@@ -28,6 +28,9 @@ message!(
         marks,
         discarded_by,
         order_group,
+        content: (sealed, expunged),
+        transformed_by,
+        cancelled_by_transform,
     }
 );
 message!(
@@ -82,5 +85,19 @@ impl Field<Option<proto::delivery::State>> for DeliveryState {
             State::Discarded(proto::Discarded { at }) => Self::Discarded { at: Timestamp(at) },
             State::Cancelled(proto::Cancelled { at }) => Self::Cancelled { at: Timestamp(at) },
         })
+    }
+}
+
+impl Pair<bool, bool> for Content {
+    fn split(&self) -> (bool, bool) {
+        (*self == Self::Sealed, *self == Self::Expunged)
+    }
+
+    fn join(sealed: bool, expunged: bool) -> Self {
+        match (sealed, expunged) {
+            (_, true) => Self::Expunged,
+            (true, false) => Self::Sealed,
+            (false, false) => Self::Plain,
+        }
     }
 }

@@ -19,7 +19,8 @@ message!(
         labels,
         rate_limit,
         hold_behind_dead,
-        disable_after
+        disable_after,
+        transform
     }
 );
 message!(PreviousCredential = PreviousCredential { credential, until });

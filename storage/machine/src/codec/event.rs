@@ -5,7 +5,7 @@ use prost::Message;
 
 use pushrail_model::event::{Details, Event, IdempotencyKey, NewEvent};
 use pushrail_model::ids::EventId;
-use pushrail_model::payload::{Encoding, Payload};
+use pushrail_model::payload::{Encoding, Payload, Transformed, WorkingKey};
 use pushrail_model::route::{DecisionReason, RoutingDecision};
 use pushrail_model::time::Timestamp;
 
@@ -13,12 +13,14 @@ use crate::codec::error::DecodeError;
 use crate::codec::proto;
 use crate::codec::wire::{Field, Wire, choice, message, message_fields};
 
-choice!(Encoding = Encoding { Identity, Lz4 });
+choice!(Encoding = Encoding { Identity, Lz4, Age });
 choice!(
     DecisionReason = DecisionReason {
         Matched,
         AlreadyChosen,
-        TypeDiffers
+        TypeDiffers,
+        FilterFalse,
+        FilterFailed
     }
 );
 
@@ -43,11 +45,16 @@ message!(
         plain_bytes,
     }
 );
+message!(WorkingKey = WorkingKey { sealed, recipients });
+message!(Transformed = Transformed { body, request });
 
-/// An event's row; its place stands in the key.
+/// An event's row; its place stands in the key. Invariant: it never holds the working key.
 pub(crate) fn encode_event(new: &NewEvent, accepted: Timestamp, stripped: Option<Timestamp>) -> Bytes {
     let row = proto::Event {
-        new: new.to_field(),
+        new: Some(proto::NewEvent {
+            working_key: None,
+            ..new.to_wire()
+        }),
         accepted: accepted.0,
         stripped: stripped.to_field(),
     };
@@ -81,6 +88,8 @@ impl Wire for NewEvent {
             decisions: self.decisions.to_field(),
             destinations: self.destinations.to_field(),
             received_by: self.received_by.to_field(),
+            filter_errors: self.filter_errors.clone(),
+            working_key: self.working_key.to_field(),
             attributes: self.details.attributes.to_field(),
             ordering_key: self.details.ordering_key.clone(),
             time: self.details.time.to_field(),
@@ -104,6 +113,8 @@ impl Wire for NewEvent {
             decisions: Field::from_field(message.decisions, "decisions")?,
             destinations: Field::from_field(message.destinations, "destinations")?,
             received_by: Field::from_field(message.received_by, "received_by")?,
+            filter_errors: message.filter_errors,
+            working_key: Field::from_field(message.working_key, "working key")?,
             details: Details {
                 attributes: Field::from_field(message.attributes, "attributes")?,
                 ordering_key: message.ordering_key,

@@ -38,6 +38,7 @@ message!(
         failed_only,
         first: (first_index, first_position),
         end: (end_index, end_position),
+        cancelled_too,
     }
 );
 message!(
@@ -59,6 +60,7 @@ message!(
         on_record,
         window,
         rate,
+        retransform,
     }
 );
 

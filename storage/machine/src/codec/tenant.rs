@@ -23,6 +23,7 @@ message!(
         quota,
         removed,
         spent_version,
+        recipients,
     }
 );
 message!(
@@ -35,6 +36,7 @@ message!(
         version,
         created,
         first,
+        filter,
     }
 );
 message!(

@@ -1,7 +1,7 @@
 //! `AcceptEvents`: keeps events and schedules their deliveries. Looked at in this order: the tenant's idempotency
 //! key, then its routing revision; only then is anything written.
 
-use pushrail_model::delivery::DeliveryKey;
+use pushrail_model::delivery::{Content, DeliveryKey};
 use pushrail_model::event::{IdempotencyKey, NewEvent};
 use pushrail_model::ids::{DestinationNo, EventId};
 use pushrail_model::limits;
@@ -10,6 +10,7 @@ use pushrail_model::shard::Partition;
 
 use crate::codec::wire::message;
 use crate::context::{Context, DestinationContext};
+use crate::erasure::{self, Erased};
 use crate::event_index;
 use crate::keys::{KeptKeyKey, QuotaUseKey};
 use crate::lifecycle;
@@ -18,6 +19,7 @@ use crate::reject;
 use crate::store::StoreError;
 use crate::tables::idempotency::KeptKey;
 use crate::tables::{self, events, quota};
+use crate::working_keys;
 
 /// Events of one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,6 +36,10 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &AcceptEvents) -> R
     if command.events.len() > limits::COMMAND_EVENTS_MAX {
         let limit = u64::try_from(limits::COMMAND_EVENTS_MAX).unwrap_or(u64::MAX);
         return Ok(reject::limit_reached("events in a command", limit));
+    }
+    if command.events.iter().any(|event| event.working_key.is_some()) {
+        // The log holds these keys, also those that no delivery needs.
+        erasure::note(context, Erased::Keys);
     }
     let answers = command
         .events
@@ -97,6 +103,11 @@ fn accept(
         .deliver_at
         .map_or(context.now, |at| at.max(context.now));
     let group = ordering::of(&event.details.ordering_key);
+    let content = if event.working_key.is_some() {
+        Content::Sealed
+    } else {
+        Content::Plain
+    };
     for (place, (destination, target)) in (0..).zip(targets) {
         let key = DeliveryKey {
             partition,
@@ -104,7 +115,10 @@ fn accept(
             destination,
             seq: id.seq,
         };
-        lifecycle::begin(context, target, &key, place, due, group)?;
+        if let (0, Some(working_key)) = (place, &event.working_key) {
+            working_keys::keep(context, &key, working_key);
+        }
+        lifecycle::begin(context, target, &key, place, due, group, content)?;
     }
     if let Some((key, idempotency, outlived)) = held {
         keep_key(context, &key, idempotency, outlived, id, deliveries);

@@ -17,7 +17,7 @@ use pushrail_model::time::Timestamp;
 
 use crate::codec::wire::message;
 use crate::command::advance_job::step::{Bounds, Step};
-use crate::command::start_replay::why_not_again;
+use crate::command::start_replay::{forget_transform, why_not_again};
 use crate::context::Context;
 use crate::jobs;
 use crate::keys::{DeadLetterKey, DestinationKey, JobKey, Key, prefix};
@@ -198,8 +198,11 @@ fn look(read: &dyn Read, key: &JobKey, job: &Job, bounds: Bounds) -> Result<Step
 fn take(context: &mut Context<'_, '_>, job: &Job, key: &DeliveryKey) -> Result<bool, StoreError> {
     let damage = |what| damaged(DeliveryKey::TABLE, &key.encode(), what);
     let delivery = tables::get(context.txn, key)?;
-    let delivery = delivery.ok_or_else(|| damage("a job has met it, and it is not there"))?;
+    let mut delivery = delivery.ok_or_else(|| damage("a job has met it, and it is not there"))?;
     let target = context.target_of_delivery(key)?;
+    if job.retransform {
+        forget_transform(&mut delivery);
+    }
     if job.window.is_some() {
         if why_not_again(context, target, key, &delivery)?.is_some() {
             return Ok(false);

@@ -19,7 +19,7 @@ use crate::reject;
 use crate::retention::{self, Need};
 use crate::store::{Direction, KeyRange, StoreError};
 use crate::tables::retained::{EventCursor, Retained};
-use crate::tables::{self, events};
+use crate::tables::{self, events, transformed};
 
 /// Drops the events of a tenant that are next in line, or carries them forward.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -85,6 +85,9 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &DropEvents) -> Res
     event_index::delete(context, of, &command.events, &command.index, |seq| {
         need_of(seq) == Need::Nothing
     });
+    if let (Some(&first), Some(&last)) = (command.events.first(), command.events.last()) {
+        transformed::delete(context.txn, of, first..=last, |seq| need_of(seq) == Need::Nothing)?;
+    }
     forget_deliveries(context, &deliveries, |seq| need_of(seq) == Need::Nothing)?;
     advance(context, command);
     let retained = u64::try_from(needs.values().filter(|(need, _)| *need != Need::Nothing).count());

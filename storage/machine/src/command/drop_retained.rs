@@ -18,7 +18,7 @@ use crate::reject;
 use crate::retention::Need;
 use crate::store::StoreError;
 use crate::tables::retained::Retained;
-use crate::tables::{self, events};
+use crate::tables::{self, events, transformed};
 
 /// Looks again at events of a tenant that were retained.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -105,6 +105,12 @@ fn look_again(
                 seq,
             };
             tables::delete(context.txn, &event);
+            transformed::delete(
+                context.txn,
+                (command.partition, command.tenant),
+                seq..=seq,
+                |_| true,
+            )?;
             tables::delete(context.txn, &key_of(command, seq));
             Ok(true)
         }

@@ -6,7 +6,9 @@ use pushrail_model::ids::DestinationId;
 use pushrail_model::quota::Quota;
 use pushrail_model::replay::ReplayOf;
 
-use crate::command::{Command, PutDestination, PutTenant, UpdateDestination, UpdateTenant};
+use crate::command::{
+    Command, PutDestination, PutRoute, PutTenant, UpdateDestination, UpdateRoute, UpdateTenant,
+};
 
 impl Command {
     /// The oldest format that has this command with these names in it.
@@ -20,11 +22,17 @@ impl Command {
             | Self::RecordDenied(_)
             | Self::IndexAttempts(_)
             | Self::SetJobState(_)
-            | Self::DisableDestination(_) => {
+            | Self::DisableDestination(_)
+            | Self::ExpungeEvent(_)
+            | Self::ExpungeTenant(_)
+            | Self::AdvanceExpunge(_)
+            | Self::RewrapKeys(_) => {
                 return SECOND;
             }
             Self::AdvanceJob(command) if command.passed_by.is_some() => return SECOND,
-            Self::StartReplay(command) if command.of != ReplayOf::DeadLetters => return SECOND,
+            Self::StartReplay(command) if command.of != ReplayOf::DeadLetters || command.retransform => {
+                return SECOND;
+            }
             Self::StartJob(command) if !command.is_of_first_format() => return SECOND,
             Self::PutDestination(PutDestination { spec, .. })
             | Self::UpdateDestination(UpdateDestination { spec, .. })
@@ -32,8 +40,16 @@ impl Command {
             {
                 return spec.format();
             }
-            Self::PutTenant(PutTenant { quota, .. }) | Self::UpdateTenant(UpdateTenant { quota, .. })
-                if *quota != Quota::default() =>
+            Self::PutTenant(PutTenant {
+                quota, recipients, ..
+            })
+            | Self::UpdateTenant(UpdateTenant {
+                quota, recipients, ..
+            }) if *quota != Quota::default() || !recipients.is_empty() => {
+                return SECOND;
+            }
+            Self::PutRoute(PutRoute { filter, .. }) | Self::UpdateRoute(UpdateRoute { filter, .. })
+                if !filter.is_empty() =>
             {
                 return SECOND;
             }

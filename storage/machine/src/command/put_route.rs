@@ -26,6 +26,8 @@ pub struct PutRoute {
     pub id: RouteId,
     /// Which event types.
     pub pattern: Pattern,
+    /// What must be true of an event; empty: nothing.
+    pub filter: String,
     /// To which destination.
     pub destination: DestinationId,
     /// A repeat is harmless.
@@ -41,7 +43,8 @@ message!(
         pattern,
         destination,
         request_id,
-        actor
+        actor,
+        filter
     }
 );
 
@@ -86,6 +89,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &PutRoute) -> Resul
         id: command.id.clone(),
         number,
         pattern: command.pattern.clone(),
+        filter: command.filter.clone(),
         destination: destination.number,
         destination_id: destination.id,
         version,

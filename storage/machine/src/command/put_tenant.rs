@@ -35,6 +35,8 @@ pub struct PutTenant {
     pub quota: Quota,
     /// Who asked; `None`: nothing is put into the change log.
     pub actor: Option<Actor>,
+    /// For whom the payloads of new events are sealed; none: they are not.
+    pub recipients: Vec<String>,
 }
 
 message!(
@@ -44,7 +46,8 @@ message!(
         request_id,
         retention,
         quota,
-        actor
+        actor,
+        recipients
     }
 );
 
@@ -95,6 +98,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &PutTenant) -> Resu
         next_route: 1,
         retention: command.retention,
         quota: command.quota,
+        recipients: command.recipients.clone(),
         spent_version: next.spent_version,
         removed: None,
     };

@@ -3,7 +3,7 @@
 
 use pushrail_model::attempt::Attempt;
 use pushrail_model::change::Actor;
-use pushrail_model::delivery::{Delivery, DeliveryState, NEVER};
+use pushrail_model::delivery::{Content, Delivery, DeliveryState, NEVER};
 use pushrail_model::destination::DestinationState;
 use pushrail_model::format;
 use pushrail_model::ids::Epoch;
@@ -18,6 +18,7 @@ use crate::attempts;
 use crate::codec::wire::message;
 use crate::command::disable_destination::disable;
 use crate::context::{Context, DestinationContext};
+use crate::expunge;
 use crate::keys::{DestinationKey, Key};
 use crate::lifecycle;
 use crate::reject;
@@ -77,9 +78,21 @@ fn record(
     let epoch = context.epoch(target.queue.shard)?;
 
     let step = next_step(attempt, &delivery, epoch, target, context.now);
+    if attempt.verdict == Verdict::Cancel && step == Step::Nothing {
+        return Ok(AttemptAnswer::Late);
+    }
+    if step == Step::Cancel {
+        delivery.cancelled_by_transform = true;
+        lifecycle::cancel(context, target, key, delivery)?;
+        return Ok(AttemptAnswer::Effective);
+    }
+    let erased = (delivery.content == Content::Expunged)
+        .then(|| expunge::late_attempt(context, attempt))
+        .transpose()?;
+    let attempt = erased.as_ref().unwrap_or(attempt);
     let next_due = match step {
         Step::Retry { due, .. } => Some(due),
-        Step::Settle | Step::DeadLetter(_) | Step::Nothing => None,
+        Step::Settle | Step::DeadLetter(_) | Step::Nothing | Step::Cancel => None,
     };
     attempts::record(context, &mut delivery, attempt, step != Step::Nothing, next_due);
     // Nodes of the first release count nothing by the minute, and all copies are alike.
@@ -87,7 +100,7 @@ fn record(
         let ended = match step {
             Step::Settle => Some(Ending::Delivered),
             Step::DeadLetter(_) => Some(Ending::Dead),
-            Step::Retry { .. } | Step::Nothing => None,
+            Step::Retry { .. } | Step::Nothing | Step::Cancel => None,
         };
         context.tally.attempted(attempt, ended, context.now);
     }
@@ -107,7 +120,7 @@ fn record(
             lifecycle::dead_letter(context, target, key, delivery, reason, attempt)?;
             disable_if_told(context, attempt)?;
         }
-        Step::Nothing => {
+        Step::Nothing | Step::Cancel => {
             lifecycle::remember(context, key, &delivery);
             return Ok(AttemptAnswer::Late);
         }
@@ -121,6 +134,7 @@ enum Step {
     Settle,
     Retry { due: Timestamp, retries_max: u32 },
     DeadLetter(DeathReason),
+    Cancel,
     Nothing,
 }
 
@@ -155,7 +169,8 @@ fn next_step(
             }
         }
         Verdict::DeadLetter(reason) if next => Step::DeadLetter(reason),
-        Verdict::Settle | Verdict::Retry { .. } | Verdict::DeadLetter(_) => Step::Nothing,
+        Verdict::Cancel if next => Step::Cancel,
+        Verdict::Cancel | Verdict::Settle | Verdict::Retry { .. } | Verdict::DeadLetter(_) => Step::Nothing,
     }
 }
 

@@ -42,6 +42,8 @@ pub struct StartJob {
     pub rate: u32,
     /// How many deliveries were counted for it, where it is not over dead letters.
     pub total: Option<u64>,
+    /// Whether deliveries run their destination's present transform, instead of sending the same again.
+    pub retransform: bool,
 }
 
 message!(
@@ -55,14 +57,15 @@ message!(
         actor,
         window,
         rate,
-        total
+        total,
+        retransform
     }
 );
 
 impl StartJob {
     /// Whether the first format had such jobs.
     pub(super) fn is_of_first_format(&self) -> bool {
-        self.is_over_dead_letters() && self.rate == 0
+        self.is_over_dead_letters() && self.rate == 0 && !self.retransform
     }
 
     fn is_over_dead_letters(&self) -> bool {
@@ -74,7 +77,8 @@ impl StartJob {
         let span = |window: &Option<JobWindow>| {
             window.map(|window| (window.since, window.until, window.failed_only))
         };
-        (self.kind, self.cause, self.rate) == (job.kind, job.cause, job.rate)
+        (self.kind, self.cause, self.rate, self.retransform)
+            == (job.kind, job.cause, job.rate, job.retransform)
             && span(&self.window) == span(&job.window)
     }
 }
@@ -143,6 +147,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &StartJob) -> Resul
         on_record: command.actor.clone(),
         window: command.window.map(|window| up_to_now(context, window)),
         rate: command.rate,
+        retransform: command.retransform,
     };
     let (actor, request_id) = (command.actor.as_ref(), command.request_id.as_str());
     jobs::record(context, &key, &job, actor, request_id)?;

@@ -2,9 +2,10 @@
 //! record. One that only waits for a retry becomes due, and goes on with the run that it is in.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails};
-use pushrail_model::delivery::{Delivery, DeliveryKey, DeliveryState};
+use pushrail_model::delivery::{Content, Delivery, DeliveryKey, DeliveryState};
 use pushrail_model::ids::TenantId;
 use pushrail_model::limits;
+use pushrail_model::payload::WorkingKey;
 use pushrail_model::replay::{Replay, ReplayAnswer, ReplayOf};
 use pushrail_model::response::Response;
 use pushrail_model::shard::Partition;
@@ -18,6 +19,7 @@ use crate::lifecycle;
 use crate::reject;
 use crate::store::StoreError;
 use crate::tables::{self, names};
+use crate::working_keys;
 
 /// Runs chosen deliveries of one tenant again.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,6 +40,10 @@ pub struct StartReplay {
     pub by_destination: bool,
     /// Which of them start again.
     pub of: ReplayOf,
+    /// Whether deliveries run their destination's present transform, instead of sending the same again.
+    pub retransform: bool,
+    /// The key that the caller brought, where all of them are of one private event.
+    pub working_key: Option<WorkingKey>,
 }
 
 message!(
@@ -48,7 +54,9 @@ message!(
         content_hash: (content_hash_high, content_hash_low),
         actor,
         by_destination,
-        of
+        of,
+        retransform,
+        working_key
     }
 );
 
@@ -99,7 +107,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &StartReplay) -> Re
         .iter()
         .map(|delivery| {
             if (delivery.partition, delivery.tenant) == (key.partition, key.tenant) {
-                start(context, delivery, command.of)
+                start(context, delivery, command)
             } else {
                 Ok(ReplayAnswer::Unknown)
             }
@@ -130,6 +138,7 @@ fn put_on_record(
         }
     }
     let action = match command.of {
+        _ if command.retransform => Action::DeliveriesRetransformed,
         ReplayOf::DeadLetters => Action::DeadLettersReplayed,
         ReplayOf::Ended => Action::DeliveriesReplayed,
         ReplayOf::Waiting => Action::DeliveriesRetried,
@@ -155,12 +164,19 @@ fn put_on_record(
     Ok(())
 }
 
-fn start(context: &mut Context<'_, '_>, key: &DeliveryKey, of: ReplayOf) -> Result<ReplayAnswer, StoreError> {
-    let Some(delivery) = tables::get(context.txn, key)? else {
+fn start(
+    context: &mut Context<'_, '_>,
+    key: &DeliveryKey,
+    command: &StartReplay,
+) -> Result<ReplayAnswer, StoreError> {
+    let Some(mut delivery) = tables::get(context.txn, key)? else {
         return Ok(ReplayAnswer::Unknown);
     };
     let target = context.target_of_delivery(key)?;
-    let refused = match of {
+    if command.retransform {
+        forget_transform(&mut delivery);
+    }
+    let refused = match command.of {
         ReplayOf::DeadLetters => match delivery.state {
             DeliveryState::Dead { .. } if !target.removed => None,
             DeliveryState::Dead { .. }
@@ -173,11 +189,19 @@ fn start(context: &mut Context<'_, '_>, key: &DeliveryKey, of: ReplayOf) -> Resu
         ReplayOf::Ended => why_not_again(context, target, key, &delivery)?,
         ReplayOf::Waiting => return retry(context, target, key, delivery),
     };
-    if let Some(refused) = refused {
-        return Ok(refused);
+    match (refused, &command.working_key) {
+        (None, _) => {}
+        (Some(ReplayAnswer::KeyNeeded), Some(brought)) => working_keys::keep(context, key, brought),
+        (Some(refused), _) => return Ok(refused),
     }
     lifecycle::run_again(context, target, key, delivery)?;
     Ok(ReplayAnswer::Started)
+}
+
+/// Lets the next attempt run the destination's present transform.
+pub(super) fn forget_transform(delivery: &mut Delivery) {
+    delivery.transformed_by = None;
+    delivery.cancelled_by_transform = false;
 }
 
 /// Why a delivery cannot run again, if it cannot: what was delivered can.
@@ -192,20 +216,25 @@ pub(super) fn why_not_again(
     }
     match delivery.state {
         DeliveryState::Dead { .. } => Ok(None),
-        DeliveryState::Delivered { .. } | DeliveryState::Expired { .. } => {
-            // Only an event that outlives its retention can have lost its payload.
+        _ if delivery.content == Content::Expunged => Ok(Some(ReplayAnswer::PayloadGone)),
+        _ if delivery.cancelled_by_transform => Ok(Some(ReplayAnswer::Cancelled)),
+        DeliveryState::Delivered { .. } | DeliveryState::Expired { .. } | DeliveryState::Cancelled { .. } => {
+            // An event that outlives its retention can have lost its payload.
             let retained = RetainedKey {
                 partition: key.partition,
                 tenant: key.tenant,
                 seq: key.seq,
             };
             let retained = tables::get(context.txn, &retained)?;
-            let gone = retained.is_some_and(|retained| retained.stripped);
-            Ok(gone.then_some(ReplayAnswer::PayloadGone))
+            if retained.is_some_and(|retained| retained.stripped) {
+                return Ok(Some(ReplayAnswer::PayloadGone));
+            }
+            let locked =
+                delivery.content == Content::Sealed && working_keys::get(context.txn, key)?.is_none();
+            Ok(locked.then_some(ReplayAnswer::KeyNeeded))
         }
         DeliveryState::Scheduled { .. } => Ok(Some(ReplayAnswer::Underway)),
         DeliveryState::Discarded { .. } => Ok(Some(ReplayAnswer::Discarded)),
-        DeliveryState::Cancelled { .. } => Ok(Some(ReplayAnswer::DestinationRemoved)),
     }
 }
 

@@ -26,6 +26,8 @@ pub struct UpdateRoute {
     pub id: RouteId,
     /// Which event types.
     pub pattern: Pattern,
+    /// What must be true of an event; empty: nothing.
+    pub filter: String,
     /// To which destination.
     pub destination: DestinationId,
     /// The version that this was made for.
@@ -47,7 +49,8 @@ message!(
         version,
         request_id,
         content_hash: (content_hash_high, content_hash_low),
-        actor
+        actor,
+        filter
     }
 );
 
@@ -90,6 +93,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &UpdateRoute) -> Re
     tables::put(context.txn, &former, &route);
     route.number = RouteNo(tenant.next_route);
     route.pattern = command.pattern.clone();
+    route.filter.clone_from(&command.filter);
     route.destination = destination.number;
     route.destination_id = destination.id;
     route.version += 1;

@@ -36,6 +36,8 @@ pub struct UpdateTenant {
     pub content_hash: u128,
     /// Who asked.
     pub actor: Option<Actor>,
+    /// For whom the payloads of new events are sealed; none: they are not.
+    pub recipients: Vec<String>,
 }
 
 message!(
@@ -47,7 +49,8 @@ message!(
         version,
         request_id,
         content_hash: (content_hash_high, content_hash_low),
-        actor
+        actor,
+        recipients
     }
 );
 
@@ -80,6 +83,11 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &UpdateTenant) -> R
         tables::delete(context.txn, &used);
     }
     tenant.quota = command.quota;
+    if tenant.recipients != command.recipients {
+        // Events that were prepared for the former recipients, or for none, are prepared again.
+        tenant.routing_revision = context.index;
+        tenant.recipients.clone_from(&command.recipients);
+    }
     tenant.version += 1;
     context.put_tenant(Partition::of(&tenant.id), &tenant);
     let details = ChangeDetails {

@@ -18,12 +18,17 @@ impl Command {
             Self::IndexAttempts(IndexAttempts { read_max, .. }) => size(*read_max),
             Self::CancelDeliveries(_) => limits::COMMAND_CANCELS_MAX,
             // More goes with what these name than they tell: whoever put them together has bounded it.
-            Self::DropBuckets(_) | Self::DropEvents(_) | Self::DropRetained(_) => limits::UPKEEP_ROWS_MAX,
+            Self::DropBuckets(_)
+            | Self::DropEvents(_)
+            | Self::DropRetained(_)
+            | Self::AdvanceExpunge(_)
+            | Self::ExpungeEvent(_) => limits::UPKEEP_ROWS_MAX,
             Self::ExpireDeadLetters(command) => command.letters.len(),
             Self::DropRequests(command) => command.rows.len(),
             Self::AssignShards(command) => command.moves.len(),
             Self::ReleaseShards(command) => command.shards.len(),
             Self::RewrapCredentials(command) => command.credentials.len(),
+            Self::RewrapKeys(command) => command.keys.len(),
             Self::RecordDenied(command) => command.denied.len(),
             Self::InitCluster(_)
             | Self::RaiseFormat(_)
@@ -38,6 +43,7 @@ impl Command {
             | Self::CancelJob(_)
             | Self::SetJobState(_)
             | Self::DisableDestination(_)
+            | Self::ExpungeTenant(_)
             | Self::UpdateTenant(_)
             | Self::UpdateDestination(_)
             | Self::UpdateRoute(_)

@@ -89,7 +89,8 @@ pub fn of_event(
 }
 
 /// The record's key that a mark of this delivery stands for.
-fn row(key: &DeliveryKey, mark: &AttemptMark) -> AttemptKey {
+/// Where the record of an attempt stands that a delivery remembers.
+pub(crate) fn row(key: &DeliveryKey, mark: &AttemptMark) -> AttemptKey {
     AttemptKey {
         day: mark.start.day(),
         partition: key.partition,
@@ -132,11 +133,16 @@ pub(super) fn whole(read: &dyn Read, mut record: AttemptRecord) -> Result<Attemp
         number: exchange.number,
         ..AttemptKey::of(attempt)
     };
+    // A sealed error of its own stands in place of the shared answer.
+    if attempt.observed.excerpt_sealed {
+        return Ok(record);
+    }
     // It has the same retention, and may go a step before.
     if let Some(first) = tables::get(read, &first)? {
         let shared = first.attempt.observed;
         attempt.observed.excerpt = shared.excerpt;
         attempt.observed.excerpt_cut = shared.excerpt_cut;
+        attempt.observed.excerpt_sealed = shared.excerpt_sealed;
     }
     Ok(record)
 }

@@ -1,9 +1,11 @@
 //! A delivery: what has become of it, and where it stands.
 
-use pushrail_model::delivery::{Delivery, DeliveryKey};
+use pushrail_model::delivery::{AttemptMark, Delivery, DeliveryKey};
 use pushrail_model::ids::{DeliveryId, DestinationNo, TenantNo};
+use pushrail_model::payload::Transformed;
 use pushrail_model::shard::Partition;
 
+use crate::keys::TransformedKey;
 use crate::store::{Read, StoreError};
 use crate::tables::{self, events};
 
@@ -75,4 +77,13 @@ pub fn key(read: &dyn Read, tenant: TenantNo, id: DeliveryId) -> Result<Option<D
         destination,
         seq: id.event.seq,
     }))
+}
+
+/// What the transform returned that this attempt of a delivery ran; `None`: it has gone with its event's payload.
+pub fn transformed(
+    read: &dyn Read,
+    key: &DeliveryKey,
+    by: &AttemptMark,
+) -> Result<Option<Transformed>, StoreError> {
+    tables::get(read, &TransformedKey::of(key, by))
 }

@@ -8,12 +8,14 @@ use pushrail_model::destination::Destination;
 use pushrail_model::event::Event;
 use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::{EventId, EventSeq};
+use pushrail_model::payload::{Transformed, WorkingKey};
 use pushrail_model::shard::ShardId;
 use pushrail_model::time::Timestamp;
 
-use crate::keys::{DestinationKey, DueKey, Key, prefix};
+use crate::keys::{DestinationKey, DueKey, Key, TransformedKey, prefix};
 use crate::store::{Direction, KeyRange, Read, StoreError, prefix_end};
 use crate::tables::{self, damaged, events};
+use crate::working_keys;
 
 /// All that one attempt needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,6 +26,10 @@ pub struct DueDelivery {
     pub event: Event,
     /// Where it goes.
     pub destination: Destination,
+    /// What its transform returned at an earlier attempt.
+    pub transformed: Option<Transformed>,
+    /// The key to its event, where that is private.
+    pub working_key: Option<WorkingKey>,
 }
 
 /// The first due row of each destination of a shard: one seek for each.
@@ -144,7 +150,17 @@ pub fn dispatch(read: &dyn Read, queue: QueueKey, seq: EventSeq) -> Result<Optio
         let what = "it is scheduled without its event or its destination";
         return Err(damaged(DeliveryKey::TABLE, &key.encode(), what));
     };
+    let transformed = match &delivery.transformed_by {
+        Some(by) => tables::get(read, &TransformedKey::of(&key, by))?,
+        None => None,
+    };
+    let working_key = match event.new.payload.is_sealed() {
+        true => working_keys::get(read, &key)?,
+        false => None,
+    };
     Ok(Some(DueDelivery {
+        transformed,
+        working_key,
         delivery,
         event,
         destination,

@@ -8,11 +8,14 @@ use pushrail_model::ids::{EventId, TenantNo};
 
 use crate::keys::{DestinationKey, EventCursorKey, Key};
 use crate::ordering;
-use crate::query::attempts;
 use crate::query::page::Look;
+use crate::query::{attempts, delivery};
 use crate::store::{Read, StoreError};
 use crate::tables::retained::EventCursor;
 use crate::tables::{self, damaged, events};
+
+/// Bytes of transformed payloads in one explanation: the largest one fits, and so does the whole into a gRPC message.
+const TRANSFORMED_BYTES_MAX: usize = 1280 * 1024;
 
 /// An event with all that came of it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -74,6 +77,7 @@ pub fn explain(
     let each = attempts_max.checked_div(event.new.destinations.len());
     let each = each.unwrap_or_default().max(1);
     let mut deliveries = Vec::with_capacity(event.new.destinations.len());
+    let mut room = TRANSFORMED_BYTES_MAX;
     for key in delivery_keys(&event) {
         let place = DestinationKey {
             partition: key.partition,
@@ -88,15 +92,41 @@ pub fn explain(
                 "its event stands without it",
             ));
         };
+        let mut attempts = attempts::of_delivery(read, &key, &delivery, each)?;
+        add_transformed(read, &mut attempts, &mut room)?;
         deliveries.push(ExplainedDelivery {
             key,
             destination,
-            attempts: attempts::of_delivery(read, &key, &delivery, each)?,
+            attempts,
             behind: behind(read, &key, &delivery)?,
             delivery,
         });
     }
     Ok(Some(Explained { event, deliveries }))
+}
+
+/// Adds what a transform returned to the first of the attempts that sent it, while there is room.
+fn add_transformed(
+    read: &dyn Read,
+    records: &mut [AttemptRecord],
+    room: &mut usize,
+) -> Result<(), StoreError> {
+    let mut shown = None;
+    for AttemptRecord { attempt, .. } in records {
+        let Some(by) = attempt
+            .transformed_by
+            .filter(|by| *room > 0 && shown.replace(*by) != Some(*by))
+        else {
+            continue;
+        };
+        let found = delivery::transformed(read, &attempt.delivery, &by)?;
+        let bytes = found
+            .as_ref()
+            .map_or(0, |found| found.body.plain_bytes + found.request.plain_bytes);
+        *room = room.saturating_sub(bytes as usize);
+        attempt.transformed = found.filter(|_| *room > 0);
+    }
+    Ok(())
 }
 
 /// The first event of the group that a delivery waits in.

@@ -28,6 +28,8 @@ pub struct Wanted {
     pub until: Timestamp,
     /// Only what was given up, not what was delivered.
     pub failed_only: bool,
+    /// Also what a transform cancelled.
+    pub cancelled_too: bool,
 }
 
 /// What has become of deliveries.
@@ -48,17 +50,16 @@ pub struct Counts {
 }
 
 impl Counts {
-    fn add(&mut self, state: DeliveryState, failed_only: bool) {
-        match state {
+    fn add(&mut self, delivery: &Delivery, window: &JobWindow) {
+        match delivery.state {
             DeliveryState::Scheduled { .. } => self.scheduled += 1,
             DeliveryState::Delivered { .. } => self.delivered += 1,
             DeliveryState::Dead { .. } => self.dead += 1,
             DeliveryState::Expired { .. } => self.expired += 1,
             DeliveryState::Discarded { .. } => self.discarded += 1,
-            // Its destination is gone.
             DeliveryState::Cancelled { .. } => {}
         }
-        self.to_replay += u64::from(takes(failed_only, state));
+        self.to_replay += u64::from(takes(window, delivery));
     }
 }
 
@@ -86,6 +87,7 @@ pub fn window(read: &dyn Read, of: (Partition, TenantNo), wanted: Wanted) -> Res
         since: wanted.since,
         until: wanted.until,
         failed_only: wanted.failed_only,
+        cancelled_too: wanted.cancelled_too,
         first: place(read, of, wanted.since)?,
         end: place(read, of, wanted.until)?,
     })
@@ -191,7 +193,7 @@ impl Counter<'_> {
             self.last = Some(key);
             let part = self.starts.partition_point(|start| *start <= key.seq);
             if let Some(part) = self.parts.get_mut(part.saturating_sub(1)) {
-                part.counts.add(row.state, self.window.failed_only);
+                part.counts.add(&row, &self.window);
             }
             Ok(more(true))
         })?;
@@ -229,7 +231,7 @@ pub fn passed_by(
     range.start = range.start.max(just_after(&met.encode()));
     let (mut to, mut looked) = (job.cursor, 0);
     tables::scan(read, range, |key: DeliveryKey, row: Delivery| {
-        if looked >= reads || takes(window.failed_only, row.state) {
+        if looked >= reads || takes(&window, &row) {
             return Ok(more(false));
         }
         looked += 1;

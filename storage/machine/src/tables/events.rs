@@ -10,7 +10,7 @@ use pushrail_model::time::Timestamp;
 use crate::codec::{decode_event, encode_event};
 use crate::keys::{EventKey, Key};
 use crate::store::{Read, StoreError};
-use crate::tables::unreadable;
+use crate::tables::{transformed, unreadable};
 use crate::txn::Txn;
 
 /// Keeps an event.
@@ -30,7 +30,7 @@ pub(crate) fn get(read: &dyn Read, tenant: TenantNo, id: EventId) -> Result<Opti
         .map_err(|error| unreadable(EventKey::TABLE, &key, &error))
 }
 
-/// Takes an event's payload away, and says when; the rest stays on record.
+/// Takes an event's payload away, with all that scripts made of it, and says when; the rest stays on record.
 pub(crate) fn strip(
     txn: &mut Txn<'_>,
     tenant: TenantNo,
@@ -40,6 +40,8 @@ pub(crate) fn strip(
     if let Some(mut event) = get(txn, tenant, id)? {
         event.new.payload.bytes = Bytes::new();
         event.new.payload.encoding = Encoding::Identity;
+        event.new.filter_errors.clear();
+        transformed::delete(txn, (id.partition, tenant), id.seq..=id.seq, |_| true)?;
         let key = EventKey::of(tenant, id);
         let row = encode_event(&event.new, event.accepted, event.stripped.or(Some(now)));
         txn.put(EventKey::TABLE, key.encode(), row);

@@ -62,6 +62,8 @@ fn replay(world: &mut World, deliveries: Vec<DeliveryKey>, request_id: String) -
         actor: None,
         by_destination: false,
         of: Default::default(),
+        retransform: false,
+        working_key: None,
     }))
 }
 

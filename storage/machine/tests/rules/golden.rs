@@ -45,6 +45,7 @@ use crate::golden::recorded::recorded_world;
 use crate::golden::second::second_world;
 use crate::health::counted_world;
 use crate::ordering::ordered_world;
+use crate::payloads::private_world;
 use crate::samples;
 use crate::world::{BEGINNING, World};
 
@@ -115,6 +116,10 @@ fn name_of(command: &Command) -> &'static str {
         Command::IndexAttempts(_) => "index_attempts",
         Command::SetJobState(_) => "set_job_state",
         Command::DisableDestination(_) => "disable_destination",
+        Command::ExpungeEvent(_) => "expunge_event",
+        Command::ExpungeTenant(_) => "expunge_tenant",
+        Command::AdvanceExpunge(_) => "advance_expunge",
+        Command::RewrapKeys(_) => "rewrap_keys",
     }
 }
 
@@ -277,6 +282,24 @@ fn every_answer_is_written_as_it_was() {
 }
 
 #[test]
+fn every_command_about_private_payloads_is_written_as_it_was() {
+    let world = private_world();
+    let commands = world
+        .entries
+        .iter()
+        .flat_map(|entry| &entry.batches)
+        .flat_map(|batch| batch.commands.clone());
+    let batch = Batch {
+        commands: commands.collect(),
+        ..world.entries[0].batches[0].clone()
+    };
+
+    let kept = golden("private-commands.bin", &encode_batch(&batch));
+
+    assert_eq!(decode_batch(kept).unwrap(), batch);
+}
+
+#[test]
 fn every_answer_about_jobs_is_written_as_it_was() {
     let states = [JobState::Running, JobState::Done, JobState::Cancelled];
     let mut responses: Vec<Response> = states
@@ -311,6 +334,7 @@ fn every_table_is_written_as_it_was_and_read_as_it_was_meant() {
         ("counted-", counted_world()),
         ("ordered-", ordered_world()),
         ("second-", second_world()),
+        ("private-", private_world()),
     ];
     let mut written = BTreeSet::new();
     for (prefix, world) in &worlds {

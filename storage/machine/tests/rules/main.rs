@@ -18,6 +18,7 @@ mod held;
 mod lists;
 mod members;
 mod ordering;
+mod payloads;
 mod properties;
 mod queries;
 mod recorded;

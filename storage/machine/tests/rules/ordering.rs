@@ -146,6 +146,8 @@ fn a_dead_letter_lets_the_next_go_unless_its_destination_holds_them() {
         actor: None,
         by_destination: true,
         of: ReplayOf::DeadLetters,
+        retransform: false,
+        working_key: None,
     }));
     assert!(!waits(&world, &keys[0]) && waits(&world, &keys[1]));
     deliver(&mut world, &keys[0]);
@@ -180,6 +182,8 @@ fn what_is_replayed_waits_for_its_turn_again() {
         actor: None,
         by_destination: true,
         of: ReplayOf::Ended,
+        retransform: false,
+        working_key: None,
     }));
     let waiting: Vec<bool> = keys.iter().chain(&new).map(|key| waits(&world, key)).collect();
     assert_eq!(waiting, [true, true, true, false]);

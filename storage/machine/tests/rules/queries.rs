@@ -396,6 +396,7 @@ fn jobs_are_told_in_turns_however_many_wait() {
                 rate: 0,
                 total: None,
                 request_id: format!("{tenant}-{destination}"),
+                retransform: false,
             };
             world.run(Command::StartJob(job));
             started += 1;

@@ -422,7 +422,7 @@ fn picture(object: &ObjectState) -> String {
         ObjectState::Tenant {
             description,
             retention,
-            quota: _,
+            ..
         } => {
             let said = [
                 ("attempts", retention.attempts),
@@ -439,7 +439,9 @@ fn picture(object: &ObjectState) -> String {
             assert!(spec.credential.is_empty(), "no credential is in the change log");
             format!("({} at a time, {state:?})", spec.concurrency)
         }
-        ObjectState::Route { pattern, destination } => format!("({pattern} to {destination})"),
+        ObjectState::Route {
+            pattern, destination, ..
+        } => format!("({pattern} to {destination})"),
         ObjectState::Member { addresses } => format!("({})", addresses.peer),
         ObjectState::ApiKey(key) => format!("({:?})", key.role),
         ObjectState::Job {
@@ -450,6 +452,7 @@ fn picture(object: &ObjectState) -> String {
             taken,
             passed,
             window,
+            ..
         } => {
             let cause = cause.map_or_else(|| "any".to_owned(), |cause| format!("{cause:?}"));
             let total = total.map_or_else(|| "?".to_owned(), |total| total.to_string());

@@ -56,6 +56,7 @@ fn wanted(failed_only: bool) -> Wanted {
         since: BEGINNING,
         until: BEGINNING.plus(Span::from_secs(240)),
         failed_only,
+        cancelled_too: false,
     }
 }
 
@@ -108,6 +109,7 @@ fn one_failure_behind_many_deliveries_is_found_in_one_step() {
         window: Some(window),
         rate: 0,
         total: Some(1),
+        retransform: false,
     }));
     let job = query::jobs::job(&world.store, of.0, of.1, JobNo(1))
         .unwrap()

@@ -233,6 +233,8 @@ fn a_letter_that_died_anew_is_another_one() {
         actor: None,
         by_destination: false,
         of: Default::default(),
+        retransform: false,
+        working_key: None,
     }));
     dead_letter(&mut world, &keys);
 

@@ -65,6 +65,10 @@ pub(crate) fn by(mut command: Command, name: &str) -> Command {
         | Command::AdvanceJob(_)
         | Command::CountCauses(_)
         | Command::IndexAttempts(_)
+        | Command::ExpungeEvent(_)
+        | Command::ExpungeTenant(_)
+        | Command::AdvanceExpunge(_)
+        | Command::RewrapKeys(_)
         | Command::RecordDenied(_) => return command,
     };
     *actor = Some(Actor {
@@ -137,7 +141,11 @@ pub(crate) fn request(command: &Command) -> Option<String> {
         | Command::SetJobState(_)
         | Command::DisableDestination(_)
         | Command::CountCauses(_)
-        | Command::IndexAttempts(_) => return None,
+        | Command::IndexAttempts(_)
+        | Command::ExpungeEvent(_)
+        | Command::ExpungeTenant(_)
+        | Command::AdvanceExpunge(_)
+        | Command::RewrapKeys(_) => return None,
     };
     (!id.is_empty()).then(|| format!("{act} {tenant}{object} {id}"))
 }
@@ -165,6 +173,7 @@ pub(crate) fn tenant_keeping(id: &str, request_id: &str, retention: Retention) -
         retention,
         quota: Default::default(),
         actor: None,
+        recipients: Vec::new(),
     })
 }
 
@@ -193,6 +202,7 @@ pub(crate) fn route(tenant: &str, id: &str, pattern: &str, destination: &str, re
         destination: destination.parse().unwrap(),
         request_id: request_id.to_owned(),
         actor: None,
+        filter: String::new(),
     })
 }
 
@@ -240,6 +250,8 @@ pub(crate) fn event(
         destinations,
         received_by: NodeId(1),
         details: Default::default(),
+        filter_errors: Vec::new(),
+        working_key: None,
     }
 }
 
@@ -266,7 +278,8 @@ pub(crate) fn attempt(
     Attempt {
         exchange: None,
         refusals: Vec::new(),
-        sent: None,
+        transformed_by: None,
+        transformed: None,
         delivery: key,
         place: None,
         event_type: None,

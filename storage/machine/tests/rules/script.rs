@@ -225,6 +225,8 @@ impl Script {
                     "retry" => ReplayOf::Waiting,
                     _ => ReplayOf::DeadLetters,
                 },
+                retransform: false,
+                working_key: None,
             }),
             "discard" => Command::DiscardDeadLetters(DiscardDeadLetters {
                 tenant: words.plain(1).parse().unwrap(),
@@ -280,6 +282,7 @@ impl Script {
             quota: Default::default(),
             spent_version: 0,
             removed: None,
+            recipients: Vec::new(),
         });
         let body = words.named.get("body").copied().unwrap_or("{}");
         let key = words.named.get("key").copied();
@@ -411,6 +414,7 @@ impl Script {
                     since: ago("since").unwrap_or(Timestamp::ZERO),
                     until: ago("until").unwrap_or(Timestamp::MAX),
                     failed_only: words.plain.contains(&"failed"),
+                    cancelled_too: false,
                 };
                 let of = (Partition::of(&tenant), number);
                 window = Some(query::replays::window(&self.world.store, of, wanted).unwrap());
@@ -431,6 +435,7 @@ impl Script {
                 .number("rate")
                 .map_or(0, |rate| u32::try_from(rate).unwrap()),
             total: words.number("total"),
+            retransform: false,
         })
     }
 

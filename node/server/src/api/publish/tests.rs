@@ -101,6 +101,8 @@ impl Cluster {
             quotas: &Quotas::default(),
             hash_key: &OnceLock::new(),
             are_notices: false,
+            scripts: &Scripts::default(),
+            keyring: &Keyring::default(),
         };
         publisher.publish(events, Instant::now() + ANSWER_WITHIN).await
     }
@@ -167,6 +169,7 @@ fn tenant(id: &str) -> Command {
         retention: Default::default(),
         quota: Default::default(),
         actor: None,
+        recipients: Vec::new(),
     })
 }
 
@@ -195,6 +198,7 @@ fn route(id: &str, pattern: &str) -> Command {
         destination: "hook".parse().unwrap(),
         request_id: format!("make-{id}"),
         actor: None,
+        filter: String::new(),
     })
 }
 

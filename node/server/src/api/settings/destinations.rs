@@ -30,6 +30,7 @@ use crate::api::settings::validator::Validator;
 use crate::api::settings::{Removal, read_back};
 use crate::convert;
 use crate::convert::destination::DestinationFields;
+use crate::scripts::ScriptKind;
 
 /// A destination, with its credential if the caller may see it.
 pub(crate) struct DestinationWithCredential {
@@ -77,6 +78,8 @@ impl Api {
             validator.adapter_result(registry::open(&plain, &self.inner.net).map(|_| ()));
         }
         let (tenant, id) = validator.finish(tenant.zip(id))?;
+        self.check_script(&tenant, ScriptKind::Transform, &request.transform)
+            .await?;
         let credential = match self.seal(&tenant, &id, &plain.credential) {
             Ok(credential) => credential,
             Err(error) => {
@@ -141,6 +144,8 @@ impl Api {
             validator.reject("settings", "nothing is to change: give what is");
         }
         let (tenant, id) = validator.finish(tenant.zip(id))?;
+        self.check_script(&tenant, ScriptKind::Transform, request.transform())
+            .await?;
 
         let change = Change {
             tenant: tenant.clone(),

@@ -20,6 +20,7 @@ use crate::api::settings::lookup::{Change, ObjectRef};
 use crate::api::settings::validator::Validator;
 use crate::api::settings::{Removal, read_back};
 use crate::convert;
+use crate::scripts::ScriptKind;
 
 impl Api {
     /// Creates a route.
@@ -37,7 +38,10 @@ impl Api {
         let destination = validator.id("destination", &request.destination);
         let all = tenant.zip(id).zip(pattern.zip(destination));
         let ((tenant, id), (pattern, destination)) = validator.finish(all)?;
+        self.check_script(&tenant, ScriptKind::Filter, &request.filter)
+            .await?;
         let command = Command::PutRoute(PutRoute {
+            filter: request.filter,
             tenant: tenant.clone(),
             id: RouteId::clone(&id),
             pattern,
@@ -72,9 +76,15 @@ impl Api {
             .destination
             .and_then(|destination| validator.id("destination", &destination));
         let (tenant, id) = validator.finish(tenant.zip(id))?;
-        if pattern.is_none() && destination.is_none() {
+        if pattern.is_none() && destination.is_none() && request.filter.is_none() {
             return Err(ApiError::invalid("pattern", "nothing is to change: give what is"));
         }
+        self.check_script(
+            &tenant,
+            ScriptKind::Filter,
+            request.filter.as_deref().unwrap_or_default(),
+        )
+        .await?;
         let change = Change {
             tenant: tenant.clone(),
             object: ObjectRef::Route(id.clone()),
@@ -90,6 +100,7 @@ impl Api {
             tenant: tenant.clone(),
             id: id.clone(),
             pattern: pattern.unwrap_or(present.pattern),
+            filter: request.filter.unwrap_or(present.filter),
             destination: destination.unwrap_or(present.destination_id),
             version: request.version,
             request_id: change.request_id,

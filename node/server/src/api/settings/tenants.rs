@@ -38,6 +38,7 @@ impl Api {
             id: id.clone(),
             description: request.description,
             retention,
+            recipients: self.recipients(&request.recipients)?,
             quota: request.quota.map(convert::quota).unwrap_or_default(),
             request_id,
             actor: Some(actor),
@@ -63,7 +64,9 @@ impl Api {
         validator.version(request.version);
         let retention = validator.retention(request.retention.as_ref());
         let keeps_as_it_does = retention == Retention::default() && !request.retention_reset;
-        if request.description.is_none() && keeps_as_it_does && request.quota.is_none() {
+        let recipients = self.recipients(&request.recipients)?;
+        let seals_as_it_does = recipients.is_empty() && !request.recipients_reset;
+        if request.description.is_none() && keeps_as_it_does && seals_as_it_does && request.quota.is_none() {
             validator.reject("description", "nothing is to change: give what is");
         }
         if let Some(description) = &request.description {
@@ -88,6 +91,11 @@ impl Api {
             id: id.clone(),
             description: request.description.unwrap_or(present.description),
             retention: retention.over(current),
+            recipients: if seals_as_it_does {
+                present.recipients
+            } else {
+                recipients
+            },
             quota: request.quota.map_or(present.quota, convert::quota),
             version: request.version,
             request_id: change.request_id,

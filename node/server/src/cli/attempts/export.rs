@@ -10,6 +10,7 @@ use crate::cli::export::{self, Exported, Page};
 use crate::cli::format;
 use crate::cli::json;
 use crate::cli::session::Session;
+use crate::private::SEALED;
 
 /// Which attempts, and where to. Times are those at which attempts were recorded: what ended before is complete.
 #[derive(Debug, Args)]
@@ -100,7 +101,10 @@ impl Exported for Attempt {
             self.status.map(|status| status.to_string()).unwrap_or_default(),
             reason(self),
             self.detail.clone(),
-            String::from_utf8_lossy(&self.excerpt).into_owned(),
+            match self.excerpt_sealed {
+                true => SEALED.to_owned(),
+                false => String::from_utf8_lossy(&self.excerpt).into_owned(),
+            },
             self.remote.clone(),
             self.node.to_string(),
             self.attempt.clone(),

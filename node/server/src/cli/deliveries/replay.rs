@@ -29,6 +29,9 @@ pub(in crate::cli) struct Replay {
     /// Only what failed for good, not what was delivered
     #[arg(long)]
     failed: bool,
+    /// Run the destination's present transform, instead of sending the same payload again
+    #[arg(long)]
+    retransform: bool,
     /// Count the events and show when they were accepted; send nothing
     #[arg(long, conflicts_with_all = ["wait", "request_id"])]
     dry_run: bool,
@@ -55,6 +58,7 @@ pub(super) async fn run(session: &Session, replay: Replay) -> Result<(), CliErro
             since,
             until,
             failed_only: replay.failed,
+            retransform: replay.retransform,
             ..CountReplayRequest::default()
         };
         return count::deliveries(session, request, replay.rate_limit).await;
@@ -67,6 +71,7 @@ pub(super) async fn run(session: &Session, replay: Replay) -> Result<(), CliErro
             since,
             until,
             failed_only: replay.failed,
+            retransform: replay.retransform,
             rate_limit: replay.rate_limit,
             request_id,
         })

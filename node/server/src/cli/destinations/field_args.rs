@@ -18,8 +18,10 @@ use crate::cli::destinations::retry::Retry;
 use crate::cli::destinations::show::retries;
 use crate::cli::error::CliError;
 use crate::cli::filter_args::health;
+use crate::cli::format;
 use crate::cli::free_text::FreeText;
 use crate::cli::input::pair;
+use crate::cli::preview::TransformFlags;
 use crate::cli::session::Session;
 use crate::cli::times;
 
@@ -39,6 +41,8 @@ pub(super) struct FieldArgs {
     /// Disable it when all attempts of so long have failed, such as 5d, 1h to 30d, or never [new destinations: 5d]
     #[arg(long, value_name = "DURATION", value_parser = span_or_never)]
     disable_after: Option<Duration>,
+    #[command(flatten)]
+    transform: TransformFlags,
     /// A description
     #[arg(long, allow_hyphen_values = true, value_parser = FreeText(StringValueParser::new()))]
     description: Option<String>,
@@ -67,6 +71,7 @@ impl FieldArgs {
             labels: self.labels_over(BTreeMap::new()),
             rate_limit: self.rate_limit.unwrap_or_default(),
             hold_behind_dead: self.hold_behind_dead.unwrap_or_default(),
+            transform: self.transform.clone().source().unwrap_or_default(),
             disable_after: self.disable_after.map(times::duration),
             ..request
         }
@@ -85,6 +90,7 @@ impl FieldArgs {
             labels: self.labels_over(present.labels.clone()),
             rate_limit: self.rate_limit,
             hold_behind_dead: self.hold_behind_dead,
+            transform: self.transform.clone().source(),
             disable_after: self.disable_after.map(times::duration),
             ..request
         }
@@ -173,6 +179,7 @@ pub(super) fn rows(destination: &Destination) -> Vec<(&'static str, String)> {
             .to_owned(),
         ),
         ("disabled", disabled(destination)),
+        ("transform", format::beginning(&destination.transform)),
     ]
 }
 

@@ -28,6 +28,7 @@ pub(in crate::cli) async fn replay(
     session: &Session,
     tenant: &str,
     deliveries: Vec<String>,
+    retransform: bool,
     given: &RequestId,
 ) -> Result<(), CliError> {
     let order = ChosenLetters::new("replay", Ids::OneEach, named(deliveries)?, given)?;
@@ -36,6 +37,7 @@ pub(in crate::cli) async fn replay(
             tenant: tenant.to_owned(),
             deliveries,
             request_id,
+            retransform,
         };
         let answer = session.client.replay_dead_letters(request).await?;
         let came = answer.results.into_iter().map(LetterResult::from);
@@ -248,9 +250,12 @@ impl From<DeliveryResult> for LetterResult {
             word: format::again(result.outcome),
             end: match result.outcome() {
                 Came::Started | Came::Underway => Outcome::Well,
-                Came::NotWaiting | Came::Discarded | Came::DestinationRemoved | Came::PayloadGone => {
-                    Outcome::NotDead
-                }
+                Came::NotWaiting
+                | Came::Discarded
+                | Came::DestinationRemoved
+                | Came::PayloadGone
+                | Came::KeyNeeded
+                | Came::Cancelled => Outcome::NotDead,
                 Came::Unknown | Came::Unspecified => Outcome::Unknown,
             },
             delivery: result.delivery,

@@ -147,6 +147,7 @@ pub(in crate::cli) struct NewJob {
     pub(in crate::cli) kind: DeadLetterJobKind,
     pub(in crate::cli) destination: String,
     pub(in crate::cli) cause: Cause,
+    pub(in crate::cli) retransform: bool,
     /// Events a second; 0: as many as the destination keeps up with.
     pub(in crate::cli) rate_limit: u32,
 }
@@ -166,6 +167,7 @@ pub(in crate::cli) async fn begin(
             destination: wish.destination.clone(),
             cause: i32::from(wish.cause),
             rate_limit: wish.rate_limit,
+            retransform: wish.retransform,
             request_id,
         })
     };

@@ -9,6 +9,7 @@ use serde_json::json;
 use crate::cli::connection_args::{RequestId, TenantFlag, text};
 use crate::cli::error::{CliError, Exit};
 use crate::cli::format;
+use crate::cli::identity::IdentityFlag;
 use crate::cli::resource::index;
 use crate::cli::session::{Output, Session};
 use crate::cli::table::table;
@@ -24,18 +25,31 @@ pub(in crate::cli) struct Replay {
     /// Only to this destination [default: to all that it was sent to]
     #[arg(long, value_parser = text)]
     destination: Option<String>,
+    /// Run the destination's present transform, instead of sending the same payload again
+    #[arg(long)]
+    retransform: bool,
+    #[command(flatten)]
+    identity: IdentityFlag,
     #[command(flatten)]
     request: RequestId,
 }
 
 pub(super) async fn run(session: &Session, replay: Replay) -> Result<(), CliError> {
     let tried = || format!("replay event {}", replay.event);
+    let opener = replay
+        .identity
+        .fetch(session, &replay.tenant.tenant, &replay.event)
+        .await?;
     let ask = |request_id| {
         session.client.replay_event(ReplayEventRequest {
             tenant: replay.tenant.tenant.clone(),
             event: replay.event.clone(),
             destination: replay.destination.clone().unwrap_or_default(),
             request_id,
+            retransform: replay.retransform,
+            event_key: opener
+                .map(|opener| opener.key.0.to_vec().into())
+                .unwrap_or_default(),
         })
     };
     let answer = session.change(tried, &replay.request, ask).await?;
@@ -60,6 +74,13 @@ pub(super) async fn run(session: &Session, replay: Replay) -> Result<(), CliErro
             .map(|result| result.delivery.clone())
             .collect(),
     })?;
+    if answer
+        .results
+        .iter()
+        .any(|result| result.outcome() == Outcome::Underway)
+    {
+        session.note("what is underway keeps its time; `pushrail deliveries retry DELIVERY` sends it now");
+    }
     let help = format!(
         "pushrail events explain {} --tenant {}",
         replay.event, replay.tenant.tenant
@@ -84,6 +105,14 @@ fn check(results: &[DeliveryResult], tried: String, help: &str) -> Result<(), Cl
         let of = format::count(results.len(), "destination", "destinations");
         let exit = if sent == 0 { Exit::Conflict } else { Exit::Partly };
         (format!("it cannot be sent again to {left} of {of}"), exit)
+    };
+    let any = |outcome| results.iter().any(|result| result.outcome() == outcome);
+    let help = if any(Outcome::KeyNeeded) {
+        "the same command with --identity FILE"
+    } else if any(Outcome::Cancelled) {
+        "the same command with --retransform"
+    } else {
+        help
     };
     Err(CliError::failed(tried, wrong).exiting(exit).helping(help))
 }

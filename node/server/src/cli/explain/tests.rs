@@ -1,5 +1,6 @@
 //! What a story looks like to a reader, for every way a delivery can stand.
 
+use pushrail_api::v1::{Attempt, verdict};
 use pushrail_api::v1::{
     Cause, DeathReason, Delivery, DeliveryState, Destination, Failure, FailureClass, NextStep, Verdict,
 };
@@ -20,6 +21,8 @@ fn decision(route: &str, pattern: &str, destination: &str, reason: DecisionReaso
         pattern: pattern.to_owned(),
         destination: destination.to_owned(),
         reason: i32::from(reason),
+        filter: String::new(),
+        filter_error: String::new(),
     }
 }
 

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use pushrail_adapters::adapter::{Dispatch, Link, Reply};
+use pushrail_adapters::adapter::{Dispatch, Fault, Link, Reply};
 use pushrail_adapters::net::{Net, NetConfig};
 use pushrail_adapters::settings::Invalid;
 use pushrail_adapters::sign::standard_webhooks::Secret;
@@ -82,8 +82,9 @@ impl Forwarder {
     pub(super) async fn send(&self, event: &Event) -> TestDestinationResponse {
         let began = Instant::now();
         let reply = match event.payload_dropped {
+            None if event.sealed => Reply::failed(Fault::Unsendable, "its payload is sealed"),
             None => self.exchange(event).await,
-            Some(_) => Reply::expired("its payload is past its retention"),
+            Some(_) => Reply::expired("its payload was expunged, or is past its retention"),
         };
         let outcome = registry::adapter(KIND).map_or(Outcome::Delivered, |adapter| {
             rules::classify(adapter.spec(), &reply)
@@ -117,6 +118,7 @@ impl Forwarder {
             details: &details,
             created: event.accepted.as_ref().map_or(now, convert::moment_of),
             now,
+            overrides: None,
         };
         send(self.link.as_ref(), &[dispatch], self.time_limit + GRACE).await
     }

@@ -64,6 +64,7 @@ impl World {
             retention: Default::default(),
             quota: Default::default(),
             actor: None,
+            recipients: Vec::new(),
         }));
         world.apply(Command::PutDestination(PutDestination {
             tenant: tenant(),
@@ -100,6 +101,8 @@ impl World {
                 destinations: vec![number],
                 received_by: ME,
                 details: Default::default(),
+                filter_errors: Vec::new(),
+                working_key: None,
             }],
         }));
         let rows = query::due::after(
@@ -165,7 +168,8 @@ impl World {
             attempts: vec![Attempt {
                 exchange: None,
                 refusals: Vec::new(),
-                sent: None,
+                transformed_by: None,
+                transformed: None,
                 delivery: DeliveryKey {
                     partition: self.queue.shard.partition(),
                     tenant: self.queue.tenant,

@@ -7,10 +7,13 @@ use pushrail_model::outcome::Cause;
 use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::units::show_duration;
 
-use crate::convert::{self, destination};
+use crate::convert::{self, destination, rfc3339};
 
 /// Fields that the first release did not have.
-const ADDED: [&str; 7] = [
+const ADDED: [&str; 10] = [
+    "filter",
+    "transform",
+    "recipients",
     "labels",
     "rate_limit",
     "hold_behind_dead",
@@ -66,6 +69,10 @@ pub(super) fn differences(change: &Change) -> Vec<FieldChange> {
         | Action::JobCancelled
         | Action::JobPaused
         | Action::JobResumed
+        | Action::DeliveriesRetransformed
+        | Action::EventExpunged
+        | Action::ExpungeStarted
+        | Action::ExpungeDone
         | Action::DeliveriesReplayed
         | Action::DeliveriesRetried
         | Action::DestinationDisabled
@@ -108,6 +115,7 @@ fn fields(image: &ObjectState) -> Vec<(&'static str, String)> {
             description,
             retention,
             quota,
+            recipients,
         } => vec![
             ("description", description.clone()),
             ("retention.attempts", span(retention.attempts())),
@@ -117,11 +125,17 @@ fn fields(image: &ObjectState) -> Vec<(&'static str, String)> {
             ("quota.events_per_second", limit(quota.events_per_second.into())),
             ("quota.bytes_per_second", limit(quota.bytes_per_second)),
             ("quota.deliveries_waiting", limit(quota.deliveries_waiting)),
+            ("recipients", recipients.join(", ")),
         ],
         ObjectState::Destination { spec, state } => destination::fields(spec, state),
-        ObjectState::Route { pattern, destination } => vec![
+        ObjectState::Route {
+            pattern,
+            destination,
+            filter,
+        } => vec![
             ("pattern", pattern.to_string()),
             ("destination", destination.to_string()),
+            ("filter", filter.clone()),
         ],
         ObjectState::ApiKey(key) => vec![
             ("role", convert::role_name(key.role).to_owned()),
@@ -145,10 +159,12 @@ fn fields(image: &ObjectState) -> Vec<(&'static str, String)> {
             taken,
             passed,
             window,
+            retransform,
         } => job(*kind, *cause, *state, *total)
             .into_iter()
             .chain([("taken", taken.to_string()), ("passed", passed.to_string())])
             .chain(window.iter().flat_map(span_of_job))
+            .chain(retransform.then(|| ("retransform", "true".to_owned())))
             .collect(),
     }
 }
@@ -203,11 +219,6 @@ fn span_of_job(window: &JobWindow) -> [(&'static str, String); 3] {
 /// Prints a duration in the largest unit that divides it.
 fn span(span: Span) -> String {
     show_duration(span.as_duration())
-}
-
-fn rfc3339(at: Timestamp) -> String {
-    let micros = i64::try_from(at.0).unwrap_or(i64::MAX);
-    jiff::Timestamp::from_microsecond(micros).map_or_else(|_| at.0.to_string(), |at| at.to_string())
 }
 
 #[cfg(test)]
@@ -304,6 +315,7 @@ mod tests {
                 taken,
                 passed: 0,
                 window: None,
+                retransform: false,
             })
         };
         let ended = ChangeDetails {

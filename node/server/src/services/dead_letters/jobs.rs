@@ -48,6 +48,9 @@ pub(in crate::services) async fn start(
     let rate = rate_limit(&mut validator, request.rate_limit);
     let cause = filter::cause(request.cause);
     let ((tenant, destination), kind) = validator.finish(tenant.zip(destination).zip(kind))?;
+    if request.retransform && kind != JobKind::Replay {
+        return Err(ApiError::invalid("retransform", "only a replay runs a transform"));
+    }
     let wish = StartJob {
         tenant: tenant.clone(),
         kind,
@@ -59,6 +62,7 @@ pub(in crate::services) async fn start(
         window: None,
         rate,
         total: None,
+        retransform: request.retransform,
     };
     let (job, token) = api.start_job(wish, deadline).await?;
     Ok(StartDeadLetterJobResponse {

@@ -56,11 +56,14 @@ pub(in crate::services) async fn replay_event(
         }
     }
     let replay = StartReplay {
+        working_key: api.brought_key(&tenant, event, &request.event_key).await?,
+        retransform: request.retransform,
         tenant,
         request_id,
         deliveries: chosen.iter().map(|one| one.key).collect(),
         content_hash: convert::content_hash(&ReplayEventRequest {
             request_id: String::new(),
+            event_key: Default::default(),
             ..request
         }),
         actor: Some(actor),
@@ -105,6 +108,8 @@ pub(in crate::services) async fn retry(
         actor: Some(actor),
         by_destination: true,
         of: ReplayOf::Waiting,
+        retransform: false,
+        working_key: None,
     };
     let (answers, token) = api.start_replay(replay, deadline).await?;
     Ok(RetryDeliveriesResponse {
@@ -195,6 +200,8 @@ fn outcome(answer: ReplayAnswer) -> Outcome {
         ReplayAnswer::Discarded => Outcome::Discarded,
         ReplayAnswer::DestinationRemoved => Outcome::DestinationRemoved,
         ReplayAnswer::PayloadGone => Outcome::PayloadGone,
+        ReplayAnswer::KeyNeeded => Outcome::KeyNeeded,
+        ReplayAnswer::Cancelled => Outcome::Cancelled,
         ReplayAnswer::Unknown => Outcome::Unknown,
     }
 }

@@ -64,6 +64,7 @@ pub(super) async fn count(api: &Api, request: CountReplayRequest) -> Result<Coun
         since,
         until,
         failed_only: request.failed_only,
+        cancelled_too: request.retransform && !request.failed_only,
     };
     let query = move |view: &dyn Read, tenant: &Tenant| {
         let of = (Partition::of(&tenant.id), tenant.number);
@@ -116,6 +117,7 @@ pub(super) async fn start(
         since,
         until,
         failed_only: request.failed_only,
+        cancelled_too: request.retransform && !request.failed_only,
     };
     let (window, total) = {
         let destination = destination.clone();
@@ -135,6 +137,7 @@ pub(super) async fn start(
         request_id,
         actor: Some(actor),
         window: Some(window),
+        retransform: request.retransform,
         rate,
         total,
     };
@@ -175,6 +178,7 @@ pub(super) async fn retry_all(
         window: None,
         rate,
         total,
+        retransform: false,
     };
     let (job, token) = api.start_job(wish, deadline).await?;
     Ok(RetryAllDeliveriesResponse {

@@ -67,14 +67,16 @@ pub(super) fn explain(tenant: &TenantId, input: &ExplainInput) -> ExplainEventRe
 }
 
 fn decisions(input: &ExplainInput) -> Vec<RoutingDecision> {
-    let decisions = input.explained.event.new.decisions.iter();
+    let decisions = input.explained.event.new.decisions_with_errors();
     decisions
-        .map(|decision| {
+        .map(|(decision, error)| {
             let route = input.routes.iter().find(|route| route.number == decision.route);
             let reason = match decision.reason {
                 DecisionReason::Matched => Reason::Matched,
                 DecisionReason::AlreadyChosen => Reason::AlreadyChosen,
                 DecisionReason::TypeDiffers => Reason::TypeDiffers,
+                DecisionReason::FilterFalse => Reason::FilterFalse,
+                DecisionReason::FilterFailed => Reason::FilterFailed,
             };
             RoutingDecision {
                 route: route.map(|route| route.id.to_string()).unwrap_or_default(),
@@ -83,6 +85,10 @@ fn decisions(input: &ExplainInput) -> Vec<RoutingDecision> {
                     .map(|route| route.destination_id.to_string())
                     .unwrap_or_default(),
                 reason: i32::from(reason),
+                filter: route
+                    .map(|route| format!("{:.1024}", route.filter))
+                    .unwrap_or_default(),
+                filter_error: error.unwrap_or_default().to_owned(),
             }
         })
         .collect()
@@ -166,6 +172,13 @@ fn next(delivery: &Delivery, destination: &Destination, context: &DestinationCon
                 reason: i32::from(convert::death(reason)),
             });
         }
+        DeliveryState::Cancelled { at } if delivery.cancelled_by_transform => {
+            return Step::Cancelled(next_step::Cancelled {
+                at: convert::moment(at),
+                by_transform: true,
+                ..Default::default()
+            });
+        }
         DeliveryState::Cancelled { at } => {
             return match &destination.state {
                 DestinationState::Removed { at: removed, by } => cancelled(Some(at), *removed, by),
@@ -204,11 +217,13 @@ fn cancelled(at: Option<Timestamp>, removed: Timestamp, by: &str) -> Step {
         at: at.and_then(convert::moment),
         removed: convert::moment(removed),
         by: by.to_owned(),
+        by_transform: false,
     })
 }
 
 #[cfg(test)]
 mod tests {
+    use pushrail_model::delivery::Content;
     use pushrail_model::destination::DestinationSpec;
     use pushrail_model::ids::{DestinationNo, Run};
     use pushrail_model::retry::RetryPolicy;
@@ -232,6 +247,9 @@ mod tests {
             marks: Vec::new(),
             discarded_by: String::new(),
             order_group: None,
+            cancelled_by_transform: false,
+            content: Content::Plain,
+            transformed_by: None,
         }
     }
 

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use prost::Message as _;
-use pushrail_adapters::payload;
 use pushrail_api::v1;
 use pushrail_api::v1::{ListEventsRequest, ListEventsResponse};
 use pushrail_machine::query::events::{self, End};
@@ -230,8 +229,8 @@ fn page(
 }
 
 fn shown(tenant: &TenantId, event: &Event, payloads: bool) -> Shown {
-    let payload = match payloads && event.stripped.is_none() {
-        true => payload::open(&event.new.payload).map_err(|_| super::unreadable(event.id))?,
+    let payload = match payloads {
+        true => convert::payload(&event.new.payload).ok_or_else(|| super::unreadable(event.id))?,
         false => Bytes::new(),
     };
     Ok(convert::event(tenant, event, payload))

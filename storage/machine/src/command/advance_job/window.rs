@@ -2,7 +2,7 @@
 //! their events, and for a whole tenant one destination after the other. There, destinations that are paused or disabled
 //! are left out: a job must not wait for one while others could go on.
 
-use pushrail_model::delivery::{Delivery, DeliveryKey, DeliveryState};
+use pushrail_model::delivery::{Content, Delivery, DeliveryKey, DeliveryState};
 use pushrail_model::destination::{Destination, DestinationState};
 use pushrail_model::ids::{DestinationNo, EventSeq};
 use pushrail_model::job::{Job, JobCursor, JobWindow};
@@ -45,14 +45,17 @@ pub(crate) fn is_served(destination: &Destination) -> bool {
     destination.state == DestinationState::Active
 }
 
-/// Whether a replay takes a delivery in this state, if it can still be sent.
-pub(crate) fn takes(failed_only: bool, state: DeliveryState) -> bool {
-    match state {
-        DeliveryState::Dead { .. } | DeliveryState::Expired { .. } => true,
-        DeliveryState::Delivered { .. } => !failed_only,
-        DeliveryState::Scheduled { .. }
-        | DeliveryState::Discarded { .. }
-        | DeliveryState::Cancelled { .. } => false,
+/// Whether a replay takes this delivery, if it can still be sent. What has ended of a private event needs its owner's key.
+pub(crate) fn takes(window: &JobWindow, delivery: &Delivery) -> bool {
+    let readable = delivery.content == Content::Plain;
+    match delivery.state {
+        DeliveryState::Dead { .. } => true,
+        DeliveryState::Expired { .. } => readable,
+        DeliveryState::Delivered { .. } => readable && !window.failed_only,
+        DeliveryState::Cancelled { .. } => {
+            readable && window.cancelled_too && delivery.cancelled_by_transform
+        }
+        DeliveryState::Scheduled { .. } | DeliveryState::Discarded { .. } => false,
     }
 }
 
@@ -82,7 +85,7 @@ fn of_destination(
             return Ok(step.stop());
         }
         step.cursor.seq = delivery.seq;
-        if takes(window.failed_only, row.state) {
+        if takes(window, &row) {
             step.taken.push(delivery);
         } else {
             step.passed += 1;

@@ -83,7 +83,8 @@ pub fn over(
                 verdict: Verdict::DeadLetter(DeathReason::WindowExhausted),
                 exchange: None,
                 refusals: Vec::new(),
-                sent: None,
+                transformed_by: None,
+                transformed: None,
             });
         }
         left -= attempts.len();

@@ -63,6 +63,7 @@ pub(super) fn world_of(signed: impl Fn(Command) -> Command) -> World {
             window: None,
             rate: 0,
             total: None,
+            retransform: false,
         })));
     }
     for (job, taken_max) in [(1, 1), (2, 1), (4, 0)] {

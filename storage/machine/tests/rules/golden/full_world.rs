@@ -139,5 +139,7 @@ fn fail_and_replay(world: &mut World) {
         actor: None,
         by_destination: false,
         of: Default::default(),
+        retransform: false,
+        working_key: None,
     }));
 }

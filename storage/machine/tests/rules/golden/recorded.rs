@@ -24,6 +24,8 @@ pub(crate) fn recorded_world() -> World {
         actor: None,
         by_destination: true,
         of: Default::default(),
+        retransform: false,
+        working_key: None,
     });
     world.run(samples::by(replay, "eve"));
     let route = Command::RemoveRoute(RemoveRoute {

@@ -33,6 +33,7 @@ fn job(world: &World, kind: JobKind, window: Option<JobWindow>, request: &str) -
         window,
         rate: 100,
         total: Some(7),
+        retransform: false,
     })
 }
 
@@ -47,6 +48,8 @@ fn commands(world: &mut World) -> Vec<Command> {
             actor: None,
             by_destination: true,
             of,
+            retransform: false,
+            working_key: None,
         })
     };
     let window = JobWindow {
@@ -61,6 +64,7 @@ fn commands(world: &mut World) -> Vec<Command> {
             index: 900,
             position: 2,
         },
+        cancelled_too: false,
     };
     let paused = Command::SetJobState(SetJobState {
         tenant: "acme".parse().unwrap(),

@@ -89,6 +89,7 @@ fn settings_world() -> World {
             request_id: "u1".to_owned(),
             content_hash: 1,
             actor: None,
+            recipients: Vec::new(),
         }),
     );
     let mut spec = destination(&world, "hook").spec;
@@ -116,6 +117,7 @@ fn settings_world() -> World {
             request_id: "u3".to_owned(),
             content_hash: u128::MAX,
             actor: None,
+            filter: String::new(),
         }),
     );
     for wanted in [WantedState::Paused, WantedState::Active] {
@@ -194,6 +196,8 @@ fn remove(world: &mut World, run: impl Fn(&mut World, Command)) {
             actor: None,
             by_destination: false,
             of: Default::default(),
+            retransform: false,
+            working_key: None,
         }),
     );
     run(

@@ -329,6 +329,8 @@ impl Game {
             actor: None,
             by_destination: op.d.is_multiple_of(3),
             of: of(&[ReplayOf::DeadLetters, ReplayOf::Ended, ReplayOf::Waiting], op.b),
+            retransform: false,
+            working_key: None,
         };
         self.signed(Command::StartReplay(command), op);
     }
@@ -355,6 +357,7 @@ impl Game {
                 index: u64::MAX,
                 position: 0,
             },
+            cancelled_too: false,
         };
         // Of a whole tenant, for a replay.
         let whole = op.b % 5 == 1 && op.c.is_multiple_of(3);
@@ -369,6 +372,7 @@ impl Game {
             window: (whole || op.b.is_multiple_of(5) && op.c.is_multiple_of(3)).then_some(window),
             rate: 0,
             total: None,
+            retransform: false,
         };
         self.signed(Command::StartJob(command), op);
     }

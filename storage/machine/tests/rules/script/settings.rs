@@ -75,6 +75,7 @@ fn update(what: &str, words: &Words<'_>) -> Command {
             request_id,
             content_hash: said(words),
             actor: None,
+            recipients: Vec::new(),
         }),
         "destination" => {
             let (tenant, id) = words.plain(2).split_once('/').unwrap();
@@ -103,6 +104,7 @@ fn update(what: &str, words: &Words<'_>) -> Command {
             request_id,
             content_hash: said(words),
             actor: None,
+            filter: String::new(),
         }),
         other => panic!("update {other}"),
     }

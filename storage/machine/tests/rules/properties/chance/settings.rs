@@ -63,6 +63,7 @@ impl Game {
                 request_id: Self::request(op),
                 content_hash: u128::from(op.d % 4),
                 actor: None,
+                recipients: Vec::new(),
             }),
             1 => {
                 let present = self.destination(op.a, op.b);
@@ -94,6 +95,7 @@ impl Game {
                     request_id: Self::request(op),
                     content_hash: u128::from(op.d % 4),
                     actor: None,
+                    filter: String::new(),
                 })
             }
         };

@@ -1,0 +1,152 @@
+//! Makes what is sent for each delivery: the event's payload, what its transform returned before, or what that returns now.
+//! The one place where payloads are opened for a destination.
+
+use bytes::Bytes;
+use pushrail_adapters::webhooks::overrides::Overrides;
+use pushrail_machine::query::due::DueDelivery;
+use pushrail_model::outcome::{Cause, Failure, FailureClass};
+use pushrail_model::payload::Transformed;
+
+use crate::delivery::sealing::Sealing;
+use crate::keyring::Keyring;
+use crate::scripts::{Output, ScriptError, Scripts};
+use crate::transform::{self, Request};
+
+/// What is sent for one delivery.
+pub(super) struct Outgoing<'a> {
+    pub(super) body: Bytes,
+    pub(super) content_type: String,
+    pub(super) overrides: Option<Overrides>,
+    /// What the transform has returned just now, to be kept.
+    pub(super) transformed: Option<Transformed>,
+    pub(super) sealing: Sealing<'a>,
+}
+
+/// Why nothing is sent for a delivery.
+pub(super) enum Withheld {
+    /// A filter could not be evaluated.
+    FilterFailed(String),
+    /// The transform failed. These words alone may repeat the payload.
+    TransformFailed(String),
+    /// The transform said so.
+    Cancelled,
+    /// This node cannot make it; another one may.
+    Unavailable(String),
+}
+
+impl Withheld {
+    /// The failure of its attempt, and the error in words.
+    pub(super) fn failure(&self) -> (Failure, &str) {
+        let script = (FailureClass::Permanent, Cause::Script);
+        let ((class, cause), why, detail) = match self {
+            Self::FilterFailed(detail) => (
+                script,
+                "a route's filter failed; a replay sends the event without asking it",
+                detail.as_str(),
+            ),
+            Self::TransformFailed(detail) => (script, "the transform failed", detail.as_str()),
+            Self::Cancelled => (script, "the transform cancelled it", ""),
+            Self::Unavailable(detail) => (
+                (FailureClass::Transient, Cause::Unknown),
+                "this node could not prepare the payload",
+                detail.as_str(),
+            ),
+        };
+        (
+            Failure {
+                class,
+                cause,
+                disables: false,
+                slow_down: false,
+                why: why.to_owned(),
+            },
+            detail,
+        )
+    }
+}
+
+/// Whether an attempt of this delivery runs a transform.
+pub(super) fn runs_transform(due: &DueDelivery) -> bool {
+    due.transformed.is_none() && !due.destination.spec.transform.is_empty()
+}
+
+/// Makes what is sent for deliveries to one destination, in order.
+pub(super) async fn make<'a>(
+    scripts: &Scripts,
+    keyring: &Keyring,
+    tenant: &str,
+    batch: &'a [DueDelivery],
+) -> Vec<Result<Outgoing<'a>, Withheld>> {
+    let mut made: Vec<_> = batch.iter().map(|due| stored(keyring, due)).collect();
+    let (mut places, mut events) = (Vec::new(), Vec::new());
+    for (place, (due, outgoing)) in batch.iter().zip(&made).enumerate() {
+        if let (true, Ok(outgoing)) = (runs_transform(due), outgoing) {
+            places.push((place, outgoing.sealing));
+            events.push(transform::script_event(&due.event, outgoing.body.clone()));
+        }
+    }
+    let Some(first) = batch.first().filter(|_| !events.is_empty()) else {
+        return made;
+    };
+    let spec = &first.destination.spec;
+    let outputs = transform::run(scripts, tenant, spec, events).await;
+    for ((place, sealing), output) in places.into_iter().zip(outputs) {
+        made[place] = match output {
+            Ok(output) if output.cancel => Err(Withheld::Cancelled),
+            Ok(output) => fresh(output, &spec.kind, sealing).ok_or_else(unreadable),
+            Err(ScriptError::Unavailable(why)) => Err(Withheld::Unavailable(why)),
+            Err(error) => Err(Withheld::TransformFailed(error.to_string())),
+        };
+    }
+    made
+}
+
+/// What is stored for a delivery.
+fn stored<'a>(keyring: &Keyring, due: &'a DueDelivery) -> Result<Outgoing<'a>, Withheld> {
+    let event = &due.event.new;
+    // A later run is a replay: somebody has decided that the event is to go there.
+    if due.delivery.run.0 == 1
+        && let Some(why) = event.filter_error(due.destination.number)
+    {
+        return Err(Withheld::FilterFailed(why.to_owned()));
+    }
+    let sealing = Sealing::of(keyring, due).map_err(|locked| Withheld::Unavailable(locked.to_string()))?;
+    let open = |kept| sealing.open(kept).ok_or_else(unreadable);
+    let (body, content_type, overrides) = match &due.transformed {
+        None => (&event.payload, event.content_type.clone(), None),
+        Some(kept) => {
+            let request: Request = serde_json::from_slice(&open(&kept.request)?).map_err(|_| unreadable())?;
+            let overrides = request
+                .overrides(&due.destination.spec.kind)
+                .map_err(Withheld::TransformFailed)?;
+            (&kept.body, request.content_type, overrides)
+        }
+    };
+    Ok(Outgoing {
+        body: open(body)?,
+        content_type,
+        overrides,
+        transformed: None,
+        sealing,
+    })
+}
+
+/// What a transform has just returned.
+fn fresh<'a>(output: Output, kind: &str, sealing: Sealing<'a>) -> Option<Outgoing<'a>> {
+    let request = Request::of(&output);
+    let transformed = Transformed {
+        body: sealing.keep(output.body.clone())?,
+        request: sealing.keep(serde_json::to_vec(&request).ok()?.into())?,
+    };
+    Some(Outgoing {
+        body: output.body,
+        overrides: request.overrides(kind).ok()?,
+        content_type: request.content_type,
+        transformed: Some(transformed),
+        sealing,
+    })
+}
+
+fn unreadable() -> Withheld {
+    Withheld::Unavailable("the payload cannot be unpacked".to_owned())
+}

@@ -1,0 +1,63 @@
+//! Opens private events for an attempt, and seals what the attempt puts on record.
+
+use bytes::Bytes;
+use pushrail_adapters::payload;
+use pushrail_machine::query::due::DueDelivery;
+use pushrail_model::outcome::Observed;
+use pushrail_model::payload::Payload;
+
+use crate::api::prepare::compress;
+use crate::keyring::{Keyring, Locked};
+use crate::private::{self, EventKey, SEALED};
+
+/// How the data of one event are kept.
+#[derive(Clone, Copy)]
+pub(super) enum Sealing<'a> {
+    Plain,
+    Private { key: EventKey, recipients: &'a [String] },
+}
+
+impl<'a> Sealing<'a> {
+    /// That of a delivery's event.
+    pub(super) fn of(keyring: &Keyring, due: &'a DueDelivery) -> Result<Self, Locked> {
+        let Some(working_key) = &due.working_key else {
+            return Ok(Self::Plain);
+        };
+        let tenant = (due.event.id.partition, due.event.new.tenant);
+        Ok(Self::Private {
+            key: keyring.open_event_key(tenant, &working_key.sealed)?,
+            recipients: &working_key.recipients,
+        })
+    }
+
+    /// The bytes out of what is kept.
+    pub(super) fn open(&self, kept: &Payload) -> Option<Bytes> {
+        match self {
+            Self::Plain => payload::open(kept).ok(),
+            Self::Private { key, .. } => private::open(&kept.bytes, key),
+        }
+    }
+
+    /// What is kept of these bytes.
+    pub(super) fn keep(&self, plain: Bytes) -> Option<Payload> {
+        match self {
+            Self::Plain => Some(compress(plain)),
+            Self::Private { key, recipients } => key.seal(recipients, &plain),
+        }
+    }
+
+    /// Seals an answer together with the error in words: both may repeat a private payload.
+    pub(super) fn conceal(&self, observed: &mut Observed) {
+        if matches!(self, Self::Plain) || (observed.excerpt.is_empty() && observed.detail.is_empty()) {
+            return;
+        }
+        let mut plain = Vec::new();
+        if !observed.detail.is_empty() {
+            plain = std::mem::replace(&mut observed.detail, SEALED.to_owned()).into_bytes();
+            plain.push(b'\n');
+        }
+        plain.extend_from_slice(&observed.excerpt);
+        observed.excerpt = self.keep(plain.into()).unwrap_or_default().bytes;
+        observed.excerpt_sealed = true;
+    }
+}

@@ -1,0 +1,45 @@
+//! Seals the keys of private events, each for its tenant.
+
+use bytes::Bytes;
+use pushrail_model::ids::TenantNo;
+use pushrail_model::shard::Partition;
+
+use super::{Keyring, Locked};
+use crate::private::EventKey;
+
+impl Keyring {
+    /// Seals an event's key. Invariant: unlike a credential it is never stored in plain.
+    pub(crate) fn seal_event_key(
+        &self,
+        tenant: (Partition, TenantNo),
+        key: EventKey,
+    ) -> Result<Bytes, Locked> {
+        if !self.seals() {
+            return Err(Locked::Keyless);
+        }
+        self.seal_for(owner(tenant).as_bytes(), &key.0)
+    }
+
+    /// Opens an event's key.
+    pub(crate) fn open_event_key(
+        &self,
+        tenant: (Partition, TenantNo),
+        sealed: &Bytes,
+    ) -> Result<EventKey, Locked> {
+        let plain = self.open_for(owner(tenant).as_bytes(), sealed)?;
+        plain
+            .as_ref()
+            .try_into()
+            .map(EventKey)
+            .map_err(|_| Locked::Refused { key: String::new() })
+    }
+
+    /// Whether it has a key beside the one that seals.
+    pub(crate) fn is_rotating(&self) -> bool {
+        self.keys.len() > 1
+    }
+}
+
+fn owner((partition, tenant): (Partition, TenantNo)) -> String {
+    format!("pushrail event key 1\0{}\0{}", partition.number(), tenant.0)
+}

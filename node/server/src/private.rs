@@ -1,0 +1,198 @@
+//! Seals private payloads as age files. An event's key is the file key of its payload: the tenant's identities unwrap it,
+//! and the cluster holds it while it delivers. It also opens what is sealed later for that event.
+
+#![allow(deprecated, reason = "X25519 is what every implementation of age opens")]
+
+use std::cell::Cell;
+use std::collections::HashSet;
+use std::io::{Read as _, Write as _};
+
+use age::secrecy::ExposeSecret as _;
+use age::{DecryptError, Decryptor, EncryptError, Encryptor, Identity, Recipient, x25519};
+use age_core::format::{FILE_KEY_BYTES, FileKey, Stanza};
+use age_core::primitives::hkdf;
+use bytes::Bytes;
+use pushrail_model::limits;
+use pushrail_model::payload::{Encoding, Payload};
+
+/// What stands in place of an error that is sealed.
+pub(crate) const SEALED: &str = "sealed";
+/// The stanza that wraps a file's key by its event's key. Other implementations pass it by.
+const STANZA: &str = "pushrail-event";
+const SALT_BYTES: usize = 16;
+
+/// The key to one event.
+#[derive(Clone, Copy)]
+pub(crate) struct EventKey(pub(crate) [u8; FILE_KEY_BYTES]);
+
+/// Checks recipients, and returns each once, as age writes them. An error repeats no secret key.
+pub(crate) fn recipients(given: &[String]) -> Result<Vec<String>, String> {
+    if given.len() > limits::RECIPIENTS_MAX {
+        return Err(format!("{}; at most {}", given.len(), limits::RECIPIENTS_MAX));
+    }
+    let mut recipients = Vec::new();
+    for text in given.iter().map(|text| text.trim()) {
+        if text.to_ascii_uppercase().contains("AGE-SECRET-KEY") {
+            return Err(
+                "that is a secret key; give its public key, which `age-keygen -y FILE` prints".to_owned(),
+            );
+        }
+        let invalid = || format!("`{text:.70}` is no X25519 recipient of age: `age1` and 58 more characters");
+        let recipient = text
+            .parse::<x25519::Recipient>()
+            .map_err(|_| invalid())?
+            .to_string();
+        // With a point of low order the key exchange has no result.
+        let usable =
+            std::panic::catch_unwind(|| seal_payload(std::slice::from_ref(&recipient), b"").is_some());
+        if !usable.unwrap_or_default() {
+            return Err(invalid());
+        }
+        if !recipients.contains(&recipient) {
+            recipients.push(recipient);
+        }
+    }
+    Ok(recipients)
+}
+
+/// Seals an event's payload, and returns its key; `None` if a recipient is invalid.
+pub(crate) fn seal_payload(recipients: &[String], plain: &[u8]) -> Option<(Payload, EventKey)> {
+    let taken = TakeKey::default();
+    let sealed = seal(recipients, &taken, plain)?;
+    Some((sealed, taken.key.get()?))
+}
+
+/// Opens an age file; `None` if it is not sealed for this identity, or is damaged.
+pub(crate) fn open(sealed: &[u8], identity: &dyn Identity) -> Option<Bytes> {
+    let mut reader = Decryptor::new_buffered(sealed)
+        .ok()?
+        .decrypt(std::iter::once(identity))
+        .ok()?;
+    let mut plain = Vec::with_capacity(sealed.len());
+    reader.read_to_end(&mut plain).ok()?;
+    Some(plain.into())
+}
+
+impl EventKey {
+    /// Unwraps the key of a sealed payload.
+    pub(crate) fn of(payload: &[u8], identity: &dyn Identity) -> Option<Self> {
+        let taken = TakeKey {
+            identity: Some(identity),
+            ..TakeKey::default()
+        };
+        open(payload, &taken).and(taken.key.get())
+    }
+
+    /// Seals something that belongs to this event.
+    pub(crate) fn seal(&self, recipients: &[String], plain: &[u8]) -> Option<Payload> {
+        seal(recipients, self, plain)
+    }
+
+    /// Wraps or unwraps a file key. The file's header has a MAC, which proves the result.
+    fn mask(&self, salt: &[u8], key: &[u8; FILE_KEY_BYTES]) -> [u8; FILE_KEY_BYTES] {
+        let pad = hkdf(salt, STANZA.as_bytes(), &self.0);
+        std::array::from_fn(|at| key[at] ^ pad[at])
+    }
+}
+
+impl Recipient for EventKey {
+    fn wrap_file_key(&self, file_key: &FileKey) -> Result<(Vec<Stanza>, HashSet<String>), EncryptError> {
+        let salt: [u8; SALT_BYTES] = rand::random();
+        let stanza = Stanza {
+            tag: STANZA.to_owned(),
+            args: Vec::new(),
+            body: [salt, self.mask(&salt, file_key.expose_secret())].concat(),
+        };
+        Ok((vec![stanza], HashSet::new()))
+    }
+}
+
+impl Identity for EventKey {
+    fn unwrap_stanza(&self, stanza: &Stanza) -> Option<Result<FileKey, DecryptError>> {
+        let (salt, wrapped) = stanza
+            .body
+            .split_at_checked(SALT_BYTES)
+            .filter(|_| stanza.tag == STANZA)?;
+        Some(Ok(FileKey::new(Box::new(
+            self.mask(salt, wrapped.try_into().ok()?),
+        ))))
+    }
+
+    /// A file without the stanza is the payload itself.
+    fn unwrap_stanzas(&self, stanzas: &[Stanza]) -> Option<Result<FileKey, DecryptError>> {
+        let wrapped = stanzas.iter().find_map(|stanza| self.unwrap_stanza(stanza));
+        wrapped.or_else(|| Some(Ok(FileKey::new(Box::new(self.0)))))
+    }
+}
+
+fn seal(recipients: &[String], beside: &dyn Recipient, plain: &[u8]) -> Option<Payload> {
+    let recipients = recipients.iter().map(|text| text.parse().ok());
+    let recipients: Vec<x25519::Recipient> = recipients.collect::<Option<_>>()?;
+    let all = recipients.iter().map(|one| one as &dyn Recipient).chain([beside]);
+    let mut writer = Encryptor::with_recipients(all)
+        .ok()?
+        .wrap_output(Vec::new())
+        .ok()?;
+    writer.write_all(plain).ok()?;
+    Some(Payload {
+        encoding: Encoding::Age,
+        bytes: writer.finish().ok()?.into(),
+        plain_bytes: plain.len().try_into().ok()?,
+    })
+}
+
+/// Learns the key of a file while that is sealed, or while an identity opens it.
+#[derive(Default)]
+struct TakeKey<'a> {
+    identity: Option<&'a dyn Identity>,
+    key: Cell<Option<EventKey>>,
+}
+
+impl Recipient for TakeKey<'_> {
+    fn wrap_file_key(&self, file_key: &FileKey) -> Result<(Vec<Stanza>, HashSet<String>), EncryptError> {
+        self.key.set(Some(EventKey(*file_key.expose_secret())));
+        Ok(Default::default())
+    }
+}
+
+impl Identity for TakeKey<'_> {
+    fn unwrap_stanza(&self, stanza: &Stanza) -> Option<Result<FileKey, DecryptError>> {
+        let file_key = self.identity?.unwrap_stanza(stanza)?;
+        Some(file_key.inspect(|file_key| self.key.set(Some(EventKey(*file_key.expose_secret())))))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_identity_and_the_events_key_open_what_no_other_key_does() {
+        let identity = x25519::Identity::generate();
+        let recipients = [identity.to_public().to_string()];
+
+        let (payload, key) = seal_payload(&recipients, b"secret").unwrap();
+        let answer = key.seal(&recipients, b"secret").unwrap();
+
+        let (_, other) = seal_payload(&recipients, b"secret").unwrap();
+        assert_eq!(EventKey::of(&payload.bytes, &identity).unwrap().0, key.0);
+        for sealed in [payload.bytes, answer.bytes] {
+            assert_eq!(open(&sealed, &identity).unwrap(), "secret");
+            assert_eq!(open(&sealed, &key).unwrap(), "secret");
+            assert_eq!(open(&sealed, &other), None);
+            assert_eq!(open(&sealed, &x25519::Identity::generate()), None);
+        }
+    }
+
+    #[test]
+    fn secret_keys_and_useless_points_are_no_recipients() {
+        let secret = x25519::Identity::generate()
+            .to_string()
+            .expose_secret()
+            .to_owned();
+        let zero = "age1qqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqqq5cu47z".to_owned();
+
+        assert!(!recipients(&[secret]).unwrap_err().contains("AGE-SECRET"));
+        assert!(recipients(&[zero]).is_err());
+    }
+}

@@ -1,0 +1,98 @@
+//! Runs a destination's transform, and checks what it returned against the destination's kind. Deliveries and previews
+//! use it.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use pushrail_adapters::webhooks::overrides::Overrides;
+use pushrail_model::destination::DestinationSpec;
+use pushrail_model::event::Event;
+use serde::{Deserialize, Serialize};
+
+use crate::convert;
+use crate::scripts::{Output, ScriptError, ScriptEvent, Scripts, Target};
+
+/// The one kind whose requests a transform may change.
+pub(crate) const WEBHOOK: &str = "webhook";
+
+/// What a transform returned beside the body. It is stored as JSON; what is empty stays as the destination has it.
+#[derive(Debug, Default, Deserialize, Serialize)]
+#[serde(default)]
+pub(crate) struct Request {
+    pub(crate) content_type: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    url: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    method: String,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    headers: BTreeMap<String, String>,
+}
+
+impl Request {
+    /// That of a transform's result.
+    pub(crate) fn of(output: &Output) -> Self {
+        Self {
+            content_type: output.content_type.clone(),
+            url: output.url.clone(),
+            method: output.method.clone(),
+            headers: output.headers.clone(),
+        }
+    }
+
+    /// What it changes of a request to a destination of this kind.
+    pub(crate) fn overrides(&self, kind: &str) -> Result<Option<Overrides>, String> {
+        if self.url.is_empty() && self.method.is_empty() && self.headers.is_empty() {
+            return Ok(None);
+        }
+        if kind != WEBHOOK {
+            return Err(format!(
+                "`url`, `method` and `headers` are for webhooks, not for {kind}"
+            ));
+        }
+        Overrides::parse(&self.url, &self.method, &self.headers).map(Some)
+    }
+}
+
+/// Transforms events for a destination; returns one result for each, in order.
+pub(crate) async fn run(
+    scripts: &Scripts,
+    tenant: &str,
+    spec: &DestinationSpec,
+    events: Vec<ScriptEvent>,
+) -> Vec<Result<Output, ScriptError>> {
+    let outputs = scripts
+        .transform(tenant, &spec.transform, &target(spec), events)
+        .await;
+    let check = |output: Output| match Request::of(&output).overrides(&spec.kind) {
+        Err(message) if !output.cancel => Err(ScriptError::Failed {
+            what: "its result cannot be sent".to_owned(),
+            message,
+        }),
+        Ok(_) | Err(_) => Ok(output),
+    };
+    outputs.into_iter().map(|output| output.and_then(check)).collect()
+}
+
+/// A stored event with its opened payload, as scripts see it.
+pub(crate) fn script_event(event: &Event, payload: Bytes) -> ScriptEvent {
+    ScriptEvent {
+        id: event.id.to_string(),
+        event_type: event.new.event_type.to_string(),
+        content_type: event.new.content_type.clone(),
+        payload,
+        attributes: event.new.details.attributes.clone(),
+        time: convert::rfc3339(event.new.details.time.unwrap_or(event.accepted)),
+    }
+}
+
+fn target(spec: &DestinationSpec) -> Target {
+    if spec.kind != WEBHOOK {
+        return Target::default();
+    }
+    let settings: serde_json::Value = serde_json::from_slice(&spec.settings).unwrap_or_default();
+    let text = |name: &str, default: &str| settings[name].as_str().unwrap_or(default).to_owned();
+    Target {
+        url: text("url", ""),
+        method: text("method", "POST"),
+    }
+}

@@ -1,0 +1,48 @@
+//! Seals the keys of private events again that use a retiring key of the ring, a part at a time.
+
+use pushrail_machine::command::{Command, RewrapKeys, SealedKey};
+use pushrail_machine::query::working_keys;
+use pushrail_model::limits;
+use pushrail_raft::replica::Replica;
+use tracing::debug;
+
+use crate::keyring::Keyring;
+use crate::upkeep::settings::read;
+
+/// Checks the keys behind `after`, and moves that on. An error means that the node cannot read its state.
+pub(super) async fn advance(
+    replica: &Replica,
+    term: u64,
+    keyring: &Keyring,
+    after: &mut Option<SealedKey>,
+) -> Result<(), String> {
+    if !keyring.is_rotating() {
+        return Ok(());
+    }
+    let from = after.take();
+    let found = read(replica, move |view| {
+        working_keys::list(view, from.as_ref(), limits::COMMAND_KEYS_MAX)
+    })
+    .await?;
+    *after = found.get(limits::COMMAND_KEYS_MAX - 1).cloned();
+    let anew = |key: SealedKey| {
+        let tenant = (key.event.partition, key.tenant);
+        let plain = keyring.open_event_key(tenant, &key.sealed).ok()?;
+        Some(SealedKey {
+            sealed: keyring.seal_event_key(tenant, plain).ok()?,
+            ..key
+        })
+    };
+    let retiring = found
+        .into_iter()
+        .filter(|key| keyring.needs_resealing(&key.sealed));
+    let keys: Vec<_> = retiring.filter_map(anew).collect();
+    if !keys.is_empty()
+        && let Err(error) = replica
+            .propose_leading(term, Command::RewrapKeys(RewrapKeys { keys }))
+            .await
+    {
+        debug!(%error, "keys of private events not sealed anew, looking again");
+    }
+    Ok(())
+}

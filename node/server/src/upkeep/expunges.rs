@@ -1,0 +1,29 @@
+//! Erases the payloads of tenants in short steps, one tenant after the other.
+
+use pushrail_machine::command::Command;
+use pushrail_machine::query::expunges;
+use pushrail_model::response::Response;
+use pushrail_raft::replica::Replica;
+
+use crate::upkeep::settings::read;
+
+/// Steps per round, so that other work gets its turn.
+const STEPS: usize = 16;
+
+/// Continues an unfinished erasure. An error means that the node cannot read its state.
+pub(super) async fn advance(replica: &Replica, term: u64) -> Result<(), String> {
+    let Some(step) = read(replica, |view| expunges::next_step(view)).await? else {
+        return Ok(());
+    };
+    for _ in 0..STEPS {
+        let proposed = replica
+            .propose_leading(term, Command::AdvanceExpunge(step.clone()))
+            .await;
+        // After a failure the next round tries again.
+        if !proposed.is_ok_and(|proposed| matches!(proposed.response, Response::Advanced { done: false, .. }))
+        {
+            break;
+        }
+    }
+    Ok(())
+}

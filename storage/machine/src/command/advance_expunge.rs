@@ -1,0 +1,122 @@
+//! `AdvanceExpunge`: one bounded step of the erasure of a tenant's payloads. A step that comes twice is the next one.
+
+use bytes::Bytes;
+use pushrail_model::change::{Action, ChangeDetails};
+use pushrail_model::delivery::Content;
+use pushrail_model::ids::TenantNo;
+use pushrail_model::limits;
+use pushrail_model::response::Response;
+use pushrail_model::shard::Partition;
+
+use crate::codec::wire::message;
+use crate::context::Context;
+use crate::erasure::{self, Erased};
+use crate::keys::{AttemptKey, EventKey, ExpungeKey, Key, prefix};
+use crate::query::page::just_after;
+use crate::store::{KeyRange, Read, StoreError};
+use crate::tables::expunges::Expunge;
+use crate::tables::{self, events, names};
+use crate::{changes, expunge};
+
+/// Moves the erasure of a tenant's payloads on.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AdvanceExpunge {
+    /// The tenant's partition.
+    pub partition: Partition,
+    /// Whose.
+    pub tenant: TenantNo,
+}
+
+message!(AdvanceExpunge = AdvanceExpunge { partition, tenant });
+
+pub(super) fn handle(
+    context: &mut Context<'_, '_>,
+    command: &AdvanceExpunge,
+) -> Result<Response, StoreError> {
+    let key = ExpungeKey {
+        partition: command.partition,
+        tenant: command.tenant,
+    };
+    let running = tables::get(context.txn, &key)?.filter(|expunge| expunge.ended.is_none());
+    let Some(mut progress) = running else {
+        return Ok(Response::Advanced { rows: 0, done: true });
+    };
+
+    let rows = match progress.at_attempts {
+        false => next_events(context, &key, &mut progress)?,
+        true => next_attempts(context, &key, &mut progress)?,
+    };
+    erasure::note(context, Erased::Payloads);
+    tables::put(context.txn, &key, &progress);
+    if progress.ended.is_some() {
+        let tenant = names::of_tenant(context.txn, key.partition, key.tenant)?;
+        let details = ChangeDetails::new(&tenant, "", Action::ExpungeDone);
+        changes::record(context, Some(&progress.actor), &progress.request_id, details);
+    }
+    Ok(Response::Advanced {
+        rows: u32::try_from(rows).unwrap_or(u32::MAX),
+        done: progress.ended.is_some(),
+    })
+}
+
+fn next_events(
+    context: &mut Context<'_, '_>,
+    of: &ExpungeKey,
+    progress: &mut Expunge,
+) -> Result<usize, StoreError> {
+    let mut range = KeyRange::prefix(&prefix(&[&of.partition, &of.tenant]));
+    range.start = range.start.max(progress.from.to_vec());
+    let (mut found, mut rows, mut bytes) = (Vec::new(), 0, 0);
+    context.txn.scan(EventKey::TABLE, range, &mut |key, value| {
+        let event = events::of_row(&tables::key_of(key)?, value)?;
+        if event.accepted > progress.started {
+            return Ok(tables::more(false));
+        }
+        progress.from = just_after(key).into();
+        rows += 1 + event.new.destinations.len();
+        bytes += value.len();
+        found.push(event);
+        Ok(tables::more(
+            rows < limits::UPKEEP_EVENTS_MAX && bytes < limits::UPKEEP_BYTES_MAX,
+        ))
+    })?;
+    for event in &found {
+        expunge::payload(context, event, &progress.actor.name)?;
+        progress.events += u64::from(event.stripped.is_none());
+    }
+    if found.is_empty() {
+        (progress.at_attempts, progress.from) = (true, Bytes::new());
+    }
+    Ok(found.len())
+}
+
+/// Attempts lie by their day, then by tenant: a step stays within one day.
+fn next_attempts(
+    context: &mut Context<'_, '_>,
+    of: &ExpungeKey,
+    progress: &mut Expunge,
+) -> Result<usize, StoreError> {
+    let rest = KeyRange {
+        start: progress.from.to_vec(),
+        ..KeyRange::prefix(&[])
+    };
+    let Some((AttemptKey { day, .. }, _)) = tables::rows::<AttemptKey>(context.txn, rest, 1)?.pop() else {
+        progress.ended = Some(context.now);
+        return Ok(0);
+    };
+    let mut range = KeyRange::prefix(&prefix(&[&day, &of.partition, &of.tenant]));
+    range.start = range.start.max(progress.from.to_vec());
+    let found = tables::rows::<AttemptKey>(context.txn, range, limits::COMMAND_ATTEMPTS_MAX)?;
+    for (key, record) in &found {
+        // Attempts of events that came later keep their answers.
+        let delivery = tables::get(context.txn, &record.attempt.delivery)?;
+        if delivery.is_none_or(|delivery| delivery.content == Content::Expunged) {
+            expunge::answer(context, key)?;
+        }
+    }
+    progress.from = match found.get(limits::COMMAND_ATTEMPTS_MAX - 1) {
+        Some((last, _)) => just_after(&last.encode()).into(),
+        None => prefix(&[&(day + 1)]).into(),
+    };
+    Ok(found.len())
+}

@@ -1,0 +1,52 @@
+//! `ExpungeEvent`: erases the payload of one event, on record.
+
+use pushrail_model::change::{Action, Actor, ChangeDetails};
+use pushrail_model::ids::{EventId, TenantId};
+use pushrail_model::response::Response;
+use pushrail_model::shard::Partition;
+
+use crate::codec::wire::message;
+use crate::context::Context;
+use crate::query::event::delivery_keys;
+use crate::store::StoreError;
+use crate::tables::{events, names};
+use crate::{changes, expunge, reject};
+
+/// Erases the payload of an event.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ExpungeEvent {
+    /// Whose.
+    pub tenant: TenantId,
+    /// Which.
+    pub event: EventId,
+    /// Who asked.
+    pub actor: Actor,
+}
+
+message!(ExpungeEvent = ExpungeEvent { tenant, event, actor });
+
+pub(super) fn handle(context: &mut Context<'_, '_>, command: &ExpungeEvent) -> Result<Response, StoreError> {
+    let Some(tenant) = names::tenant(context.txn, &command.tenant)? else {
+        return Ok(reject::not_found("tenant", &command.tenant));
+    };
+    let event = events::get(context.txn, tenant.number, command.event)?;
+    // Tenants of other partitions have the same numbers.
+    let Some(event) = event.filter(|event| event.id.partition == Partition::of(&tenant.id)) else {
+        return Ok(reject::not_found("event", command.event));
+    };
+
+    let discarded = expunge::payload(context, &event, &command.actor.name)?;
+    for key in delivery_keys(&event) {
+        expunge::answers(context, &key)?;
+    }
+    let details = ChangeDetails {
+        count: discarded,
+        ..ChangeDetails::new(&tenant.id, &event.id.to_string(), Action::EventExpunged)
+    };
+    changes::record(context, Some(&command.actor), "", details);
+    Ok(Response::Swept {
+        dropped: discarded,
+        retained: 0,
+        more: false,
+    })
+}

@@ -1,0 +1,61 @@
+//! `ExpungeTenant`: begins to erase the payloads of all events that a tenant has published, also if it was removed since.
+//! The state's clock ticks once, so that later events are told apart by their time.
+
+use bytes::Bytes;
+use pushrail_model::change::{Action, Actor, ChangeDetails};
+use pushrail_model::ids::TenantId;
+use pushrail_model::response::Response;
+
+use crate::codec::wire::message;
+use crate::context::Context;
+use crate::query::expunges::{self, Expunge};
+use crate::store::StoreError;
+use crate::{changes, reject, tables};
+
+/// Begins to erase a tenant's payloads.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ExpungeTenant {
+    /// Whose.
+    pub tenant: TenantId,
+    /// A repeat erases nothing that came since.
+    pub request_id: String,
+    /// Who asked.
+    pub actor: Actor,
+}
+
+message!(
+    ExpungeTenant = ExpungeTenant {
+        tenant,
+        request_id,
+        actor
+    }
+);
+
+pub(super) fn handle(context: &mut Context<'_, '_>, command: &ExpungeTenant) -> Result<Response, StoreError> {
+    let keys = expunges::keys(context.txn, &command.tenant)?;
+    let Some(first) = keys.first() else {
+        return Ok(reject::not_found("tenant", &command.tenant));
+    };
+    let begun = Response::Advanced { rows: 0, done: false };
+    let before = tables::get(context.txn, first)?;
+    if before.is_some_and(|before| reject::repeats(&command.request_id, &before.request_id)) {
+        return Ok(begun);
+    }
+
+    let expunge = Expunge {
+        request_id: command.request_id.clone(),
+        actor: command.actor.clone(),
+        started: context.now,
+        events: 0,
+        at_attempts: false,
+        from: Bytes::new(),
+        ended: None,
+    };
+    for key in &keys {
+        tables::put(context.txn, key, &expunge);
+    }
+    let details = ChangeDetails::new(&command.tenant, "", Action::ExpungeStarted);
+    changes::record(context, Some(&command.actor), &command.request_id, details);
+    context.tick();
+    Ok(begun)
+}

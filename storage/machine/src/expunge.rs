@@ -1,0 +1,103 @@
+//! Erases an event's payload and all that may repeat it: what scripts made of it, and what receivers answered. Its open
+//! deliveries are discarded. The facts of its attempts stay.
+
+use pushrail_model::attempt::Attempt;
+use pushrail_model::delivery::{Content, DeliveryKey};
+use pushrail_model::event::Event;
+
+use crate::context::Context;
+use crate::erasure::{self, Erased};
+use crate::keys::AttemptKey;
+use crate::lifecycle;
+use crate::query::{self, attempts};
+use crate::store::StoreError;
+use crate::tables::{self, events};
+
+/// Erases an event's payload, and ends its deliveries; returns how many of them were open.
+pub(crate) fn payload(context: &mut Context<'_, '_>, event: &Event, actor: &str) -> Result<u64, StoreError> {
+    let mut discarded = 0;
+    for key in query::event::delivery_keys(event) {
+        if let Some(open) = tables::get(context.txn, &key)?.filter(|delivery| delivery.state.is_open()) {
+            let target = context.target_of_delivery(&key)?;
+            lifecycle::discard(context, target, &key, open, actor)?;
+            discarded += 1;
+        }
+        if let Some(mut delivery) = tables::get(context.txn, &key)? {
+            (delivery.content, delivery.transformed_by) = (Content::Expunged, None);
+            lifecycle::remember(context, &key, &delivery);
+        }
+    }
+    events::strip(context.txn, event.new.tenant, event.id, context.now)?;
+    erasure::note(context, Erased::Payloads);
+    Ok(discarded)
+}
+
+/// Erases the answers to all attempts that a delivery remembers.
+pub(crate) fn answers(context: &mut Context<'_, '_>, key: &DeliveryKey) -> Result<(), StoreError> {
+    for attempt in own_answers(context, key)? {
+        shared_answers(context, &attempt)?;
+    }
+    Ok(())
+}
+
+/// An attempt that was under way when its event was erased, without what may repeat the payload.
+pub(crate) fn late_attempt(context: &mut Context<'_, '_>, attempt: &Attempt) -> Result<Attempt, StoreError> {
+    let mut attempt = Attempt {
+        transformed: None,
+        ..attempt.clone()
+    };
+    erase(&mut attempt);
+    shared_answers(context, &attempt)?;
+    erasure::note(context, Erased::Payloads);
+    Ok(attempt)
+}
+
+/// Erases the answer in one record; returns what is left of it.
+pub(crate) fn answer(context: &mut Context<'_, '_>, key: &AttemptKey) -> Result<Option<Attempt>, StoreError> {
+    let Some(mut record) = tables::get(context.txn, key)? else {
+        return Ok(None);
+    };
+    if erase(&mut record.attempt) {
+        tables::put(context.txn, key, &record);
+    }
+    Ok(Some(record.attempt))
+}
+
+fn own_answers(context: &mut Context<'_, '_>, key: &DeliveryKey) -> Result<Vec<Attempt>, StoreError> {
+    let marks = tables::get(context.txn, key)?.map(|delivery| delivery.marks);
+    let mut erased = Vec::new();
+    for mark in marks.unwrap_or_default() {
+        erased.extend(answer(context, &attempts::row(key, &mark))?);
+    }
+    Ok(erased)
+}
+
+/// The answer to a batch stands with its first event, and may repeat any event in it.
+fn shared_answers(context: &mut Context<'_, '_>, attempt: &Attempt) -> Result<(), StoreError> {
+    if let Some(exchange) = attempt.exchange {
+        let first = AttemptKey {
+            seq: exchange.first,
+            run: exchange.run,
+            number: exchange.number,
+            ..AttemptKey::of(attempt)
+        };
+        answer(context, &first)?;
+    }
+    for refusal in &attempt.refusals {
+        own_answers(
+            context,
+            &DeliveryKey {
+                seq: refusal.first,
+                ..attempt.delivery
+            },
+        )?;
+    }
+    Ok(())
+}
+
+/// Says whether there was anything to erase.
+fn erase(attempt: &mut Attempt) -> bool {
+    attempt
+        .observations()
+        .fold(false, |any, observed| observed.erase() | any)
+}

@@ -1,0 +1,58 @@
+//! Erasures of tenants' payloads.
+
+use pushrail_model::ids::TenantId;
+use pushrail_model::shard::Partition;
+
+use crate::command::AdvanceExpunge;
+use crate::keys::{ExpungeKey, Key, TenantKey, prefix};
+use crate::store::{KeyRange, Read, StoreError};
+use crate::tables;
+pub use crate::tables::expunges::Expunge;
+
+/// The latest erasure of each tenant that has or had this id.
+pub fn of_tenant(read: &dyn Read, id: &TenantId) -> Result<Vec<Expunge>, StoreError> {
+    let mut found = Vec::new();
+    for key in keys(read, id)? {
+        found.extend(tables::get(read, &key)?);
+    }
+    Ok(found)
+}
+
+/// The next step of an erasure that is not through.
+pub fn next_step(read: &dyn Read) -> Result<Option<AdvanceExpunge>, StoreError> {
+    let mut tag = ExpungeKey {
+        partition: Partition::default(),
+        tenant: Default::default(),
+    }
+    .encode();
+    tag.truncate(1);
+    let mut step = None;
+    tables::scan(
+        read,
+        KeyRange::prefix(&tag),
+        |ExpungeKey { partition, tenant }, expunge: Expunge| {
+            step = expunge
+                .ended
+                .is_none()
+                .then_some(AdvanceExpunge { partition, tenant });
+            Ok(tables::more(step.is_none()))
+        },
+    )?;
+    Ok(step)
+}
+
+/// A key for each tenant that has or had this id: what a removed one published stays until its retention ends.
+pub(crate) fn keys(read: &dyn Read, id: &TenantId) -> Result<Vec<ExpungeKey>, StoreError> {
+    let mut keys = Vec::new();
+    let range = KeyRange::prefix(&prefix(&[&Partition::of(id)]));
+    tables::scan(read, range, |key: TenantKey, tenant| {
+        if tenant.id == *id {
+            keys.push(ExpungeKey {
+                partition: key.partition,
+                tenant: key.tenant,
+            });
+        }
+        Ok(tables::more(true))
+    })?;
+    Ok(keys)
+}

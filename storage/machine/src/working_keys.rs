@@ -1,0 +1,84 @@
+//! The cluster's keys to private events.
+//! Invariant: a key stands exactly as long as a delivery of its event is scheduled or dead.
+
+use pushrail_model::delivery::{Content, Delivery, DeliveryKey};
+use pushrail_model::payload::WorkingKey;
+
+use crate::codec::wire::message;
+use crate::context::Context;
+use crate::erasure::{self, Erased};
+use crate::keys::{HeldKeyKey, Key};
+use crate::store::{Read, StoreError};
+use crate::tables::{self, Row, damaged};
+
+/// A key, and how many deliveries need it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct HeldKey {
+    pub(crate) key: WorkingKey,
+    pub(crate) open: u32,
+}
+
+message!(HeldKey = HeldKey { key, open });
+
+impl Row for HeldKeyKey {
+    type Value = HeldKey;
+}
+
+/// The key to a delivery's event.
+pub(crate) fn get(read: &dyn Read, of: &DeliveryKey) -> Result<Option<WorkingKey>, StoreError> {
+    Ok(tables::get(read, &place(of))?.map(|held| held.key))
+}
+
+/// Keeps the key to an event that has none, for a delivery that opens next.
+pub(crate) fn keep(context: &mut Context<'_, '_>, of: &DeliveryKey, key: &WorkingKey) {
+    tables::put(
+        context.txn,
+        &place(of),
+        &HeldKey {
+            key: key.clone(),
+            open: 0,
+        },
+    );
+}
+
+/// Counts a delivery that has opened or ended. The last one to end destroys the key.
+pub(crate) fn count(
+    context: &mut Context<'_, '_>,
+    of: &DeliveryKey,
+    delivery: &Delivery,
+    was_open: bool,
+) -> Result<(), StoreError> {
+    if delivery.content != Content::Sealed || delivery.state.is_open() == was_open {
+        return Ok(());
+    }
+    let place = place(of);
+    let missing = || {
+        damaged(
+            HeldKeyKey::TABLE,
+            &place.encode(),
+            "a private delivery is open without it",
+        )
+    };
+    let mut held = tables::get(context.txn, &place)?.ok_or_else(missing)?;
+    held.open = if was_open {
+        held.open.saturating_sub(1)
+    } else {
+        held.open + 1
+    };
+    if held.open == 0 {
+        tables::delete(context.txn, &place);
+        erasure::note(context, Erased::Keys);
+    } else {
+        tables::put(context.txn, &place, &held);
+    }
+    Ok(())
+}
+
+/// Where the key to a delivery's event stands.
+pub(crate) fn place(of: &DeliveryKey) -> HeldKeyKey {
+    HeldKeyKey {
+        partition: of.partition,
+        tenant: of.tenant,
+        seq: of.seq,
+    }
+}
