@@ -29,6 +29,9 @@ pub const CLOCK_BOUND: Duration = Duration::from_secs(10);
 /// callers hardly notice.
 pub const SNAPSHOT_BYTES_PER_SECOND: u64 = 32 * 1024 * 1024;
 
+/// How soon erased data leaves a node's disk by default.
+pub const ERASE_WITHIN: Duration = Duration::from_secs(24 * 60 * 60);
+
 /// All that a replica is told.
 #[derive(Clone)]
 pub struct ReplicaConfig {
@@ -49,6 +52,8 @@ pub struct ReplicaConfig {
     pub log: LogLimits,
     /// Bytes of snapshots that it sends in a second, to all others together.
     pub snapshot_bytes_per_second: u64,
+    /// How soon erased data leaves the log, the snapshots and the state's files.
+    pub erase_within: Duration,
     /// How nodes prove themselves to each other; `None`: connections between nodes are in plain text.
     pub tls: Option<PeerTls>,
     /// Which peers may be spoken to: all, but in tests of faults.
@@ -67,6 +72,7 @@ impl ReplicaConfig {
             scrub: ScrubPolicy::default(),
             log: LogLimits::default(),
             snapshot_bytes_per_second: SNAPSHOT_BYTES_PER_SECOND,
+            erase_within: ERASE_WITHIN,
             tls: None,
             filter: Arc::new(OpenFilter),
         }

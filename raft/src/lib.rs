@@ -28,6 +28,7 @@ mod catchup;
 mod clockwatch;
 mod drain;
 mod duplicates;
+mod eraser;
 mod flush;
 mod forward;
 mod leader_client;

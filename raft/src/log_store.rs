@@ -25,6 +25,9 @@ use crate::types::{LogEntry, LogId, TypeConfig, Vote};
 
 pub(crate) use crate::log_store::open::LogOptions;
 
+/// Records of padding written under one lock, so that appends wait only briefly.
+const PADDING_RECORDS: usize = 256;
+
 /// The open log. Cheap to clone; the files close when the last clone is gone.
 #[derive(Clone)]
 pub(crate) struct LogStore {
@@ -119,6 +122,36 @@ impl LogStore {
             bytes: log.on_disk_size(),
             files: files.collect(),
         }
+    }
+
+    /// Closes the file that is being written, and returns the offset at which the next one begins.
+    ///
+    /// `raft-log` closes only full files, so this pads the file with repetitions of the vote: less than a megabyte.
+    pub(crate) fn rotate(&self) -> io::Result<u64> {
+        let newest = || self.read().stat().open_chunk.global_start;
+        let closing = newest();
+        while newest() == closing {
+            self.write(|log| {
+                for _ in 0..PADDING_RECORDS {
+                    let written = match log.log_state().vote().cloned() {
+                        Some(vote) => log.save_vote(vote)?,
+                        None => log.save_user_data(None)?,
+                    };
+                    self.group().ends_at(end_of(&written));
+                }
+                self.group().write(log)
+            })?;
+        }
+        Ok(newest())
+    }
+
+    /// The last entry that keeps a full file before `offset` from being removed; `None`: all these files are purged.
+    pub(crate) fn last_before(&self, offset: u64) -> Option<u64> {
+        let files = self.read().stat().closed_chunks.into_iter();
+        let before = files.filter(|file| file.global_start < offset);
+        before
+            .map(|file| file.log_state.last().map_or(0, |id| id.0.index))
+            .max()
     }
 
     /// The entry at `index`, unless there is none or it cannot be read.

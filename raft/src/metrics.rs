@@ -28,6 +28,8 @@ pub const SCRUB_BYTES_TOTAL: &str = "pushrail_scrub_bytes_total";
 pub const SCRUB_ROUNDS_TOTAL: &str = "pushrail_scrub_rounds_total";
 /// What part of the state the present round has read.
 pub const SCRUB_PROGRESS_RATIO: &str = "pushrail_scrub_progress_ratio";
+/// 1 while this node's disk may still hold expunged payloads, else 0.
+pub const ERASURE_PENDING: &str = "pushrail_erasure_pending";
 /// How long applying one group of entries took.
 pub const APPLY_DURATION_SECONDS: &str = "pushrail_apply_duration_seconds";
 /// How long this node may still start attempts.

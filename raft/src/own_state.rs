@@ -67,6 +67,11 @@ impl OwnState {
         self.state.flush()
     }
 
+    /// Cancels the compactions of erasures. Order: after the last flush.
+    pub(crate) fn cancel_rewrites(&self) {
+        self.state.cancel_rewrites();
+    }
+
     /// Figures of the database.
     pub(crate) fn properties(&self) -> Result<Properties, StoreError> {
         self.state.properties()

@@ -27,6 +27,8 @@ pub(crate) type Snapshot = SnapshotOf<TypeConfig, SnapshotFiles>;
 const ARRIVING: &str = "arriving";
 /// What was fetched whole, until it is the state.
 const ARRIVED: &str = "arrived";
+/// The name of a checkpoint, before its number.
+const SENDING: &str = "sending-";
 
 /// Where a snapshot's files are.
 #[derive(Clone)]
@@ -109,10 +111,30 @@ impl Snapshots {
     pub(crate) fn checkpoint(&self) -> Result<Files, StoreError> {
         let number = self.shared.made.fetch_add(1, Ordering::Relaxed);
         let files = Files {
-            path: self.shared.dir.join(format!("sending-{number}")),
+            path: self.shared.dir.join(format!("{SENDING}{number}")),
         };
         self.shared.state.current().store.checkpoint(&files.path)?;
         Ok(files)
+    }
+
+    /// How many checkpoints were begun since the start.
+    pub(crate) fn made(&self) -> u64 {
+        self.shared.made.load(Ordering::Relaxed)
+    }
+
+    /// Lists those of the first `made` checkpoints that still exist, including unfinished ones.
+    pub(crate) fn checkpoints_before(&self, made: u64) -> io::Result<Vec<PathBuf>> {
+        let mut found = Vec::new();
+        for entry in fs::read_dir(&self.shared.dir)? {
+            let path = entry?.path();
+            let number = path
+                .file_stem()
+                .and_then(|name| name.to_str()?.strip_prefix(SENDING)?.parse().ok());
+            if number.is_some_and(|number: u64| number < made) {
+                found.push(path);
+            }
+        }
+        Ok(found)
     }
 
     /// Where the files of a snapshot gather that comes from another node.
@@ -164,6 +186,17 @@ impl Snapshots {
         self.forget_arrived()?;
         state.sweep();
         Ok(())
+    }
+
+    /// Removes all that was fetched, and says whether it did. A snapshot ahead of the state stays: the core may be installing it.
+    pub(crate) fn forget_fetched(&self) -> Result<bool, StoreError> {
+        let arrived = self.arrived();
+        if arrived.exists() && describe(&arrived)?.last_log_id > self.of_state()?.last_log_id {
+            return Ok(false);
+        }
+        self.forget_arrived()?;
+        self.forget_arriving()?;
+        Ok(true)
     }
 
     /// What was fetched so far is of no use any more.

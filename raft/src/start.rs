@@ -5,6 +5,7 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
+use pushrail_machine::erasure::Erased;
 use pushrail_machine::query;
 use pushrail_model::ids::{BootId, NodeId};
 use tokio::net::TcpListener;
@@ -18,6 +19,7 @@ use crate::clock::Clock;
 use crate::clockwatch::ClockWatch;
 use crate::config::{self, ReplicaConfig};
 use crate::drain;
+use crate::eraser::Eraser;
 use crate::error::{Failure, StartError, in_full};
 use crate::forward::LeaderTransport;
 use crate::hints::HintSender;
@@ -148,7 +150,7 @@ impl Parts {
         )
         .await
         .map_err(|error| not_started(&error))?;
-        let state = OwnState::new(raft.clone(), opened.state);
+        let state = OwnState::new(raft.clone(), opened.state.clone());
 
         let stop = CancellationToken::new();
         let tasks = TaskTracker::new();
@@ -196,14 +198,14 @@ impl Parts {
             Arc::clone(&dir),
         ));
 
-        let receiver = Receiver::new(Arc::clone(&peers), state.clone(), snapshots, log.clone());
+        let receiver = Receiver::new(Arc::clone(&peers), state.clone(), snapshots.clone(), log.clone());
         receiver.forget_unless_resumed();
         // Order: whoever answers peers is ready before the core can campaign.
         let service = Service {
             peers: Arc::clone(&peers),
             raft: raft.clone(),
             history: History::new(log.clone(), state.clone()),
-            receiver,
+            receiver: receiver.clone(),
             proposer,
             leader_service,
             founder: Arc::clone(&founder),
@@ -231,6 +233,18 @@ impl Parts {
             dir: Arc::clone(&dir),
             stop: stop.clone(),
         };
+        for what in Erased::ALL {
+            let eraser = Eraser {
+                what,
+                within: config.erase_within,
+                state: opened.state.clone(),
+                trimmer: trimmer.clone(),
+                snapshots: snapshots.clone(),
+                receiver: receiver.clone(),
+                clock: Arc::clone(&clock),
+            };
+            tasks.spawn_on(supervisor.task("the eraser", eraser.run()), &core);
+        }
         tasks.spawn_on(
             supervisor.task("the care for the log's length", trimmer.run()),
             &core,

@@ -248,6 +248,19 @@ impl State {
         }
     }
 
+    /// Whether a replaced database is still in use.
+    pub(crate) fn has_retired(&self) -> bool {
+        !self.retired().is_empty()
+    }
+
+    /// Cancels the compactions of erasures, which a shutdown must not wait for.
+    pub(crate) fn cancel_rewrites(&self) {
+        self.current().store.cancel_rewrites();
+        for old in self.retired().iter() {
+            old.store.cancel_rewrites();
+        }
+    }
+
     fn retired(&self) -> std::sync::MutexGuard<'_, Vec<Arc<Generation>>> {
         self.shared.retired.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -23,6 +23,7 @@ use crate::peers::Peers;
 const LOOK: Duration = Duration::from_secs(1);
 
 /// Looks after the length of the log.
+#[derive(Clone)]
 pub(crate) struct Trimmer {
     pub(crate) state: OwnState,
     pub(crate) log: LogStore,
@@ -53,26 +54,47 @@ impl Trimmer {
                 _ = tick.tick() => {}
                 () = self.stop.cancelled() => return,
             }
-            let core = self.state.raft().data_metrics().borrow_watched().clone();
-            let snapshot = core.snapshot.map(|id| id.index);
-            let extent = self.log.extent();
-            let goes = self.goes();
-            let step = next(&extent, &self.limits, goes, snapshot);
-            if step == Step::Rest || !self.allowed() {
-                continue;
-            }
-            let trigger = self.state.raft().trigger();
-            let asked = match step {
-                Step::Rest => Ok(()),
-                Step::Snapshot => trigger.snapshot().await,
-                Step::Purge(upto) => {
-                    tracing::debug!(upto, "the log is above its limits: its beginning goes");
-                    trigger.purge_log(upto).await
-                }
-            };
-            // Where the core has ended, its watch says so and why.
-            asked.ok();
+            self.take(next(
+                &self.log.extent(),
+                &self.limits,
+                self.goes(),
+                self.snapshot(),
+            ))
+            .await;
         }
+    }
+
+    /// Takes one step towards a log that begins after `upto`, whatever its size.
+    pub(crate) async fn purge(&self, upto: u64) {
+        self.take(towards(
+            &self.log.extent(),
+            upto.min(self.goes()),
+            self.snapshot(),
+        ))
+        .await;
+    }
+
+    async fn take(&self, step: Step) {
+        if step == Step::Rest || !self.allowed() {
+            return;
+        }
+        let trigger = self.state.raft().trigger();
+        let asked = match step {
+            Step::Rest => Ok(()),
+            Step::Snapshot => trigger.snapshot().await,
+            Step::Purge(upto) => {
+                tracing::debug!(upto, "the log's beginning is purged");
+                trigger.purge_log(upto).await
+            }
+        };
+        // Where the core has ended, its watch says so and why.
+        asked.ok();
+    }
+
+    /// The last entry of the newest snapshot.
+    fn snapshot(&self) -> Option<u64> {
+        let core = self.state.raft().data_metrics();
+        core.borrow_watched().snapshot.map(|id| id.index)
     }
 
     /// The last entry that may go: it is applied, and nobody waits for it.
@@ -95,9 +117,11 @@ impl Trimmer {
 
 /// What to do about a log of this `extent`, of which all up to `goes` may go.
 fn next(extent: &LogExtent, limits: &LogLimits, goes: u64, snapshot: Option<u64>) -> Step {
-    let Some(upto) = surplus(extent, limits).map(|upto| upto.min(goes)) else {
-        return Step::Rest;
-    };
+    surplus(extent, limits).map_or(Step::Rest, |upto| towards(extent, upto.min(goes), snapshot))
+}
+
+/// The next step towards a log that begins after `upto`.
+fn towards(extent: &LogExtent, upto: u64, snapshot: Option<u64>) -> Step {
     if upto < extent.first {
         return Step::Rest;
     }

@@ -184,6 +184,8 @@ pub struct RaftConfig {
     pub log_entries_max: u64,
     /// Bytes of snapshots that the node sends per second, to all others together.
     pub snapshot_bytes_per_second: usize,
+    /// Time within which erased data leaves the node's disk.
+    pub erase_within: Duration,
 }
 
 /// The state.
@@ -276,6 +278,7 @@ impl Config {
             clock_bound: keys.take("raft.clock_bound", "10s", units::duration("1s", "1h")),
             log_bytes_max: keys.take("raft.log_bytes_max", "1GiB", units::size(64 << 20, 1 << 40)),
             log_entries_max: keys.take("raft.log_entries_max", "250000", units::whole(100, 10_000_000)),
+            erase_within: keys.take("raft.erase_within", "24h", units::duration("1s", "24h")),
             snapshot_bytes_per_second: keys.take(
                 "raft.snapshot_bytes_per_second",
                 "32MiB",

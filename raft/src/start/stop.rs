@@ -34,6 +34,7 @@ impl Parts {
                 // Harmless: what is lost is applied again from the log.
                 tracing::warn!(%error, "the state was not flushed");
             }
+            state.cancel_rewrites();
             drop((state, log));
             if let Some(runtime) = runtime {
                 runtime.shutdown_timeout(LET_GO);
@@ -84,6 +85,7 @@ impl Drop for Parts {
             .unwrap_or_else(PoisonError::into_inner)
             .take();
         if let Some(runtime) = runtime {
+            self.state.cancel_rewrites();
             // From a thread of its own: where tasks run, a runtime may not be waited for.
             let ending = std::thread::spawn(move || runtime.shutdown_timeout(LET_GO));
             ending.join().ok();

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::Stream;
 use pushrail_model::ids::{LogIndex, NodeId};
-use tokio::sync::RwLock;
+use tokio::sync::{OwnedMutexGuard, RwLock};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
@@ -57,6 +57,11 @@ impl Receiver {
     /// (databendlabs/openraft#2116), so it hears of none meanwhile.
     pub(crate) fn gate(&self) -> &Arc<RwLock<()>> {
         &self.gate
+    }
+
+    /// Keeps transfers from beginning while the guard lives; `None`: one is in progress.
+    pub(crate) fn idle(&self) -> Option<OwnedMutexGuard<()>> {
+        Arc::clone(&self.under_way).try_lock_owned().ok()
     }
 
     /// Takes what `parts` offers, in place of a transfer that is still under way: its sender leads no more, or has lost

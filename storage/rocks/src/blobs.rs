@@ -52,7 +52,8 @@ pub(crate) fn names(dir: &Path) -> Option<String> {
     })
 }
 
-fn files(dir: &Path) -> Vec<PathBuf> {
+/// The blob files in `dir`, oldest first.
+pub(crate) fn files(dir: &Path) -> Vec<PathBuf> {
     let mut files: Vec<PathBuf> = fs::read_dir(dir)
         .into_iter()
         .flatten()

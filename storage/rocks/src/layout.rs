@@ -12,6 +12,8 @@ use rocksdb::{
 const MIB: usize = 1024 * 1024;
 /// What one part of the block cache holds at least.
 const CACHE_PART_BYTES: usize = 16 * MIB;
+/// The oldest share of the blob files, whose live values a compaction moves to new files.
+pub(crate) const BLOB_GC_AGE_CUTOFF: f64 = 0.25;
 
 /// How much memory and how many threads RocksDB may have.
 #[derive(Clone, Copy, Debug)]
@@ -29,7 +31,8 @@ impl Default for RocksOptions {
         Self {
             memtable_bytes: 96 * MIB,
             cache_bytes: 64 * MIB,
-            background_jobs: 2,
+            // One flushes and one compacts. RocksDB uses the third when compaction falls behind, as during a long rewrite.
+            background_jobs: 3,
         }
     }
 }
@@ -189,7 +192,7 @@ fn tuned(family: Family, options: &RocksOptions, shared: &Shared) -> Options {
             // Payloads were compressed by the node that took it; trying again only costs.
             events.set_blob_compression_type(DBCompressionType::None);
             events.set_enable_blob_gc(true);
-            events.set_blob_gc_age_cutoff(0.25);
+            events.set_blob_gc_age_cutoff(BLOB_GC_AGE_CUTOFF);
             events.set_blob_gc_force_threshold(0.5);
             events
         }

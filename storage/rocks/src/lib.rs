@@ -6,12 +6,14 @@ mod blobs;
 mod checkpoint;
 mod error;
 mod layout;
+mod rewrite;
 mod scrub;
 mod store;
 mod view;
 
 pub use checkpoint::Checkpoint;
 pub use layout::RocksOptions;
+pub use rewrite::Sequence;
 pub use scrub::{ScrubPlace, Scrubbed};
 pub use store::{Meta, Properties, RocksStore};
 pub use view::View;

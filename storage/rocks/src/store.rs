@@ -14,6 +14,7 @@ use rocksdb::{DB, FlushOptions, Options, WriteBatch, WriteOptions};
 use crate::checkpoint::Checkpoint;
 use crate::error::store_error;
 use crate::layout::{self, Family, META, QUEUE_DYNAMIC, RocksOptions, Shared, place};
+use crate::rewrite::Rewrites;
 use crate::view::{self, View, family, read_options, stored_key};
 
 /// The store's own rows of one commit (applied index, membership): opaque to it, atomic with the changes.
@@ -24,6 +25,7 @@ pub type Meta = [(&'static [u8], Vec<u8>)];
 pub struct RocksStore {
     db: Arc<DB>,
     shared: Arc<Shared>,
+    rewrites: Arc<Rewrites>,
 }
 
 /// Levels of a family: RocksDB's own number of them.
@@ -87,6 +89,7 @@ impl RocksStore {
         Ok(Self {
             db: Arc::new(db),
             shared: Arc::new(shared),
+            rewrites: Arc::default(),
         })
     }
 
@@ -106,11 +109,16 @@ impl RocksStore {
         Ok(Self {
             db: Arc::new(db),
             shared: Arc::new(shared),
+            rewrites: Arc::default(),
         })
     }
 
     pub(crate) fn db(&self) -> &DB {
         &self.db
+    }
+
+    pub(crate) fn rewrites(&self) -> &Rewrites {
+        &self.rewrites
     }
 
     /// Where it lies.
@@ -241,7 +249,7 @@ impl RocksStore {
         Ok(found)
     }
 
-    fn number(&self, of: Option<Family>, name: impl rocksdb::CStrLike) -> Result<u64, StoreError> {
+    pub(crate) fn number(&self, of: Option<Family>, name: impl rocksdb::CStrLike) -> Result<u64, StoreError> {
         let found = match of {
             Some(each) => self.db.property_int_value_cf(family(&self.db, each), name),
             None => self.db.property_int_value(name),

@@ -270,6 +270,12 @@ pub const ALL: &[Metric] = &[
         "what part of the state the present round has read, 0 to 1",
     ),
     metric(
+        raft::ERASURE_PENDING,
+        MetricType::Gauge,
+        &[],
+        "1 while this node's disk may still hold expunged payloads, else 0",
+    ),
+    metric(
         raft::PROPOSE_DURATION_SECONDS,
         MetricType::Histogram,
         &[],

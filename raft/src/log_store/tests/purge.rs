@@ -182,3 +182,29 @@ async fn a_log_that_begins_anew_holds_nothing_of_what_it_had() {
     assert_eq!(found.purged(), Some(id(2, 12)));
     assert!(LogStore::open(killed.options()).is_ok());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rotated_file_goes_with_its_entries_and_a_kill_meanwhile_loses_nothing() {
+    let disk = Disk::new();
+    let mut log = disk.open();
+    log.save_vote(&Vote::new(1, 1)).await.unwrap();
+    fill(&mut log, 0..2).await;
+    let first = disk.files().remove(0);
+
+    let offset = log.rotate().unwrap();
+    fill(&mut log, 2..3).await;
+    let killed = disk.image();
+    assert_eq!(log.last_before(offset), Some(1));
+    log.purge(id(1, 1)).await.unwrap();
+    // Purged files go between two flushes.
+    log.flushed().await.unwrap();
+    log.flushed().await.unwrap();
+
+    assert_eq!(log.last_before(offset), None);
+    assert!(!first.exists());
+    assert_eq!(all(&mut killed.open()).await.len(), 3);
+    let killed = disk.image();
+    let mut found = killed.open();
+    assert_eq!(all(&mut found).await, [entry(1, 2, BYTES)]);
+    assert_eq!(found.vote(), Some(Vote::new(1, 1)));
+}

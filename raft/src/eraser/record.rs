@@ -1,0 +1,125 @@
+//! Records how far this node has erased, so that a restart neither postpones a pass nor repeats a finished one.
+//!
+//! The file lies in the database's directory and is in no checkpoint, so an installed snapshot starts without it.
+//! Invariant: a missing, damaged or outdated record only brings a pass forward. It therefore needs no fsync.
+
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use pushrail_model::time::{Span, Timestamp};
+
+const MAGIC: [u8; 8] = *b"PRERASE1";
+
+/// This node's progress with one kind of erasure.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Record {
+    /// The disk is clean of all erasures up to here.
+    pub(super) clean: Position,
+    pub(super) pass: Option<Pass>,
+}
+
+/// A point in the sequence of erasures.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Position {
+    /// The log index of the last erasure; zero before the first.
+    pub(super) index: u64,
+    /// No later erasure is older than this time. The state notes only the last one, which says nothing of the oldest.
+    pub(super) time_micros: u64,
+}
+
+/// A pass that has begun.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Pass {
+    pub(super) upto: Position,
+    /// The log's files before this offset must go.
+    pub(super) log_offset: u64,
+    /// When it began, by the wall clock.
+    pub(super) began_micros: u64,
+}
+
+impl Record {
+    pub(super) fn load(path: &Path) -> Self {
+        let bytes = fs::read(path).unwrap_or_default();
+        let mut words = bytes
+            .as_chunks()
+            .0
+            .iter()
+            .skip(1)
+            .map(|word| u64::from_le_bytes(*word));
+        let mut next = || words.next().unwrap_or(0);
+        let [clean, upto] = std::array::from_fn(|_| Position {
+            index: next(),
+            time_micros: next(),
+        });
+        let pass = (upto.index > 0).then(|| Pass {
+            upto,
+            log_offset: next(),
+            began_micros: next(),
+        });
+        let record = Self { clean, pass };
+        if record.encode() == bytes {
+            record
+        } else {
+            Self::default()
+        }
+    }
+
+    pub(super) fn save(&self, path: &Path) -> std::io::Result<()> {
+        fs::write(path, self.encode())
+    }
+
+    /// Magic, the numbers, checksum.
+    fn encode(&self) -> Vec<u8> {
+        let mut words = vec![self.clean.index, self.clean.time_micros];
+        if let Some(pass) = self.pass {
+            words.extend([
+                pass.upto.index,
+                pass.upto.time_micros,
+                pass.log_offset,
+                pass.began_micros,
+            ]);
+        }
+        let mut bytes = MAGIC.to_vec();
+        bytes.extend(words.into_iter().flat_map(u64::to_le_bytes));
+        bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
+        bytes
+    }
+
+    /// Says whether pending erasures need their pass now. The first half of `within` gathers them, the second is for the work.
+    pub(super) fn is_due(&self, now: Timestamp, within: Duration) -> bool {
+        now.since(Timestamp(self.clean.time_micros)) >= Span::from_duration(within / 2)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_saved_record_keeps_its_deadline_and_a_damaged_one_is_due_at_once() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("record");
+        let clean = Position {
+            index: 7,
+            time_micros: 1000,
+        };
+        let is_due = |now| Record::load(&path).is_due(Timestamp(now), Duration::from_micros(200));
+
+        Record { clean, pass: None }.save(&path).unwrap();
+
+        assert!(!is_due(1099) && is_due(1100));
+        let pass = Some(Pass {
+            upto: clean,
+            log_offset: 3,
+            began_micros: 4,
+        });
+        Record { clean, pass }.save(&path).unwrap();
+        assert_eq!(Record::load(&path), Record { clean, pass });
+        let mut bytes = fs::read(&path).unwrap();
+        bytes[8] ^= 8;
+        fs::write(&path, bytes).unwrap();
+        assert_eq!(Record::load(&path), Record::default());
+        assert!(is_due(1000));
+    }
+}

@@ -1,0 +1,145 @@
+//! Rewrites the files of some tables, so that overwritten and deleted rows leave the disk.
+//!
+//! A compaction keeps the rows that an open view can see, so the caller first waits for older views to end.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+
+use pushrail_machine::store::{StoreError, Table};
+use rocksdb::{BottommostLevelCompaction, CompactOptions, properties};
+
+use crate::blobs;
+use crate::error::store_error;
+use crate::layout::{BLOB_GC_AGE_CUTOFF, Family, place};
+use crate::store::RocksStore;
+use crate::view::family;
+
+/// Bytes of table files that one compaction writes before it frees any: RocksDB's own limit, rounded up.
+const COMPACTION_BYTES: u64 = 2 << 30;
+
+/// A point in the order of one store's commits.
+#[derive(Clone, Copy, Debug)]
+pub struct Sequence(u64);
+
+/// The rewrites of one store.
+#[derive(Default)]
+pub(crate) struct Rewrites {
+    running: AtomicUsize,
+    cancelled: AtomicBool,
+}
+
+impl RocksStore {
+    /// Returns the point of the last commit.
+    pub fn sequence(&self) -> Sequence {
+        Sequence(self.db().latest_sequence_number())
+    }
+
+    /// Says whether a view from before `sequence` is still open.
+    pub fn has_view_before(&self, sequence: Sequence) -> Result<bool, StoreError> {
+        // Zero stands both for no view and for a view of the empty store.
+        let oldest = self.number(None, c"rocksdb.oldest-snapshot-sequence")?;
+        Ok(match oldest {
+            0 => self.number(None, properties::NUM_SNAPSHOTS)? > 0,
+            _ => oldest < sequence.0,
+        })
+    }
+
+    /// Estimates the free bytes that a rewrite of `tables` needs. Most blob files are freed only at its end.
+    pub fn rewrite_bytes(&self, tables: &[Table]) -> Result<u64, StoreError> {
+        let sizes = self.properties()?;
+        let blob_bytes = if has_blobs(tables) { sizes.blob_bytes } else { 0 };
+        Ok(blob_bytes + blob_bytes / 4 + sizes.table_bytes.min(COMPACTION_BYTES))
+    }
+
+    /// Compacts `tables`, which may take hours. Their former rows have left the disk once the returned files are gone.
+    ///
+    /// RocksDB removes these files after their last reader. If one stays, the caller repeats the rewrite.
+    pub fn rewrite(&self, tables: &[Table]) -> Result<Vec<PathBuf>, StoreError> {
+        // Order: counted before `cancelled` is read, so that no rewrite escapes a cancellation.
+        self.rewrites().running.fetch_add(1, Ordering::SeqCst);
+        let replaced = self.replace_files(tables);
+        self.rewrites().running.fetch_sub(1, Ordering::SeqCst);
+        replaced
+    }
+
+    /// Makes running and later rewrites fail at once. Only a shutdown calls it: the store may be unable to flush afterwards.
+    pub fn cancel_rewrites(&self) {
+        self.rewrites().cancelled.store(true, Ordering::SeqCst);
+        if self.rewrites().running.load(Ordering::SeqCst) > 0 {
+            self.db().cancel_all_background_work(false);
+        }
+    }
+
+    fn replace_files(&self, tables: &[Table]) -> Result<Vec<PathBuf>, StoreError> {
+        self.flush_unless_cancelled()?;
+        let before = self.table_files()?;
+        let mut replaced = Vec::new();
+        if has_blobs(tables) {
+            // Order: no blob moves until the former rows are dropped, or their blobs could move into the new files.
+            self.set_blob_cutoff(0.0)?;
+        }
+        for table in tables {
+            let (lies, first) = place(*table);
+            self.compact(lies, Some(first), BottommostLevelCompaction::Force)?;
+        }
+        if has_blobs(tables) {
+            // RocksDB selects blob files by age alone, so all of them are rewritten.
+            replaced = blobs::files(self.db().path());
+            self.set_blob_cutoff(1.0)?;
+            self.compact(Family::Events, None, BottommostLevelCompaction::ForceOptimized)?;
+            self.set_blob_cutoff(BLOB_GC_AGE_CUTOFF)?;
+        }
+        replaced.extend(before.difference(&self.table_files()?).cloned());
+        Ok(replaced)
+    }
+
+    /// Compacts the keys that begin with the byte `first`, or the whole family.
+    fn compact(
+        &self,
+        lies: Family,
+        first: Option<u8>,
+        bottom: BottommostLevelCompaction,
+    ) -> Result<(), StoreError> {
+        let mut options = CompactOptions::default();
+        options.set_exclusive_manual_compaction(false);
+        options.set_bottommost_level_compaction(bottom);
+        let (start, end) = (first.map(|first| [first]), first.map(|first| [first + 1]));
+        self.db()
+            .compact_range_cf_opt(family(self.db(), lies), start, end, &options);
+        // The call returns no status; the flush reports a failed compaction.
+        self.flush_unless_cancelled()
+    }
+
+    fn flush_unless_cancelled(&self) -> Result<(), StoreError> {
+        if self.rewrites().cancelled.load(Ordering::SeqCst) {
+            return Err(StoreError::Io {
+                what: "rewrite the state's files".into(),
+                source: io::ErrorKind::Interrupted.into(),
+            });
+        }
+        self.flush()
+    }
+
+    fn set_blob_cutoff(&self, cutoff: f64) -> Result<(), StoreError> {
+        let cutoff = cutoff.to_string();
+        let options = [("blob_garbage_collection_age_cutoff", cutoff.as_str())];
+        self.db()
+            .set_options_cf(family(self.db(), Family::Events), &options)
+            .map_err(store_error("tune the collection of blob files"))
+    }
+
+    fn table_files(&self) -> Result<BTreeSet<PathBuf>, StoreError> {
+        let files = self
+            .db()
+            .live_files()
+            .map_err(store_error("list the state's files"))?;
+        let names = files.iter().map(|file| file.name.trim_start_matches('/'));
+        Ok(names.map(|name| self.db().path().join(name)).collect())
+    }
+}
+
+fn has_blobs(tables: &[Table]) -> bool {
+    tables.iter().any(|table| place(*table).0 == Family::Events)
+}
