@@ -16,6 +16,7 @@ mod disabled;
 mod disk;
 mod drain;
 mod early;
+mod erasure;
 mod expiry;
 mod failures;
 mod fairness;

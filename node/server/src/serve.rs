@@ -270,6 +270,7 @@ fn replica_config(config: &Config, peers: Arc<dyn PeerFilter>, tls: Option<PeerT
             entries: config.raft.log_entries_max,
         },
         snapshot_bytes_per_second: config.raft.snapshot_bytes_per_second as u64,
+        erase_within: config.raft.erase_within,
         tls,
         filter: peers,
         ..ReplicaConfig::new(config.node_id, data_dir, config.peer_listen)
