@@ -21,6 +21,10 @@ async fn a_filter_selects_events_and_what_it_cannot_judge_is_a_dead_letter() {
         &terminal.fails(&format!("{update} 'data.total >> > 1'")),
         "line 1, column",
     );
+    has(
+        &terminal.fails(&format!("{update} '{{total: 5}}'")),
+        "true of every event",
+    );
     terminal.runs(&format!("{update} 'data.order.total > 100'"));
 
     let big = terminal.publish(r#"{"order":{"total":101}}"#);

@@ -36,6 +36,10 @@ impl Api {
             ScriptKind::Filter => "filter",
             ScriptKind::Transform => "transform",
         };
+        if kind == ScriptKind::Filter && is_literal(source) {
+            let why = "this is true of every event; write a JavaScript condition, such as `data.total > 100`";
+            return Err(ApiError::invalid(field, why));
+        }
         let checked = self.inner.scripts.check(tenant.as_str(), kind, source).await;
         checked.map_err(|error| match error {
             ScriptError::Unavailable(why) => ApiError::NotAccepted { why },
@@ -211,6 +215,14 @@ impl Api {
         };
         results.into_iter().map(any).collect()
     }
+}
+
+/// Whether a filter is an object to match, as other products take it, or stands in quotes once too often.
+fn is_literal(source: &str) -> bool {
+    let source = source.trim();
+    let quoted =
+        |quote| source.starts_with(quote) && source.ends_with(quote) && source.matches(quote).count() == 2;
+    (source.starts_with('{') && source.ends_with('}')) || quoted('"') || quoted('\'')
 }
 
 fn type_matches(pattern: &Pattern, event: &ScriptEvent) -> bool {

@@ -229,7 +229,7 @@ fn sent(result: &TransformResult) -> String {
 
 fn recent(recent: &RecentEvents, verb: &str) -> String {
     let mut text = String::new();
-    if recent.events > 0 {
+    if recent.events > recent.unreadable {
         text.push_str(&format!(
             "{} of the last {} events would {verb}\n",
             recent.matched, recent.events
