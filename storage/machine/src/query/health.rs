@@ -34,8 +34,10 @@ pub fn signs(
         latest: counts.latest,
         recent: recent(read, (partition, tenant), destination.number, now)?,
         overdue: match destination.state {
-            DestinationState::Active => overdue(read, queue, now)?,
-            DestinationState::Paused
+            // A scan of an empty queue would walk over all that was deleted from it.
+            DestinationState::Active if counts.scheduled > 0 => overdue(read, queue, now)?,
+            DestinationState::Active
+            | DestinationState::Paused
             | DestinationState::Disabled { .. }
             | DestinationState::Removed { .. } => Span::ZERO,
         },
