@@ -1,6 +1,6 @@
-//! Measures publishing one by one, delivered meanwhile: plain, with a filter, with a transform, with private payloads, and
-//! plain on another binary (`OTHER`: its path). They take turns with
-//! `EVENTS` (default: 10,000) in every round, so that a busy machine slows both.
+//! Measures publishing one by one: plain, with a filter, with a transform, with private payloads, and plain on another binary
+//! (`OTHER`: its path). They take turns with `EVENTS` (default: 2,000) in every round, so that a busy machine slows all.
+//! Destinations are paused, unless `DELIVER` is set: then the time counts until all events are delivered.
 
 #![allow(
     clippy::print_stdout,
@@ -14,10 +14,11 @@ use std::time::{Duration, Instant};
 use harness::cluster::{Cluster, Shape};
 use harness::eventually::eventually;
 use harness::load::{Load, Plan};
+use harness::process::pushrail;
 use harness::receiver::Receiver;
 use pushrail_api::v1;
 
-const ROUNDS: usize = 7;
+const ROUNDS: usize = 31;
 const DESTINATIONS: usize = 12;
 const KEYS: &str = "credentials.keys=bench:MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=";
 const RECIPIENT: &str = "age1ejvh2sgun7844d4lsxtm9htcqlwmpank5g2fvhv8adlvsg7xm9wswflkkn";
@@ -31,12 +32,16 @@ async fn main() {
     }
     let receiver = Receiver::start().await;
     let cluster = Cluster::start(Shape::three().set(KEYS)).await;
-    let other = match std::env::var_os("OTHER") {
-        Some(program) => Some(Cluster::start(Shape::three().program(Path::new(&program))).await),
-        None => None,
-    };
+    let mut others = Vec::new();
+    if let Some(program) = std::env::var_os("OTHER") {
+        let start = || Cluster::start(Shape::three().program(Path::new(&program)));
+        others = vec![
+            ("other", start().await),
+            ("its-format", upgraded(start().await).await),
+        ];
+    }
     let mut ways = Vec::from(["plain", "filter", "transform", "private"].map(|way| (way, &cluster)));
-    ways.extend(other.as_ref().map(|other| ("other", other)));
+    ways.extend(others.iter().map(|(way, other)| (*way, other)));
     for (tenant, cluster) in &ways {
         set_up(cluster, tenant, &receiver).await;
     }
@@ -60,6 +65,17 @@ async fn main() {
     }
 }
 
+/// Runs this binary on the other one's data format, which shows what the rows of a later format cost.
+async fn upgraded(mut cluster: Cluster) -> Cluster {
+    cluster.kill_all();
+    for id in cluster.ids() {
+        cluster.node(id).run_with(&pushrail());
+        cluster.restart(id);
+    }
+    cluster.ready().await;
+    cluster
+}
+
 async fn set_up(cluster: &Cluster, tenant: &str, receiver: &Receiver) {
     let api = cluster.api(1);
     let only = |way: &str, text: &str| (tenant == way).then(|| text.to_owned());
@@ -81,6 +97,9 @@ async fn set_up(cluster: &Cluster, tenant: &str, receiver: &Receiver) {
             ..Default::default()
         };
         api.destinations().create(request).await.unwrap();
+        if !delivers() {
+            api.pause(tenant, &name).await.unwrap();
+        }
         let request = v1::CreateRouteRequest {
             tenant: tenant.to_owned(),
             pattern: name.clone(),
@@ -92,9 +111,9 @@ async fn set_up(cluster: &Cluster, tenant: &str, receiver: &Receiver) {
     }
 }
 
-/// Returns acknowledged events per second, once all are delivered.
+/// Returns events per second.
 async fn rate(cluster: &Cluster, tenant: &str, round: usize) -> f64 {
-    let events = std::env::var("EVENTS").map_or(10_000, |number| number.parse().unwrap());
+    let events = std::env::var("EVENTS").map_or(2_000, |number| number.parse().unwrap());
     let names: Vec<String> = (0..DESTINATIONS).map(|number| format!("hook-{number}")).collect();
     let plan = Plan {
         tenants: vec![tenant.to_owned()],
@@ -107,9 +126,8 @@ async fn rate(cluster: &Cluster, tenant: &str, round: usize) -> f64 {
     };
     let began = Instant::now();
     Load::start(cluster.apis(), plan).finish(LONG).await.unwrap();
-    let rate = events as f64 / began.elapsed().as_secs_f64();
     let api = cluster.api(1);
-    for name in &names {
+    for name in names.iter().filter(|_| delivers()) {
         eventually("all are delivered", LONG, || async {
             let counts = api.destination(tenant, name).await.unwrap().counts.unwrap();
             assert_eq!(counts.dead, 0);
@@ -117,7 +135,11 @@ async fn rate(cluster: &Cluster, tenant: &str, round: usize) -> f64 {
         })
         .await;
     }
-    rate
+    events as f64 / began.elapsed().as_secs_f64()
+}
+
+fn delivers() -> bool {
+    std::env::var_os("DELIVER").is_some()
 }
 
 fn median(mut values: Vec<f64>) -> f64 {
