@@ -21,8 +21,13 @@ fn judged(cargo: &str, rustup: &str) -> Output {
         fs::write(&path, format!("#!/bin/sh\n{does}\n")).unwrap();
         fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
     };
-    for script in ["lint", "run"] {
-        program(house.path().join("tests/destinations").join(script), "");
+    for script in [
+        "destinations/lint",
+        "destinations/run",
+        "console/lint",
+        "console/run",
+    ] {
+        program(house.path().join("tests").join(script), "");
     }
     for (tool, does) in [
         ("cargo", cargo),

@@ -3,8 +3,11 @@
 //! Invariant: a method of which the contract says nothing is for administrators alone.
 
 mod denied;
+pub(crate) mod grant;
 pub(crate) mod secret;
+pub(crate) mod sessions;
 
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -20,6 +23,7 @@ use pushrail_api::v1::Access;
 use pushrail_machine::query::api_keys;
 use pushrail_model::api_key::Role;
 use pushrail_model::ids::{ApiKeyId, TenantId};
+use pushrail_model::time::Timestamp;
 use pushrail_raft::replica::Replica;
 use tonic::Status;
 use tonic::transport::server::TcpConnectInfo;
@@ -27,6 +31,7 @@ use tonic::transport::server::TcpConnectInfo;
 use crate::api::error::ApiError;
 use crate::auth::denied::DeniedRequests;
 use crate::auth::secret::Secret;
+use crate::auth::sessions::SessionToken;
 use crate::http::NODE;
 use crate::metrics::DENIED_TOTAL;
 use crate::services::{REQUEST_BYTES_MAX, status};
@@ -41,11 +46,13 @@ const BOOTSTRAP_LENGTH_MIN: usize = 20;
 const BOOTSTRAP: &str = "bootstrap";
 
 /// Who calls, by a key that counts.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone)]
 pub(crate) struct Caller {
     /// As the change log names it.
     pub(crate) name: String,
     key: Option<ApiKeyId>,
+    /// Signs what the key grants to browsers, so it is never shown.
+    key_hash: u128,
     role: Role,
     tenant: Option<TenantId>,
 }
@@ -98,53 +105,88 @@ impl Guard {
         if !self.0.is_on {
             return Ok(());
         }
-        self.caller(headers)?.may(access)
+        self.caller(headers, None)?.may(access)
     }
 
-    fn caller(&self, headers: &HeaderMap) -> Result<Caller, ApiError> {
+    /// Counts a refused call, and returns its answer.
+    pub(crate) fn deny(
+        &self,
+        key: Option<ApiKeyId>,
+        method: &str,
+        address: Option<SocketAddr>,
+        error: ApiError,
+    ) -> Status {
+        let status = status::write(error.clone());
+        if error != ApiError::KeysUnconfirmed {
+            counter!(DENIED_TOTAL, "reason" => status::reason(&error).name).increment(1);
+            let address = address.map(|address| address.to_string()).unwrap_or_default();
+            self.0.denied.count(key, method, &address, status.message());
+        }
+        status
+    }
+
+    fn caller(&self, headers: &HeaderMap, session: Option<&SessionToken>) -> Result<Caller, ApiError> {
+        if let Some(SessionToken(token)) = session {
+            return self.session(token).map(|(_, caller)| caller);
+        }
         let given = headers.get(AUTHORIZATION).ok_or(ApiError::KeyRequired)?;
         let text = given.to_str().unwrap_or_default();
         let (scheme, text) = text.split_once(' ').unwrap_or_default();
         if !scheme.eq_ignore_ascii_case("bearer") {
             return Err(ApiError::KeyRequired);
         }
-        let text = text.trim();
-        if self.is_bootstrap_key(text) {
-            return Ok(Caller {
-                name: BOOTSTRAP.to_owned(),
-                key: None,
-                role: Role::Admin,
-                tenant: None,
-            });
+        self.owner_of(text.trim())
+    }
+
+    fn owner_of(&self, key: &str) -> Result<Caller, ApiError> {
+        if self
+            .bootstrap_key()
+            .is_some_and(|expected| secret::is_same(&expected, key))
+        {
+            return Ok(Caller::bootstrap(secret::hash(key)));
         }
-        let secret = Secret::parse(text).ok_or(ApiError::KeyInvalid)?;
-        let lease = self.0.replica.lease();
+        let secret = Secret::parse(key).ok_or(ApiError::KeyInvalid)?;
+        let caller = self.stored(secret.id())?;
+        secret
+            .fits(caller.key_hash)
+            .then_some(caller)
+            .ok_or(ApiError::KeyInvalid)
+    }
+
+    /// Who has the key of this id, if it still counts.
+    fn stored(&self, id: &ApiKeyId) -> Result<Caller, ApiError> {
         // Order: the lease comes first. While it is held, this node's state has every revocation that is acknowledged.
-        if !lease.is_held() {
-            return Err(ApiError::KeysUnconfirmed);
-        }
-        let key = api_keys::find(&self.0.replica.view(), secret.id())?;
-        let key = key.filter(|key| secret.fits(key.secret_hash) && !key.is_expired(lease.state_now()));
-        let key = key.ok_or(ApiError::KeyInvalid)?;
+        let now = self.confirmed_now()?;
+        let key = api_keys::find(&self.0.replica.view(), id)?;
+        let key = key
+            .filter(|key| !key.is_expired(now))
+            .ok_or(ApiError::KeyInvalid)?;
         Ok(Caller {
             name: key.id.to_string(),
             key: Some(key.id),
+            key_hash: key.secret_hash,
             role: key.role,
             tenant: key.tenant,
         })
     }
 
+    /// The state's time, while this node holds a lease.
+    fn confirmed_now(&self) -> Result<Timestamp, ApiError> {
+        let lease = self.0.replica.lease();
+        lease
+            .is_held()
+            .then(|| lease.state_now())
+            .ok_or(ApiError::KeysUnconfirmed)
+    }
+
     /// It is looked for in its file at every call: it ends with the file.
-    fn is_bootstrap_key(&self, text: &str) -> bool {
-        let file = self.0.bootstrap_key_file.as_deref();
-        let expected = file.and_then(|file| std::fs::read_to_string(file).ok());
-        let expected = expected.as_deref().map(str::trim);
-        expected
-            .is_some_and(|expected| expected.len() >= BOOTSTRAP_LENGTH_MIN && secret::is_same(expected, text))
+    fn bootstrap_key(&self) -> Option<String> {
+        let text = std::fs::read_to_string(self.0.bootstrap_key_file.as_deref()?).ok()?;
+        Some(text.trim().to_owned()).filter(|key| key.len() >= BOOTSTRAP_LENGTH_MIN)
     }
 
     async fn check(&self, path: &str, request: Request) -> Result<Request, (Option<ApiKeyId>, Refusal)> {
-        let caller = self.caller(request.headers());
+        let caller = self.caller(request.headers(), request.extensions().get());
         let caller = caller.map_err(|error| (None, Refusal::Error(error)))?;
         let refused = |refusal| (caller.key.clone(), refusal);
         let method = access::method(path);
@@ -164,6 +206,16 @@ impl Guard {
 }
 
 impl Caller {
+    fn bootstrap(key_hash: u128) -> Self {
+        Self {
+            name: BOOTSTRAP.to_owned(),
+            key: None,
+            key_hash,
+            role: Role::Admin,
+            tenant: None,
+        }
+    }
+
     fn may(&self, access: Access) -> Result<(), ApiError> {
         let allowed = match (self.role, access) {
             (Role::Admin, _) | (_, Access::Anybody) => true,
@@ -232,8 +284,10 @@ fn message(body: &Bytes) -> Option<&[u8]> {
 /// Lets a call through to its service, if its caller may make it.
 pub(crate) async fn authorize(State(guard): State<Guard>, request: Request, next: Next) -> Response<Body> {
     let path = request.uri().path().to_owned();
+    // A portal's session is limited to its tenant also where no key is asked for.
+    let session = request.extensions().get::<SessionToken>().cloned();
     // Health checks and reflection say nothing of anybody.
-    if !guard.0.is_on || !path.starts_with("/pushrail.") {
+    if (!guard.0.is_on && session.is_none()) || !path.starts_with("/pushrail.") {
         return next.run(request).await;
     }
     let connection = request.extensions().get::<TcpConnectInfo>();
@@ -246,20 +300,14 @@ pub(crate) async fn authorize(State(guard): State<Guard>, request: Request, next
             let reads = access::method(&path).is_some_and(|method| method.access == Access::Read);
             match reads && begun.elapsed() >= RECHECK {
                 true => guard
-                    .caller(&headers)
+                    .caller(&headers, session.as_ref())
                     .map_or_else(|error| status::read(error).into_http(), |_| answer),
                 false => answer,
             }
         }
         Err((_, Refusal::Unreadable(status))) => status.into_http(),
         Err((key, Refusal::Error(error))) => {
-            let status = status::write(error.clone());
-            if error != ApiError::KeysUnconfirmed {
-                counter!(DENIED_TOTAL, "reason" => status::reason(&error).name).increment(1);
-                let address = address.map(|address| address.to_string()).unwrap_or_default();
-                let method = path.trim_start_matches('/');
-                guard.0.denied.count(key, method, &address, status.message());
-            }
+            let status = guard.deny(key, path.trim_start_matches('/'), address, error);
             // Another node checks the addresses of new members so, and has no key.
             let mut response = status.into_http();
             let node = guard.0.replica.node().0;

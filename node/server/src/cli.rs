@@ -303,6 +303,7 @@ mod tests {
             "pushrail sandbox --keep sand -o json",
             "pushrail keys create backend --role publisher --tenant acme --ttl 90d",
             "pushrail keys get backend",
+            "pushrail keys link --tenant acme --role reader --base-url https://a.example --embed-origin https://b.example",
             "pushrail keys list --tenant acme",
             "pushrail keys revoke backend --yes --api-key-file key",
             "pushrail keys denied --limit 5",

@@ -24,8 +24,8 @@ use crate::http_api::publish::Form;
 mod batch;
 mod cloud_events;
 mod compress;
-mod grpc;
-mod guard;
+pub(crate) mod grpc;
+pub(crate) mod guard;
 pub(crate) mod problem;
 mod publish;
 
@@ -232,7 +232,7 @@ fn respond(json: &Value) -> Response {
 }
 
 /// Who asks, where the listener knows it.
-fn caller(parts: &Parts) -> Option<SocketAddr> {
+pub(crate) fn caller(parts: &Parts) -> Option<SocketAddr> {
     parts
         .extensions
         .get::<ConnectInfo<SocketAddr>>()

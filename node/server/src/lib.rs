@@ -18,6 +18,7 @@ pub mod telemetry;
 
 mod auth;
 mod certificates;
+mod console;
 mod convert;
 mod delivery;
 mod event_lines;

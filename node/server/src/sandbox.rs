@@ -202,7 +202,11 @@ impl Sandbox {
         let mut nodes = Vec::new();
         for (at, ports) in directory.ports.nodes.iter().enumerate() {
             let config = config(directory, at + 1, ports)?;
-            nodes.push(Box::pin(serve::start(config, Environment::default())).await?);
+            let environment = Environment {
+                receiver_page: Some(receiver.page()),
+                ..Environment::default()
+            };
+            nodes.push(Box::pin(serve::start(config, environment)).await?);
         }
         setup::all(&directory.ports.nodes, &receiver.hooks()).await?;
         Ok(Self {

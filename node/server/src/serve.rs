@@ -27,6 +27,7 @@ use crate::certificates::{CertificateError, Certificates};
 use crate::config::Config;
 use crate::config::egress::EgressError;
 use crate::config::load::{self, Flags};
+use crate::console::{self, Console};
 use crate::delivery::Delivery;
 use crate::delivery::link_cache::LinkCache;
 use crate::http::{self, Health};
@@ -92,6 +93,8 @@ pub struct Environment {
     pub peers: Arc<dyn PeerFilter>,
     /// The resolver for host names.
     pub names: Names,
+    /// The page of the sandbox's receiver, to which the console links.
+    pub receiver_page: Option<String>,
 }
 
 impl Default for Environment {
@@ -100,6 +103,7 @@ impl Default for Environment {
             clock: Arc::new(SystemClock),
             peers: Arc::new(OpenFilter),
             names: Names::System,
+            receiver_page: None,
         }
     }
 }
@@ -175,12 +179,17 @@ pub async fn start(config: Config, environment: Environment) -> Result<Running, 
         config.auth.bootstrap_key_file.as_deref(),
     );
     let (routes, services) = services::router(&api, guard.clone()).await;
-    // Both ports have the same services.
-    let http_api = http_api::router(
-        routes.clone().into_axum_router(),
+    let http_tls = certificates.http_port(config.node_id);
+    let console = Console {
+        services: routes.clone().into_axum_router(),
+        guard: guard.clone(),
         // Whoever has a key may use any name.
-        http_listener.1.ip().is_loopback() && !guard.is_on(),
-    );
+        is_local: http_listener.1.ip().is_loopback() && !guard.is_on(),
+        has_tls: http_tls.is_some(),
+        receiver_page: environment.receiver_page,
+    };
+    // Both ports have the same services.
+    let http_api = http_api::router(console.services.clone(), console.is_local);
     let recording = supervisor.task("the record of refused calls", guard.clone().record());
     background.push(tokio::spawn(recording));
     let api_listener = serve_api(
@@ -196,13 +205,10 @@ pub async fn start(config: Config, environment: Environment) -> Result<Running, 
         metrics_handle,
         guard: guard.clone(),
     };
-    let http_routes = http::router(health).merge(http_api);
-    let http_listener = serve_http(
-        http_listener,
-        certificates.http_port(config.node_id),
-        http_routes,
-        &supervisor,
-    );
+    let http_routes = http::router(health)
+        .merge(console::router(console))
+        .merge(http_api);
+    let http_listener = serve_http(http_listener, http_tls, http_routes, &supervisor);
     let certificates = supervisor.task(
         "the watch of the certificates",
         certificates.follow(environment.clock),

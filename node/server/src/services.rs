@@ -23,6 +23,7 @@ mod membership;
 mod nodes;
 mod oversize;
 mod page;
+mod portal_link;
 mod publisher;
 mod routes;
 mod stats;
@@ -88,7 +89,7 @@ pub(crate) async fn router(api: &Api, guard: Guard) -> (Routes, Health) {
         .add_service(KindsServer::new(kinds::Kinds))
         .add_service(ClusterServer::new(cluster::Cluster::new(api)))
         .add_service(NodesServer::new(nodes::Nodes::new(api)))
-        .add_service(ApiKeysServer::new(api_keys::ApiKeys::new(api)));
+        .add_service(ApiKeysServer::new(api_keys::ApiKeys::new(api, &guard)));
     let guarded = axum::middleware::from_fn_with_state(guard, auth::authorize);
     let explained = axum::middleware::map_response(oversize::explained::<axum::body::Body>);
     (

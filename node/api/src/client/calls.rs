@@ -209,6 +209,9 @@ calls! {
     list_api_keys = ApiKeysClient.list(ListApiKeysRequest) -> ListApiKeysResponse, |_| Repeat::Read;
     /// Revokes an API key.
     revoke_api_key = ApiKeysClient.revoke(RevokeApiKeyRequest) -> RevokeApiKeyResponse, |_| Repeat::Harmless;
+    /// Makes a portal link. Nothing is stored, so the call is repeated like a read.
+    create_portal_link = ApiKeysClient.create_portal_link(CreatePortalLinkRequest) -> CreatePortalLinkResponse,
+        |_| Repeat::Read;
     /// Lists refused calls.
     list_denied = ApiKeysClient.list_denied(ListDeniedRequest) -> ListDeniedResponse, |_| Repeat::Read;
 

@@ -50,15 +50,19 @@ impl Secret {
 
     /// What is kept of it. Nobody finds 192 bits of chance by trying, so one round is enough.
     pub(crate) fn hash(&self) -> u128 {
-        let digest = Sha256::digest(self.text.as_bytes());
-        let kept = digest.first_chunk().copied().unwrap_or_default();
-        u128::from_be_bytes(kept)
+        hash(&self.text)
     }
 
     /// Whether this is what was kept.
     pub(crate) fn fits(&self, kept: u128) -> bool {
         self.hash() == kept
     }
+}
+
+/// The hash of a key's text.
+pub(super) fn hash(text: &str) -> u128 {
+    let digest = Sha256::digest(text.as_bytes());
+    u128::from_be_bytes(digest.first_chunk().copied().unwrap_or_default())
 }
 
 /// Whether two texts are the same and there is one; how long it takes tells nothing of where they differ.

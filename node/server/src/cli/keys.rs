@@ -6,8 +6,8 @@ use clap::builder::StringValueParser;
 use clap::{Args, Subcommand, ValueEnum};
 use pushrail_api::json::of;
 use pushrail_api::v1::{
-    ApiKey, CreateApiKeyRequest, DeniedRequests, GetApiKeyRequest, ListApiKeysRequest, ListDeniedRequest,
-    RevokeApiKeyRequest, Role,
+    ApiKey, CreateApiKeyRequest, CreatePortalLinkRequest, DeniedRequests, GetApiKeyRequest,
+    ListApiKeysRequest, ListDeniedRequest, RevokeApiKeyRequest, Role,
 };
 use serde_json::{Value, json};
 
@@ -16,7 +16,7 @@ use crate::cli::connection_args::{ConnectionArgs, Fresh, Pages, bare, text};
 use crate::cli::error::CliError;
 use crate::cli::free_text::FreeText;
 use crate::cli::resource::{Detailed, Resource};
-use crate::cli::session::{Session, Trying as _};
+use crate::cli::session::{Output, Session, Trying as _};
 use crate::cli::times::{self, Times};
 
 /// Manage API keys
@@ -49,6 +49,8 @@ pub(super) enum Verb {
         #[arg(long, allow_hyphen_values = true, value_parser = FreeText(StringValueParser::new()))]
         description: Option<String>,
     },
+    /// Make a link that opens the console for one tenant, without a key
+    Link(LinkArgs),
     /// Show a key without its secret
     Get {
         /// The key's id
@@ -82,6 +84,26 @@ pub(super) enum Verb {
         #[command(flatten)]
         fresh: Fresh,
     },
+}
+
+/// The flags of `keys link`.
+#[derive(Debug, Args)]
+pub(super) struct LinkArgs {
+    /// The tenant
+    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = bare)]
+    tenant: String,
+    /// What the link allows
+    #[arg(long, value_parser = ["tenant", "reader"])]
+    role: String,
+    /// When its sessions end, at most 24h [default: 1h]
+    #[arg(long, value_name = "DURATION", value_parser = times::span_above_nothing)]
+    ttl: Option<Duration>,
+    /// An origin whose pages may embed it. Can be repeated
+    #[arg(long = "embed-origin", value_name = "ORIGIN", value_parser = text)]
+    embed_origins: Vec<String>,
+    /// Where browsers reach the nodes' HTTP port [default: the link begins with its path]
+    #[arg(long, value_name = "URL", value_parser = text)]
+    base_url: Option<String>,
 }
 
 /// What a key allows.
@@ -138,6 +160,7 @@ pub(super) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             session.note("the secret is shown this once: keep it, and send it as PUSHRAIL_API_KEY or `authorization: Bearer …`");
             Ok(())
         }
+        Verb::Link(args) => link(session, args).await,
         Verb::Get { key, fresh } => {
             let request = GetApiKeyRequest {
                 api_key: key.clone(),
@@ -177,6 +200,34 @@ pub(super) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
                 .await
         }
     }
+}
+
+async fn link(session: &Session, args: LinkArgs) -> Result<(), CliError> {
+    let tried = format!("make a portal link for {}", args.tenant);
+    let role = if args.role == "tenant" {
+        Role::Tenant
+    } else {
+        Role::Reader
+    };
+    let request = CreatePortalLinkRequest {
+        tenant: args.tenant,
+        role: role.into(),
+        ttl: args.ttl.map(times::duration),
+        embed_origins: args.embed_origins,
+        base_url: args.base_url.unwrap_or_default(),
+    };
+    let link = session
+        .client
+        .create_portal_link(request)
+        .await
+        .trying(|| tried)?;
+    session.show(&Output {
+        text: format!("{}\n", link.url),
+        json: of(&link),
+        names: vec![link.url],
+    })?;
+    session.note("the link is a secret: anybody who opens it within 10 minutes is let in");
+    Ok(())
 }
 
 impl Resource for ApiKey {

@@ -12,13 +12,14 @@ use tonic::transport::server::TcpConnectInfo;
 use tonic::{Code, Status};
 use tower_service::Service as _;
 
+use crate::auth::sessions::SessionToken;
 use crate::http_api::caller;
 
 /// Before a message: whether it is compressed, and its length.
 const HEAD_BYTES: usize = 5;
 
 /// The encoded answer to an encoded message.
-pub(super) async fn call(
+pub(crate) async fn call(
     mut services: Router,
     path: &str,
     message: Bytes,
@@ -45,6 +46,9 @@ pub(super) async fn call(
         local_addr: None,
         remote_addr: caller(from),
     });
+    if let Some(session) = from.extensions.get::<SessionToken>() {
+        request.extensions_mut().insert(session.clone());
+    }
     let response = services.call(request).await;
     let (head, body) = match response {
         Ok(response) => response.into_parts(),

@@ -8,7 +8,7 @@ use crate::http_api::problem::Problem;
 
 /// Refuses a request of a page of another origin, and on a port of this machine alone one for another host: its name was
 /// made to point here.
-pub(super) fn check(headers: &HeaderMap, uri: &Uri, is_local: bool) -> Result<(), Problem> {
+pub(crate) fn check(headers: &HeaderMap, uri: &Uri, is_local: bool) -> Result<(), Problem> {
     let text = |name| headers.get(name).and_then(|value| value.to_str().ok());
     let host = uri.authority().map(|authority| authority.as_str()).or(text(HOST));
     let host = host.unwrap_or_default();

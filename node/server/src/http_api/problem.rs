@@ -125,7 +125,7 @@ impl Problem {
     }
 }
 
-fn code(code: Code) -> StatusCode {
+pub(crate) fn code(code: Code) -> StatusCode {
     match code {
         Code::Ok => StatusCode::OK,
         Code::InvalidArgument | Code::FailedPrecondition | Code::OutOfRange => StatusCode::BAD_REQUEST,

@@ -36,7 +36,8 @@ pub(super) fn begin(directory: &Directory, receiver: &Receiver) -> String {
 Pushrail sandbox: three nodes in one process, on this machine, for trying things out. It is not a deployment: whatever
 ends the process ends all three nodes, and nobody is asked who he is.
 
-  page         {page}  shows what arrives, and lets you choose how it is answered
+  console      http://{http}/console  begin here: live deliveries, destinations, replays
+  receiver     {page}  shows what arrives, and lets you choose how it is answered
 {nodes}  tenant       {TENANT}
   destination  {DESTINATION}, to {hooks}
   route        {PATTERN}, every type of event
@@ -66,6 +67,7 @@ pub(super) fn as_json(directory: &Directory, receiver: &Receiver) -> Value {
         .map(|node| loopback(node.http).to_string())
         .collect();
     json!({
+        "console": http.first().map(|address| format!("http://{address}/console")),
         "page": receiver.page(),
         "hooks": receiver.hooks(),
         "servers": servers(directory),

@@ -2,9 +2,9 @@
 
 use pushrail_api::v1::api_keys_server;
 use pushrail_api::v1::{
-    CreateApiKeyRequest, CreateApiKeyResponse, DeniedRequests, GetApiKeyRequest, GetApiKeyResponse,
-    ListApiKeysRequest, ListApiKeysResponse, ListDeniedRequest, ListDeniedResponse, RevokeApiKeyRequest,
-    RevokeApiKeyResponse,
+    CreateApiKeyRequest, CreateApiKeyResponse, CreatePortalLinkRequest, CreatePortalLinkResponse,
+    DeniedRequests, GetApiKeyRequest, GetApiKeyResponse, ListApiKeysRequest, ListApiKeysResponse,
+    ListDeniedRequest, ListDeniedResponse, RevokeApiKeyRequest, RevokeApiKeyResponse,
 };
 use pushrail_machine::query::{self, api_keys};
 use pushrail_model::ids::ApiKeyId;
@@ -13,15 +13,17 @@ use tonic::{Request, Response, Status};
 use crate::api::Api;
 use crate::api::error::ApiError;
 use crate::api::settings::api_keys::message;
+use crate::auth::{Caller, Guard};
 use crate::convert;
 use crate::services::deadline::call_deadline;
 use crate::services::page::PageRequest;
-use crate::services::{caller, service, status};
+use crate::services::{caller, portal_link, status};
 
-service!(
-    /// Manages API keys.
-    ApiKeys
-);
+/// Manages API keys.
+pub(super) struct ApiKeys {
+    api: Api,
+    guard: Guard,
+}
 
 #[tonic::async_trait]
 impl api_keys_server::ApiKeys for ApiKeys {
@@ -74,9 +76,26 @@ impl api_keys_server::ApiKeys for ApiKeys {
         let page = self.denied_page(request.into_inner()).await;
         page.map(Response::new).map_err(status::read)
     }
+
+    async fn create_portal_link(
+        &self,
+        request: Request<CreatePortalLinkRequest>,
+    ) -> Result<Response<CreatePortalLinkResponse>, Status> {
+        let caller = request.extensions().get::<Caller>().cloned();
+        let link = portal_link::create(&self.api, &self.guard, caller.as_ref(), request.into_inner());
+        link.await.map(Response::new).map_err(status::read)
+    }
 }
 
 impl ApiKeys {
+    /// Creates the service.
+    pub(super) fn new(api: &Api, guard: &Guard) -> Self {
+        Self {
+            api: api.clone(),
+            guard: guard.clone(),
+        }
+    }
+
     async fn find(&self, request: GetApiKeyRequest) -> Result<GetApiKeyResponse, ApiError> {
         let id: ApiKeyId = convert::id("api_key", &request.api_key)?;
         let freshness = convert::freshness(request.consistency.as_ref())?;

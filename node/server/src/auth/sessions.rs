@@ -1,0 +1,147 @@
+//! Makes and checks the console's sessions and portal links. No node stores them.
+//!
+//! Invariant: a grant allows no more than its key, and nothing that only an administrator may do.
+
+use pushrail_api::v1::Access;
+use pushrail_machine::query::config;
+use pushrail_model::api_key::Role;
+use pushrail_model::ids::TenantId;
+use pushrail_model::time::{Span, Timestamp};
+
+use crate::api::error::ApiError;
+use crate::auth::grant::{self, Grant, Purpose, Signer};
+use crate::auth::{Caller, Guard, secret};
+
+/// How long a sign-in lasts: a working day.
+const SESSION: Span = Span::from_secs(12 * 3600);
+/// How long a link can be opened. It may stand in a proxy's log, so it is shorter than its session.
+const LINK: Span = Span::from_secs(10 * 60);
+
+/// A session's token on a call of the console. It is an extension of the request, so no other caller can bring one.
+#[derive(Clone)]
+pub(crate) struct SessionToken(pub(crate) String);
+
+/// What a portal link is to allow.
+pub(crate) struct Portal {
+    pub(crate) tenant: TenantId,
+    pub(crate) tenant_created: Timestamp,
+    pub(crate) writes: bool,
+    pub(crate) ttl: Span,
+    pub(crate) origins: Vec<String>,
+}
+
+impl Guard {
+    /// Exchanges a key for a session's token.
+    pub(crate) fn sign_in(&self, key: &str) -> Result<String, ApiError> {
+        let caller = self.owner_of(key)?;
+        caller.may(Access::Read)?;
+        let now = self.confirmed_now()?;
+        let grant = Grant {
+            purpose: Purpose::Console,
+            signer: signer(&caller),
+            tenant: caller.tenant.as_ref().map(ToString::to_string),
+            writes: caller.may(Access::Write).is_ok(),
+            issued_micros: now.0,
+            expires_micros: now.plus(SESSION).0,
+            origins: Vec::new(),
+        };
+        Ok(grant.sign(caller.key_hash))
+    }
+
+    /// Makes a link's token, and says when its sessions end. The caller is absent where no key is asked for.
+    pub(crate) fn link(
+        &self,
+        caller: Option<&Caller>,
+        portal: Portal,
+    ) -> Result<(String, Timestamp), ApiError> {
+        // This node's estimate of the time may lag behind a tenant that was made a moment ago.
+        let now = self.confirmed_now()?.max(portal.tenant_created);
+        let expires = now.plus(portal.ttl);
+        let grant = Grant {
+            purpose: Purpose::Link,
+            signer: caller.map_or(Signer::Nobody, signer),
+            tenant: Some(portal.tenant.to_string()),
+            writes: portal.writes,
+            issued_micros: now.0,
+            expires_micros: expires.0,
+            origins: portal.origins,
+        };
+        Ok((grant.sign(caller.map_or(0, |caller| caller.key_hash)), expires))
+    }
+
+    /// Exchanges a link's token for a session and its token.
+    pub(crate) fn open_link(&self, token: &str) -> Result<(Grant, String), ApiError> {
+        let (mut grant, maker) = self.verify(token)?;
+        if grant.purpose != Purpose::Link
+            || Timestamp(grant.issued_micros).plus(LINK) <= self.confirmed_now()?
+        {
+            return Err(ApiError::KeyInvalid);
+        }
+        grant.purpose = Purpose::Portal;
+        let token = grant.sign(maker.key_hash);
+        Ok((grant, token))
+    }
+
+    /// Checks a session's token, and returns what it allows and who calls by it.
+    pub(crate) fn session(&self, token: &str) -> Result<(Grant, Caller), ApiError> {
+        let (grant, maker) = self.verify(token)?;
+        let tenant = grant.tenant.as_deref().map(str::parse::<TenantId>).transpose();
+        let tenant = tenant.map_err(|_| ApiError::KeyInvalid)?;
+        let (role, needs) = match (&tenant, grant.writes) {
+            (None, _) => (Role::Operator, Access::Operate),
+            (Some(_), true) => (Role::Tenant, Access::Write),
+            (Some(_), false) => (Role::Reader, Access::Read),
+        };
+        if maker.may(needs).is_err() || (maker.tenant.is_some() && maker.tenant != tenant) {
+            return Err(ApiError::KeyInvalid);
+        }
+        let name = match (grant.purpose, &tenant) {
+            (Purpose::Console, _) => format!("{}/console", maker.name),
+            (Purpose::Portal, Some(tenant)) if !self.is_newer(tenant, &grant)? => {
+                format!("{}/portal", maker.name)
+            }
+            (Purpose::Portal | Purpose::Link, _) => return Err(ApiError::KeyInvalid),
+        };
+        Ok((
+            grant,
+            Caller {
+                name,
+                role,
+                tenant,
+                ..maker
+            },
+        ))
+    }
+
+    /// Whether the name belongs to another tenant than when the grant was made.
+    fn is_newer(&self, tenant: &TenantId, grant: &Grant) -> Result<bool, ApiError> {
+        let found = config::tenant(&self.0.replica.view(), tenant)?;
+        Ok(found.is_some_and(|found| found.created.0 > grant.issued_micros))
+    }
+
+    /// Returns a grant that is signed and has not ended, and its maker.
+    fn verify(&self, token: &str) -> Result<(Grant, Caller), ApiError> {
+        let grant = Grant::claimed(token).ok_or(ApiError::KeyInvalid)?;
+        let maker = match &grant.signer {
+            Signer::Nobody if self.is_on() => return Err(ApiError::KeyInvalid),
+            Signer::Nobody => Caller {
+                name: "anonymous".to_owned(),
+                ..Caller::bootstrap(0)
+            },
+            Signer::Bootstrap => {
+                Caller::bootstrap(secret::hash(&self.bootstrap_key().ok_or(ApiError::KeyInvalid)?))
+            }
+            Signer::Key(id) => self.stored(&id.parse().map_err(|_| ApiError::KeyInvalid)?)?,
+        };
+        let counts =
+            grant::is_signed(token, maker.key_hash) && self.confirmed_now()?.0 < grant.expires_micros;
+        counts.then_some((grant, maker)).ok_or(ApiError::KeyInvalid)
+    }
+}
+
+fn signer(caller: &Caller) -> Signer {
+    caller
+        .key
+        .as_ref()
+        .map_or(Signer::Bootstrap, |id| Signer::Key(id.to_string()))
+}

@@ -1,0 +1,44 @@
+//! The style sheet, fonts and scripts, which are part of the binary.
+
+use axum::extract::Path;
+use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, ETAG, IF_NONE_MATCH, X_CONTENT_TYPE_OPTIONS};
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::{IntoResponse, Response};
+use xxhash_rust::xxh3::xxh3_64;
+
+macro_rules! files {
+    ($($content_type:literal: $($name:literal),+;)+) => {
+        &[$($(($name, $content_type, include_bytes!(concat!("assets/", $name))),)+)+]
+    };
+}
+
+const FILES: &[(&str, &str, &[u8])] = files! {
+    "text/css; charset=utf-8": "console.css";
+    "text/javascript; charset=utf-8": "main.js", "controls.js", "dom.js", "keys.js", "live.js", "refresh.js", "replay.js", "times.js";
+    "font/woff2": "plex-sans.woff2", "plex-mono.woff2";
+    "text/plain; charset=utf-8": "OFL.txt";
+    "image/svg+xml": "icon.svg";
+};
+
+/// Serves one file. Browsers ask again for all but fonts, so an upgrade reaches them at once.
+pub(super) async fn file(Path(name): Path<String>, request: HeaderMap) -> Response {
+    let Some(&(_, content_type, bytes)) = FILES.iter().find(|(known, ..)| *known == name) else {
+        return StatusCode::NOT_FOUND.into_response();
+    };
+    let tag = format!("\"{:x}\"", xxh3_64(bytes));
+    let cache = if content_type == "font/woff2" {
+        "max-age=86400"
+    } else {
+        "no-cache"
+    };
+    let headers = [
+        (CONTENT_TYPE, content_type),
+        (ETAG, tag.as_str()),
+        (CACHE_CONTROL, cache),
+        (X_CONTENT_TYPE_OPTIONS, "nosniff"),
+    ];
+    match request.get(IF_NONE_MATCH).is_some_and(|known| known == &tag) {
+        true => (StatusCode::NOT_MODIFIED, headers).into_response(),
+        false => (headers, bytes).into_response(),
+    }
+}

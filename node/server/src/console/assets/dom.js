@@ -1,0 +1,54 @@
+// Finds and updates elements, and keeps a page's state in its address.
+
+/**
+ * Returns an element that the page's template has.
+ * @template {Element} T
+ * @param {string} selector
+ * @param {new () => T} type
+ * @param {ParentNode} within
+ */
+export function one(selector, type, within = document) {
+  const found = within.querySelector(selector);
+  if (!(found instanceof type)) throw new Error(`the page has no ${selector}`);
+  return found;
+}
+
+/**
+ * Makes a node like another. What is equal stays, and with it focus, selection and what the reader unfolded.
+ * @param {ChildNode} shown
+ * @param {ChildNode} fresh
+ */
+export function update(shown, fresh) {
+  if (shown.isEqualNode(fresh)) return;
+  const alike = shown instanceof Element && fresh instanceof Element && shown.tagName === fresh.tagName;
+  // A button that does something else now must not keep the focus.
+  if (!alike || shown.id !== fresh.id || shown.tagName === "BUTTON") {
+    shown.replaceWith(fresh);
+    return;
+  }
+  for (const name of new Set([...shown.getAttributeNames(), ...fresh.getAttributeNames()])) {
+    if (name === "open") continue;
+    const value = fresh.getAttribute(name);
+    if (value === null) shown.removeAttribute(name);
+    else shown.setAttribute(name, value);
+  }
+  const [before, after] = [[...shown.childNodes], [...fresh.childNodes]];
+  for (const [index, child] of after.entries()) {
+    if (index < before.length) update(before[index], child);
+    else shown.append(child);
+  }
+  for (const child of before.slice(after.length)) child.remove();
+}
+
+/**
+ * Writes fields into the address; an empty one is removed.
+ * @param {Record<string, string | number>} fields
+ */
+export function remember(fields) {
+  const url = new URL(location.href);
+  for (const [name, value] of Object.entries(fields)) {
+    if (value === "") url.searchParams.delete(name);
+    else url.searchParams.set(name, String(value));
+  }
+  if (url.href !== location.href) history.replaceState(null, "", url);
+}

@@ -1,0 +1,16 @@
+// Starts what moves on a page. Pages are complete without it, except for the replay's histogram.
+
+import { startControls } from "./controls.js";
+import { startKeys } from "./keys.js";
+import { startLive } from "./live.js";
+import { startRefresh } from "./refresh.js";
+import { startReplay } from "./replay.js";
+import { localize, showZone } from "./times.js";
+
+localize(document);
+showZone();
+startControls();
+if (document.querySelector("#keys")) startKeys();
+if (document.querySelector("#pause")) startLive();
+if (document.querySelector("#replay")) startReplay();
+if (document.querySelector("[data-refresh]")) startRefresh();

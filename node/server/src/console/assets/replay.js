@@ -1,0 +1,156 @@
+// The replay's histogram. The fields "From" and "Until" hold the selection; dragging only sets them.
+
+import { one, remember } from "./dom.js";
+import { ask } from "./refresh.js";
+import { moment } from "./times.js";
+
+/** @typedef {{delivered: number, failed: number, replayed: number}} Part */
+/** @typedef {{edges: number[], parts: Part[], next: string}} Counts */
+
+export function startReplay() {
+  const replay = new Replay();
+  replay.listen();
+  void replay.count();
+}
+
+class Replay {
+  form = one("#replay", HTMLFormElement);
+  histogram = one(".histogram", HTMLElement);
+  bars = [...this.histogram.querySelectorAll("i")];
+  since = one("#since", HTMLSelectElement);
+  until = one("#until", HTMLSelectElement);
+  delivered = one("#delivered", HTMLInputElement);
+  rate = one("#rate", HTMLInputElement);
+  /** @type {Part[]} */
+  parts = [];
+  /** Why the count is not complete; empty once it is. */
+  pending = "";
+
+  listen() {
+    const { histogram, since, until } = this;
+    let anchor = 0;
+    histogram.addEventListener("pointerdown", (event) => {
+      histogram.setPointerCapture(event.pointerId);
+      anchor = this.barAt(event);
+      this.select(anchor, anchor);
+    });
+    histogram.addEventListener("pointermove", (event) => {
+      if (histogram.hasPointerCapture(event.pointerId)) this.select(anchor, this.barAt(event));
+    });
+    histogram.addEventListener("pointerup", () => this.share());
+    since.addEventListener("change", () =>
+      this.select(since.selectedIndex, Math.max(since.selectedIndex, until.selectedIndex)),
+    );
+    until.addEventListener("change", () =>
+      this.select(Math.min(since.selectedIndex, until.selectedIndex), until.selectedIndex),
+    );
+    this.delivered.addEventListener("change", () => this.count());
+    this.rate.addEventListener("input", () => this.draw());
+    this.form.addEventListener("change", () => this.share());
+  }
+
+  /** Adds up the node's answers, and draws each as it comes. A later count ends this one. */
+  async count() {
+    const parts = this.bars.map(() => ({ delivered: 0, failed: 0, replayed: 0 }));
+    [this.parts, this.pending] = [parts, "Counting…"];
+    const query = new URLSearchParams({
+      destination: one("[name=destination]", HTMLInputElement, this.form).value,
+      since: this.form.dataset.since ?? "",
+      until: this.form.dataset.until ?? "",
+      delivered: this.delivered.checked ? "true" : "",
+    });
+    do {
+      this.draw();
+      /** @type {Counts | null} */
+      const counts = await ask(`${location.pathname}/counts?${query}`)
+        .then((answer) => answer.json())
+        .catch(() => null);
+      if (this.parts !== parts) return;
+      if (!counts) {
+        this.pending = "Counting failed. Load the page again.";
+        break;
+      }
+      for (const [index, part] of counts.parts.entries()) {
+        parts[index].delivered += part.delivered;
+        parts[index].failed += part.failed;
+        parts[index].replayed += part.replayed;
+      }
+      if (this.since.length === 0) this.label(counts.edges);
+      if (!counts.next) this.pending = "";
+      query.set("page", counts.next);
+    } while (this.pending);
+    this.draw();
+  }
+
+  /** @param {number[]} edges Where the bars begin and the last one ends, in microseconds. */
+  label(edges) {
+    const options = () => edges.map((edge) => new Option(moment(new Date(edge / 1000)), String(edge)));
+    this.since.append(...options().slice(0, -1));
+    this.until.append(...options().slice(1));
+    this.form.dataset.until = String(edges.at(-1));
+    for (const { text } of options().filter((_, index) => index % 15 === 0)) {
+      one(".hours", HTMLElement)
+        .appendChild(document.createElement("span"))
+        .append(text.replace(/(:\d\d):\d\d/, "$1"));
+    }
+    const query = new URLSearchParams(location.search);
+    this.select(Number(query.get("first")), Number(query.get("last") ?? Infinity));
+  }
+
+  /** @param {PointerEvent} event */
+  barAt(event) {
+    const { left, width } = this.histogram.getBoundingClientRect();
+    return Math.floor(((event.clientX - left) / width) * this.bars.length);
+  }
+
+  /** @param {number[]} ends The bars at both ends, in any order. */
+  select(...ends) {
+    const inside = ends.map((end) => Math.max(0, Math.min(this.since.length - 1, end || 0)));
+    this.since.selectedIndex = Math.min(...inside);
+    this.until.selectedIndex = Math.max(...inside);
+    this.draw();
+  }
+
+  share() {
+    if (this.since.length === 0) return;
+    remember({
+      end: this.form.dataset.until ?? "",
+      first: this.since.selectedIndex,
+      last: this.until.selectedIndex,
+      delivered: this.delivered.checked ? "true" : "",
+    });
+  }
+
+  draw() {
+    const [first, last] = [Math.max(0, this.since.selectedIndex), this.until.selectedIndex];
+    const peak = Math.max(1, ...this.parts.map((part) => part.delivered + part.failed));
+    for (const [index, bar] of this.bars.entries()) {
+      const { delivered, failed } = this.parts[index];
+      const [good, bad] = bar.querySelectorAll("b");
+      good.style.height = `${Math.ceil((delivered / peak) * 96)}%`;
+      bad.style.height = `${Math.ceil((failed / peak) * 96)}%`;
+      bar.title = `${delivered} delivered, ${failed} failed`;
+      bar.classList.toggle("in", index >= first && index <= last);
+    }
+    const span = one(".span", HTMLElement).style;
+    span.left = `${(first / this.bars.length) * 100}%`;
+    span.width = `${((last - first + 1) / this.bars.length) * 100}%`;
+    this.describe(this.parts.slice(first, last + 1).reduce((sum, part) => sum + part.replayed, 0));
+  }
+
+  /** @param {number} count */
+  describe(count) {
+    const deliveries = `${count.toLocaleString("en")} ${count === 1 ? "delivery" : "deliveries"}`;
+    const failures = `${count.toLocaleString("en")} ${count === 1 ? "failure" : "failures"}`;
+    one("#selected", HTMLElement).textContent =
+      this.pending || `${this.delivered.checked ? deliveries : failures} selected`;
+    const start = one("#start", HTMLButtonElement);
+    start.disabled = this.pending !== "" || count === 0;
+    start.textContent = start.disabled ? "Replay" : `Replay ${deliveries}`;
+    const seconds = Math.ceil(count / Math.max(1, Number(this.rate.value)));
+    const length = seconds < 120 ? `${seconds} s` : `${Math.round(seconds / 60)} min`;
+    one("#estimate", HTMLElement).textContent = start.disabled
+      ? ""
+      : `New events go on beside it. Takes about ${length}.`;
+  }
+}

@@ -1,0 +1,44 @@
+// Shows times in the reader's zone. The offset stands once on a page, and beside each time that has another.
+
+const clock = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
+const day = new Intl.DateTimeFormat("en-GB", { day: "numeric", month: "short" });
+const zone = new Intl.DateTimeFormat("en-GB", { timeZoneName: "longOffset" });
+
+/** @param {Date} time */
+function offset(time) {
+  const name = zone.formatToParts(time).find((part) => part.type === "timeZoneName")?.value ?? "";
+  return name.replace("GMT", "") || "+00:00";
+}
+
+/**
+ * Returns "14:03:11", with the date unless it is today.
+ * @param {Date} time
+ */
+export function moment(time) {
+  const now = new Date();
+  const parts = [
+    time.toDateString() !== now.toDateString() && day.format(time),
+    time.getFullYear() !== now.getFullYear() && time.getFullYear(),
+    clock.format(time),
+    time.getTimezoneOffset() !== now.getTimezoneOffset() && offset(time),
+  ];
+  return parts.filter(Boolean).join(" ");
+}
+
+/** @param {ParentNode} within */
+export function localize(within) {
+  for (const element of within.querySelectorAll("time")) {
+    const time = new Date(element.dateTime);
+    element.title = element.dateTime;
+    element.textContent = moment(time);
+    if (element.closest("#rows, #story") && element.textContent === clock.format(time)) {
+      const fraction = document.createElement("small");
+      fraction.textContent = `.${String(time.getMilliseconds()).padStart(3, "0")}`;
+      element.append(fraction);
+    }
+  }
+}
+
+export function showZone() {
+  document.querySelector("#zone")?.replaceChildren(`Times in UTC${offset(new Date())}`);
+}

@@ -1,0 +1,61 @@
+//! Writes a request as a command for a POSIX shell. Pure.
+//!
+//! Invariant: whatever the request contains, the shell and curl take it as data.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+
+/// The option by which a command sends the reader's own key.
+pub(super) const WITH_KEY: &str = " -H \"authorization: Bearer $PUSHRAIL_API_KEY\"";
+
+/// Returns the command.
+pub(super) fn command(method: &str, url: &str, headers: &[(String, String)], body: &[u8]) -> String {
+    let source = match str::from_utf8(body) {
+        Ok(text) if !text.contains(is_unsafe) => format!("printf %s {}", quoted(text)),
+        Ok(_) | Err(_) => format!("printf %s {} | base64 -d", STANDARD.encode(body)),
+    };
+    // With `@` in front, curl would read headers from a file.
+    let headers = headers.iter().filter(|(name, _)| !name.starts_with('@'));
+    let headers: String = headers
+        .map(|(name, value)| format!(" -H {}", quoted(&format!("{name}: {value}"))))
+        .collect();
+    format!(
+        "{source} | curl --globoff -X {} --url {}{headers} --data-binary @-",
+        quoted(method),
+        quoted(url)
+    )
+}
+
+/// A terminal acts on control characters that are pasted into it.
+fn is_unsafe(letter: char) -> bool {
+    letter.is_control() && letter != '\n'
+}
+
+fn quoted(text: &str) -> String {
+    format!("'{}'", text.replace(is_unsafe, " ").replace('\'', r"'\''"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_shell_hands_any_payload_to_curl_unchanged() {
+        for body in [
+            &b"it's $(echo a) `echo b` \\n %s\n\""[..],
+            b"@file",
+            b"\x00\xff\x1b[2J",
+            b"",
+        ] {
+            let script = format!("curl() {{ cat; }}; {}", command("POST", "http://a/'b", &[], body));
+
+            let output = std::process::Command::new("sh")
+                .args(["-c", &script])
+                .output()
+                .unwrap();
+
+            assert!(output.status.success(), "{script}");
+            assert_eq!(output.stdout, body, "{script}");
+        }
+    }
+}

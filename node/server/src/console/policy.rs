@@ -1,0 +1,65 @@
+//! What browsers may do with the console: who may send it a form, what its pages load, and who may embed them. Pure.
+
+use axum::http::header::{
+    CACHE_CONTROL, CONTENT_SECURITY_POLICY, ORIGIN, REFERRER_POLICY, X_CONTENT_TYPE_OPTIONS,
+};
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, HeaderValue, Method};
+
+use crate::http_api::guard;
+
+const SOURCES: &str = "default-src 'none'; script-src 'self'; style-src 'self'; font-src 'self'; img-src 'self'; \
+                       connect-src 'self'; form-action 'self'; base-uri 'none'";
+
+/// Refuses what the API refuses, and a form that does not show that it comes from one of our pages.
+pub(super) fn check(request: &Parts, is_local: bool) -> Result<(), &'static str> {
+    let headers = &request.headers;
+    guard::check(headers, &request.uri, is_local)
+        .map_err(|_| "The console answers only its own pages, under its own address.")?;
+    let is_own = headers.contains_key(ORIGIN)
+        && headers
+            .get("sec-fetch-site")
+            .is_none_or(|site| site == "same-origin");
+    match request.method != Method::POST || is_own {
+        true => Ok(()),
+        false => Err("The console takes forms only from its own pages."),
+    }
+}
+
+/// Adds the headers of every page.
+pub(super) fn protect(headers: &mut HeaderMap, ancestors: &[String]) {
+    let ancestors = match ancestors {
+        [] => "'none'".to_owned(),
+        some => some.join(" "),
+    };
+    let policy = HeaderValue::from_str(&format!("{SOURCES}; frame-ancestors {ancestors}"));
+    let closed = HeaderValue::from_static("default-src 'none'; frame-ancestors 'none'");
+    headers.insert(CONTENT_SECURITY_POLICY, policy.unwrap_or(closed));
+    headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+    // With `no-referrer`, browsers would hide the origin of our own forms, too.
+    headers.insert(REFERRER_POLICY, HeaderValue::from_static("same-origin"));
+    headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_form_must_name_our_origin() {
+        let is_taken = |headers: &[(&str, &str)]| {
+            let mut request = axum::http::Request::post("/console/sign-in").header("host", "a.example");
+            for (name, value) in headers {
+                request = request.header(*name, *value);
+            }
+            check(&request.body(()).unwrap().into_parts().0, false).is_ok()
+        };
+
+        assert!(is_taken(&[("origin", "https://a.example")]));
+        assert!(!is_taken(&[]) && !is_taken(&[("origin", "https://b.example")]));
+        assert!(!is_taken(&[
+            ("origin", "http://a.example"),
+            ("sec-fetch-site", "cross-site")
+        ]));
+    }
+}

@@ -1,0 +1,105 @@
+// The browser, and what is checked of every page: no error, no request elsewhere, no finding of axe, nothing too wide.
+
+import assert from "node:assert/strict";
+import { createRequire } from "node:module";
+import { test } from "node:test";
+import { PATIENCE_MS } from "./cluster.js";
+
+const require = createRequire(`${process.env.CONSOLE_PACKAGES}/`);
+const axe = require("node:fs").readFileSync(require.resolve("axe-core/axe.min.js"), "utf8");
+const RULES = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"];
+const SIZES = { narrow: { width: 340, height: 740 }, wide: { width: 1280, height: 760 } };
+
+export const browser = await require("playwright-core").chromium.launch({
+  executablePath: process.env.CHROMIUM,
+  args: [
+    "--disable-gpu",
+    "--disable-quic",
+    "--disable-background-networking",
+    "--disable-component-update",
+    "--disable-sync",
+  ],
+});
+
+/** Declares a test with a browser of its own. `expected` matches the errors that it brings about. */
+export function scenario(name, body, expected) {
+  test(name, async () => {
+    const permissions = ["clipboard-read", "clipboard-write"];
+    const context = await browser.newContext({
+      viewport: SIZES.wide,
+      timezoneId: "Asia/Kolkata",
+      reducedMotion: "reduce",
+      permissions,
+    });
+    context.setDefaultTimeout(PATIENCE_MS);
+    const errors = [];
+    context.on("weberror", (error) => errors.push(String(error.error())));
+    context.on(
+      "console",
+      (message) => message.type() === "error" && errors.push(`${message.text()} ${message.location().url}`),
+    );
+    context.on(
+      "request",
+      (request) => /^https?:\/\/(?!127\.0\.0\.1:|localhost:)/.test(request.url()) && errors.push(request.url()),
+    );
+    const page = await context.newPage();
+    try {
+      await body(page);
+      assert.deepEqual(
+        errors.filter((error) => !expected?.test(error)),
+        [],
+      );
+    } catch (error) {
+      console.error(page.url(), errors, (await page.innerText("body")).slice(0, 1500));
+      throw error;
+    } finally {
+      await context.close();
+    }
+  });
+}
+
+/** Checks a page narrow and dark, then wide and light. */
+export async function inspect(page, name) {
+  await page.waitForLoadState();
+  await page.evaluate(axe);
+  for (const [size, colorScheme] of Object.entries({ narrow: "dark", wide: "light" })) {
+    await page.setViewportSize(SIZES[size]);
+    await page.emulateMedia({ colorScheme });
+    const folder = process.env.SCREENSHOTS;
+    if (folder) await page.screenshot({ path: `${folder}/${name}-${size}.png`, fullPage: true, caret: "initial" });
+    const findings = await page.evaluate(async (runOnly) => {
+      await document.fonts.ready;
+      const { violations } = await window.axe.run({ runOnly, preload: false, resultTypes: ["violations"] });
+      const found = violations.map(({ id, nodes }) => `${id}: ${nodes[0].html} ${nodes[0].failureSummary}`);
+      if (document.documentElement.scrollWidth > innerWidth) found.push("wider than the window");
+      if (document.getElementById("injected")) found.push("text became an element");
+      return found;
+    }, RULES);
+    assert.equal(findings.join("\n"), "", `${name}, ${size}: ${findings}`);
+  }
+}
+
+export const field = (page, label) => page.getByLabel(label, { exact: true });
+export const sees = (page, text) => page.getByText(text).filter({ visible: true }).first().waitFor();
+
+/** Presses a button or a link, and waits for the page that it may lead to. */
+export async function press(page, name) {
+  const named = (role) => page.getByRole(role, { name, exact: true });
+  await named("button").or(named("link")).first().click();
+  await page.waitForLoadState();
+}
+
+/** Opens an address by way of the sign-in page. */
+export async function signIn(page, key, url) {
+  await page.goto(url);
+  await field(page, "API key").fill(key);
+  await press(page, "Sign in");
+}
+
+/** Sends a form as one of the console's own pages would, and returns the status. */
+export function post(page, url, form) {
+  return page.evaluate(
+    async ([url, form]) => (await fetch(url, { method: "POST", body: new URLSearchParams(form) })).status,
+    [url, form],
+  );
+}

@@ -1,0 +1,131 @@
+// Three nodes that ask for keys, and a receiver. The nodes end with this process, also when it is killed.
+
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { randomBytes, randomInt } from "node:crypto";
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { tmpdir } from "node:os";
+import { text } from "node:stream/consumers";
+import { setTimeout } from "node:timers/promises";
+
+export const PATIENCE_MS = 45_000;
+export const ADMIN = randomBytes(24).toString("hex");
+/** Would add an element, were it not shown as text. */
+export const MARKUP = `"'></pre></textarea><img id="injected" src=x>`;
+
+const children = [];
+const servers = [];
+
+/** Repeats a check until it passes. */
+export async function eventually(check) {
+  const end = Date.now() + PATIENCE_MS;
+  for (;;) {
+    try {
+      return await check();
+    } catch (error) {
+      if (Date.now() > end) throw error;
+      await setTimeout(100);
+    }
+  }
+}
+
+/** Serves on a free port below those of the sandbox and of the other tests. */
+export function serve(handler) {
+  return eventually(async () => {
+    const server = createServer(handler).listen(randomInt(7500, 9000), "127.0.0.1").unref();
+    await once(server, "listening");
+    servers.push(server);
+    return { server, port: server.address().port };
+  });
+}
+
+export function pushrail(args, variables = {}) {
+  const env = { PATH: process.env.PATH, TMPDIR: tmpdir(), ...variables };
+  const child = spawn("setpriv", ["--pdeathsig", "KILL", process.env.PUSHRAIL, ...args], {
+    env,
+    stdio: ["ignore", "pipe", "inherit"],
+  });
+  children.push(child);
+  return child;
+}
+
+export function stop() {
+  for (const child of children) child.kill("SIGKILL");
+  for (const server of servers) server.close().closeAllConnections();
+}
+
+async function startNodes() {
+  writeFileSync(`${tmpdir()}/first-key`, ADMIN);
+  writeFileSync(`${tmpdir()}/key-ring`, `test:${randomBytes(32).toString("base64")}\n`, { mode: 0o600 });
+  const held = await Promise.all(Array.from({ length: 9 }, () => serve()));
+  await Promise.all(held.map(({ server }) => once(server.close(), "close")));
+  const settings = [
+    "auth.required=on",
+    `auth.bootstrap_key_file=${tmpdir()}/first-key`,
+    `credentials.keys_file=${tmpdir()}/key-ring`,
+    "delivery.allowed_networks=127.0.0.0/8",
+    "log.level=error",
+  ].map((setting) => `--set=${setting}`);
+  return [1, 2, 3].map((node) => {
+    const [client, peer, http] = held.splice(0, 3).map(({ port }) => `127.0.0.1:${port}`);
+    const addresses = [`--listen=${client}`, `--peer-listen=${peer}`, `--http-listen=${http}`];
+    const child = pushrail(["serve", `--node-id=${node}`, `--data-dir=${tmpdir()}/${node}`, ...addresses, ...settings]);
+    child.stdout.destroy();
+    child.unref();
+    return { node, client, peer, http };
+  });
+}
+
+export const members = await startNodes();
+export const nodes = members.map(({ http }) => `http://${http}`);
+
+/** Calls the API as an administrator. */
+export async function api(path, body, method = body ? "POST" : "GET") {
+  const headers = { authorization: `Bearer ${ADMIN}`, "content-type": "application/json" };
+  const response = await fetch(`${nodes[0]}/v1/${path}`, { method, headers, body: JSON.stringify(body) });
+  const answer = await response.json();
+  assert.ok(response.ok, `${path}: ${JSON.stringify(answer)}`);
+  return answer;
+}
+
+await eventually(() => api("cluster:init", { members }));
+for (const node of nodes) await eventually(async () => assert.ok((await fetch(`${node}/readyz`)).ok));
+
+/** Starts a receiver, which answers with its `status` and keeps its `requests`. */
+export async function receiver(status = 200) {
+  const hook = { status, requests: [] };
+  const { port } = await serve(async (request, response) => {
+    hook.requests.push({ method: request.method, headers: request.headers, body: await text(request) });
+    response.writeHead(hook.status).end(`answer ${MARKUP}`);
+  });
+  return Object.assign(hook, { url: `http://127.0.0.1:${port}/hooks` });
+}
+
+/** Creates a tenant with a key of the same name. */
+export async function tenant(id, fields = {}) {
+  await api("tenants", { tenant: id, ...fields });
+  const call = (path, ...rest) => api(`tenants/${id}/${path}`, ...rest);
+  const destination = async (name) => (await call(`destinations/${name}`)).destination;
+  return {
+    base: `${nodes[0]}/console/t/${id}`,
+    key: (await api("api-keys", { api_key: id, role: "tenant", tenant: id })).secret,
+    call,
+    destination,
+    /** Adds a routed webhook whose retries lie beyond the test's end. */
+    async webhook(name, status, route = {}) {
+      const hook = await receiver(status);
+      const retry = { waits: { explicit: Array(5).fill("3600s") } };
+      await call("destinations", { destination: name, kind: "webhook", settings: { url: hook.url }, retry });
+      await call("routes", { destination: name, pattern: "**", ...route });
+      return hook;
+    },
+    async publish(event_type, payload = '{"total": 12}', attributes = {}) {
+      return (await call("events:publish", { event: { event_type, payload, attributes } })).receipt.event;
+    },
+    /** Waits until a destination has so many deliveries in a state. */
+    counts: (name, state, count) =>
+      eventually(async () => assert.equal((await destination(name)).counts[state], count)),
+  };
+}

@@ -1,0 +1,153 @@
+// A destination's life, from the catalogue to its removal.
+
+import assert from "node:assert/strict";
+import { createHmac } from "node:crypto";
+import { field, inspect, press, scenario, sees, signIn } from "./browser.js";
+import { api, MARKUP, receiver, tenant } from "./cluster.js";
+
+/** Sends a test event, and checks that the secret on the page, and no other, has signed it. */
+async function testWithShownSecret(page, hook) {
+  await press(page, "Copy");
+  const secret = await page.evaluate(() => navigator.clipboard.readText());
+  await press(page, "Send test event");
+  await sees(page, "The test event arrived");
+  const { headers, body } = hook.requests.at(-1);
+  const mac = createHmac("sha256", Buffer.from(secret.replace("whsec_", ""), "base64"));
+  assert.equal(
+    headers["webhook-signature"],
+    `v1,${mac.update(`${headers["webhook-id"]}.${headers["webhook-timestamp"]}.${body}`).digest("base64")}`,
+  );
+  return secret;
+}
+
+scenario(
+  "a customer creates, tests, rotates, pauses and removes a destination",
+  async (page) => {
+    const [shop, hook] = [await tenant("customer"), await receiver()];
+    await signIn(page, shop.key, `${shop.base}/destinations`);
+    await press(page, "Add destination");
+    await inspect(page, "catalogue");
+    await press(page, "webhook");
+    await field(page, "Name").fill("shop");
+    await field(page, "URL").fill(MARKUP);
+    await press(page, "Create destination");
+    assert.equal(await page.inputValue("[aria-invalid]"), MARKUP);
+    await inspect(page, "create");
+    await field(page, "URL").fill(hook.url);
+    await press(page, "Create destination");
+    await inspect(page, "created");
+    await shop.publish("order.paid");
+    await shop.counts("shop", "delivered", 1);
+    const secret = await testWithShownSecret(page, hook);
+    await inspect(page, "destination");
+    await page.goto(`${page.url()}?range=30d`);
+    await field(page, "1 delivered, 0 failed").waitFor();
+
+    await press(page, "Rotate credential");
+    await inspect(page, "rotate");
+    await field(page, "Overlap").fill("0s");
+    await press(page, "Rotate credential");
+    assert.notEqual(await testWithShownSecret(page, hook), secret);
+    for (const [button, state] of Object.entries({ Pause: "paused", Resume: "active" })) {
+      await press(page, button);
+      assert.equal((await shop.destination("shop")).state, state);
+    }
+    await press(page, "Edit");
+    await page.getByText("Remove…").click();
+    await press(page, "Remove shop");
+    await sees(page, "Add the first one");
+    await press(page, "Changes");
+    for (const text of ["Credential rotated: shop", "customer/console"]) await sees(page, text);
+    await inspect(page, "changes");
+  },
+  /status of 400/,
+);
+
+scenario(
+  "filters and transforms are tried and saved, and an edit overwrites nobody's change",
+  async (page) => {
+    const shop = await tenant("scripts");
+    const hook = await shop.webhook("shop", 200, { route: "all" });
+    await shop.publish("order.paid");
+    await shop.counts("shop", "delivered", 1);
+    await signIn(page, shop.key, `${shop.base}/destinations/shop/edit`);
+    await shop.call("destinations/shop", { version: 1, description: MARKUP }, "PATCH");
+    await press(page, "Save");
+    await page.getByRole("alert").waitFor();
+    for (const name of ["Cancel", "Edit"]) await press(page, name);
+    await page.getByText("More settings").click();
+    await field(page, "Method").selectOption("PUT");
+    await field(page, "Headers").fill('{"x-shop": "1"}');
+    await field(page, "Transform").fill("({sum: data.total})");
+    await press(page, "Try the transform");
+    await sees(page, '{"sum":12}');
+    await inspect(page, "edit");
+    await press(page, "Save");
+    await sees(page, MARKUP);
+
+    await press(page, "all");
+    await field(page, "Filter").fill("data.total > 100");
+    await press(page, "Try on recent events");
+    await sees(page, "0 of the last 1 event would be sent");
+    await inspect(page, "route");
+    await press(page, "Save");
+    assert.equal((await shop.call("routes/all")).route.filter, "data.total > 100");
+    await press(page, "all");
+    await page.getByText("Remove…").click();
+    await press(page, "Remove this route");
+    await sees(page, "No route leads here");
+    await press(page, "Add route");
+    await field(page, "Event types").fill("order.*");
+    await press(page, "Add route");
+
+    await page.goto(`${shop.base}/events/${await shop.publish("order.paid")}`);
+    await sees(page, '{"sum":12}');
+    const { method, headers, body } = hook.requests.at(-1);
+    assert.deepEqual([method, headers["x-shop"], body], ["PUT", "1", '{"sum":12}']);
+  },
+  /status of 4(09|12)/,
+);
+
+scenario("each of the eighteen types has its rules and all its fields, and typed values are stored", async (page) => {
+  const [shop, hook] = [await tenant("types"), await receiver()];
+  const { kinds } = await api("kinds");
+  const paths = (prefix, fields) =>
+    fields.flatMap(({ name, fields }) => (fields.length ? paths(`${prefix}.${name}`, fields) : `${prefix}.${name}`));
+  await signIn(page, shop.key, `${shop.base}/catalogue`);
+  assert.equal(await page.locator("tbody a").count(), 18);
+  for (const { kind, settings, credential, rules } of kinds) {
+    await page.goto(`${shop.base}/catalogue/${kind}`);
+    const drawn = await page.locator(".field [name*='.']").evaluateAll((all) => all.map(({ name }) => name));
+    assert.deepEqual(drawn.sort(), [...paths("settings", settings), ...paths("credential", credential)].sort());
+    assert.equal(await page.locator(".rules tbody tr").count(), rules.length);
+    assert.equal(await page.locator("input[name$='.private_key']").count(), 0, "a key needs its line breaks");
+  }
+
+  await page.goto(`${shop.base}/catalogue/s3`);
+  await page.getByText("More settings").click();
+  const values = {
+    Name: "archive",
+    Bucket: "events",
+    Endpoint: new URL(hook.url).origin,
+    "Access key ID": "id",
+    "Secret access key": "confidential",
+    "Batch events": "7",
+  };
+  for (const [label, value] of Object.entries(values)) await field(page, label).fill(value);
+  await press(page, "Create destination");
+  assert.doesNotMatch(await page.content(), /confidential/);
+  assert.equal((await shop.destination("archive")).settings.batch.events, 7);
+});
+
+scenario("two hundred destinations stand on one page", async (page) => {
+  const [shop, { url }] = [await tenant("many"), await receiver()];
+  for (let round = 0; round < 20; round++) {
+    await Promise.all(
+      Array.from({ length: 10 }, () => shop.call("destinations", { kind: "webhook", settings: { url } })),
+    );
+  }
+
+  await signIn(page, shop.key, `${shop.base}/destinations`);
+
+  assert.equal(await page.locator("tbody tr").count(), 200);
+});

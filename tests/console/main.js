@@ -1,0 +1,14 @@
+// All tests of the console, one after the other, with one cluster and one browser. Each test has tenants of its own.
+
+import { after } from "node:test";
+import { browser } from "./browser.js";
+import { stop } from "./cluster.js";
+import "./access.js";
+import "./deliveries.js";
+import "./destinations.js";
+import "./replays.js";
+
+after(async () => {
+  await browser.close();
+  stop();
+});
