@@ -42,6 +42,7 @@ mod owner;
 mod pace;
 mod partition;
 mod pause;
+mod portal;
 mod postgres;
 mod private;
 mod process_log;

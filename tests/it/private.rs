@@ -16,8 +16,8 @@ use crate::world::{SOON, World};
 const MARKER: &str = "Zq7xV3mK9pLw2RtY";
 /// In a payload from before the tenant was private: it shows that the search finds what is there.
 const PUBLIC: &str = "Hb5nC8dF1gJs6AeU";
-const OLD_KEY: &str = "old:MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=";
-const NEW_KEY: &str = "new:ZmVkY2JhOTg3NjU0MzIxMGZlZGNiYTk4NzY1NDMyMTA=";
+pub(crate) const OLD_KEY: &str = "old:MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=";
+pub(crate) const NEW_KEY: &str = "new:ZmVkY2JhOTg3NjU0MzIxMGZlZGNiYTk4NzY1NDMyMTA=";
 const MAKE_PRIVATE: &str =
     "age-keygen -o me.key; pushrail tenants update acme --recipient $(age-keygen -y me.key)";
 

@@ -33,6 +33,7 @@ use crate::auth::denied::DeniedRequests;
 use crate::auth::secret::Secret;
 use crate::auth::sessions::SessionToken;
 use crate::http::NODE;
+use crate::keyring::Keyring;
 use crate::metrics::DENIED_TOTAL;
 use crate::services::{REQUEST_BYTES_MAX, status};
 
@@ -66,11 +67,18 @@ struct Inner {
     is_on: bool,
     bootstrap_key_file: Option<PathBuf>,
     denied: DeniedRequests,
+    /// They go into the signatures of sessions, so that the hashes on a disk or in a backup do not suffice to make one.
+    session_secrets: Vec<u128>,
 }
 
 impl Guard {
     /// Keys are asked for where `is_on`.
-    pub(crate) fn new(replica: Replica, is_on: bool, bootstrap_key_file: Option<&Path>) -> Self {
+    pub(crate) fn new(
+        replica: Replica,
+        is_on: bool,
+        bootstrap_key_file: Option<&Path>,
+        keyring: &Keyring,
+    ) -> Self {
         let key = bootstrap_key_file.and_then(|file| std::fs::read_to_string(file).ok());
         if key.is_some_and(|key| key.trim().len() < BOOTSTRAP_LENGTH_MIN) {
             tracing::error!(
@@ -82,6 +90,11 @@ impl Guard {
             is_on,
             bootstrap_key_file: bootstrap_key_file.map(Path::to_path_buf),
             denied: DeniedRequests::default(),
+            session_secrets: if keyring.seals() {
+                keyring.session_secrets()
+            } else {
+                vec![0]
+            },
         }))
     }
 

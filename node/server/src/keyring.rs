@@ -191,6 +191,11 @@ impl Keyring {
         !self.keys.is_empty()
     }
 
+    /// A secret of each key for the console's sessions, that of the first key first.
+    pub(crate) fn session_secrets(&self) -> Vec<u128> {
+        self.keys.iter().map(|key| key.session_secret).collect()
+    }
+
     /// Whether a credential uses another key with the first key's id, or any key if this node has none.
     pub(crate) fn conflicts(&self, stored: &Bytes) -> bool {
         name_of(stored).is_some_and(|name| {

@@ -170,13 +170,21 @@ pub async fn start(config: Config, environment: Environment) -> Result<Running, 
         payload_bytes_max: config.publish.payload_bytes_max,
     };
     let tester = DestinationTester::new(config.delivery.attempt_timeout);
-    let api = Api::new(replica.clone(), net, keyring, limits, tester, scripts);
+    let api = Api::new(
+        replica.clone(),
+        net,
+        Arc::clone(&keyring),
+        limits,
+        tester,
+        scripts,
+    );
     let notices = notices::run(api.clone(), config.notices.tenant.clone());
     background.push(tokio::spawn(supervisor.fallible_task("notices", notices)));
     let guard = Guard::new(
         replica.clone(),
         config.asks_for_keys(),
         config.auth.bootstrap_key_file.as_deref(),
+        &keyring,
     );
     let (routes, services) = services::router(&api, guard.clone()).await;
     let http_tls = certificates.http_port(config.node_id);

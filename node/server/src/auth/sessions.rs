@@ -45,7 +45,7 @@ impl Guard {
             expires_micros: now.plus(SESSION).0,
             origins: Vec::new(),
         };
-        Ok(grant.sign(caller.key_hash))
+        Ok(self.sign(&grant, caller.key_hash))
     }
 
     /// Makes a link's token, and says when its sessions end. The caller is absent where no key is asked for.
@@ -66,7 +66,10 @@ impl Guard {
             expires_micros: expires.0,
             origins: portal.origins,
         };
-        Ok((grant.sign(caller.map_or(0, |caller| caller.key_hash)), expires))
+        Ok((
+            self.sign(&grant, caller.map_or(0, |caller| caller.key_hash)),
+            expires,
+        ))
     }
 
     /// Exchanges a link's token for a session and its token.
@@ -78,7 +81,7 @@ impl Guard {
             return Err(ApiError::KeyInvalid);
         }
         grant.purpose = Purpose::Portal;
-        let token = grant.sign(maker.key_hash);
+        let token = self.sign(&grant, maker.key_hash);
         Ok((grant, token))
     }
 
@@ -113,6 +116,10 @@ impl Guard {
         ))
     }
 
+    fn sign(&self, grant: &Grant, key_hash: u128) -> String {
+        grant.sign(key_hash ^ self.0.session_secrets[0])
+    }
+
     /// Whether the name belongs to another tenant than when the grant was made.
     fn is_newer(&self, tenant: &TenantId, grant: &Grant) -> Result<bool, ApiError> {
         let found = config::tenant(&self.0.replica.view(), tenant)?;
@@ -133,8 +140,12 @@ impl Guard {
             }
             Signer::Key(id) => self.stored(&id.parse().map_err(|_| ApiError::KeyInvalid)?)?,
         };
-        let counts =
-            grant::is_signed(token, maker.key_hash) && self.confirmed_now()?.0 < grant.expires_micros;
+        let counts = self
+            .0
+            .session_secrets
+            .iter()
+            .any(|secret| grant::is_signed(token, maker.key_hash ^ secret))
+            && self.confirmed_now()?.0 < grant.expires_micros;
         counts.then_some((grant, maker)).ok_or(ApiError::KeyInvalid)
     }
 }

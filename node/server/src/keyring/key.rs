@@ -4,6 +4,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use chacha20poly1305::aead::{Aead as _, Payload};
 use chacha20poly1305::{KeyInit as _, XChaCha20Poly1305, XNonce};
+use sha2::{Digest as _, Sha256};
 
 use super::NONCE_BYTES;
 
@@ -25,6 +26,8 @@ pub(super) struct Key {
     /// id on two nodes.
     pub(super) name: String,
     pub(super) cipher: XChaCha20Poly1305,
+    /// Derived from the key, for the signatures of the console's sessions.
+    pub(super) session_secret: u128,
 }
 
 /// Parses an entry `id:base64`.
@@ -36,7 +39,9 @@ pub(super) fn read(entry: &str) -> Option<Key> {
     }
     let key: [u8; KEY_BYTES] = STANDARD.decode(encoded.trim()).ok()?.try_into().ok()?;
     let cipher = XChaCha20Poly1305::new(&key.into());
+    let derived = Sha256::digest([b"pushrail sessions 1", key.as_slice()].concat());
     Some(Key {
+        session_secret: u128::from_be_bytes(*derived.first_chunk()?),
         id: id.to_owned(),
         name: format!("{id}{MARK}{}", fingerprint(&cipher)?),
         cipher,
