@@ -114,5 +114,5 @@ fn every_cause_that_a_message_can_have_stands_in_a_key() {
         .inspect(|(number, cause)| assert_eq!(prefix(&[cause]), [*number]))
         .last();
 
-    assert_eq!(causes, Some((12, Cause::Expired)), "the newest one");
+    assert_eq!(causes, Some((13, Cause::Script)), "the newest one");
 }
