@@ -74,8 +74,15 @@ scenario("dead letters are replayed and discarded by cause, and sent again one b
   await shop.counts("shop", "delivered", 2);
   for (const name of ["Dead letters", "event too large"]) await press(page, name);
   await page.getByText("Discard…").click();
+  hook.status = 413;
+  await shop.publish("order.paid");
+  await shop.counts("shop", "dead", 3);
+  hook.status = 200;
   await press(page, "Discard 1 dead letter");
-  await shop.counts("shop", "discarded", 1);
+  await sees(page, "Nothing was discarded");
+  await page.getByText("Discard…").click();
+  await press(page, "Discard 2 dead letters");
+  await shop.counts("shop", "discarded", 2);
   for (const name of ["Dead letters", "order.paid", "Send again to shop"]) await press(page, name);
   await shop.counts("shop", "delivered", 3);
   await press(page, "Dead letters");

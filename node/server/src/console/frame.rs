@@ -59,6 +59,9 @@ fn note(done: &str) -> &'static str {
         "saved" => "Saved.",
         "removed" => "Removed.",
         "paused" => "Paused. Deliveries wait until it is resumed.",
+        "recounted" => {
+            "Nothing was discarded, since the number has changed. Pause the destination if more keep coming."
+        }
         "resumed" => "Resumed.",
         "sent" => "The event is being sent again.",
         "retried" => "The delivery is being tried now.",

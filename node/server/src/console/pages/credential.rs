@@ -1,7 +1,7 @@
 //! Rotates a destination's credential, and shows a secret that Pushrail made, once.
 
 use askama::Template;
-use pushrail_api::v1::{Kind, RotateCredentialRequest};
+use pushrail_api::v1::{Kind, Presence, RotateCredentialRequest};
 use serde_json::Value;
 use tonic::Status;
 
@@ -42,9 +42,20 @@ pub(super) async fn rotate(visit: &Visit, id: &str) -> Outcome {
 }
 
 async fn save(visit: &Visit, id: &str, kind: &Kind) -> Outcome {
+    let credential = given(kind, &visit.params)?;
+    if credential == "{}"
+        && !kind
+            .credential
+            .iter()
+            .any(|field| field.presence() == Presence::Made)
+    {
+        return Err(Status::invalid_argument(
+            "nothing is rotated: fill in what is new",
+        ));
+    }
     let request = RotateCredentialRequest {
         destination: id.to_owned(),
-        credential: given(kind, &visit.params)?,
+        credential,
         overlap: visit.params.duration("overlap")?,
         request_id: visit.params.text("request_id"),
         ..Default::default()

@@ -35,6 +35,7 @@ struct DeadLetters<'a> {
     letters: Table,
     /// What a job would take, in words; `None`: no job is offered.
     chosen: Option<String>,
+    total: u64,
     request_id: String,
 }
 
@@ -83,6 +84,7 @@ pub(super) async fn list(visit: &Visit) -> Outcome {
             )
             .paged(params, &found.next_page_token),
         chosen,
+        total,
         request_id: random_id("console"),
     };
     frame::page("Dead letters", &page)
@@ -129,6 +131,14 @@ pub(super) async fn start(visit: &Visit) -> Outcome {
         "discard" => DeadLetterJobKind::Discard,
         _ => return Err(invalid("action", "is not known")),
     };
+    if kind == DeadLetterJobKind::Discard && !is_as_shown(visit).await? {
+        let again = [
+            ("destination", form.get("destination")),
+            ("cause", form.get("cause")),
+            ("done", "recounted"),
+        ];
+        return frame::redirect(&visit.list("dead-letters", &again));
+    }
     let request = StartDeadLetterJobRequest {
         kind: kind.into(),
         destination: form.text("destination"),
@@ -142,4 +152,14 @@ pub(super) async fn start(visit: &Visit) -> Outcome {
         "",
         &answer.token,
     )
+}
+
+/// Whether there are as many dead letters as the button said: a job takes all that are dead when it starts.
+async fn is_as_shown(visit: &Visit) -> Result<bool, Status> {
+    let cause = visit.params.cause()?;
+    let counted = causes(visit, visit.params.get("destination")).await?;
+    let chosen = counted
+        .iter()
+        .filter(|one| cause == Cause::Unspecified || one.cause() == cause);
+    Ok(visit.params.get("shown").parse() == Ok(chosen.map(|one| one.dead).sum::<u64>()))
 }

@@ -83,6 +83,7 @@ pub(super) async fn act(visit: &Visit, id: &str) -> Outcome {
         "test" => {
             let answer = visit
                 .call(TestDestinationRequest {
+                    event_type: visit.params.text("event_type"),
                     destination,
                     ..Default::default()
                 })

@@ -108,6 +108,10 @@ impl Form {
             Some(_) if !wrong.is_empty() && wrong.len() == violations.len() => {
                 format!("Nothing is saved. Check: {}.", wrong.join(", "))
             }
+            Some(refusal) if refusal.code() == tonic::Code::Aborted => {
+                "Nothing is saved: somebody has changed this meanwhile. Go back, and open the form again."
+                    .to_owned()
+            }
             Some(refusal) => words::sentence(refusal.message()),
         };
         let status = refusal.map_or(StatusCode::OK, |refusal| problem::code(refusal.code()));
