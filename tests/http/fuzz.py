@@ -49,7 +49,9 @@ def main(pushrail: str, seconds: str) -> int:
             str(Path(sys.executable).with_name("st")),
             *("run", f"http://{address}/openapi.json", "--no-color", "--warnings", "off"),
             *("--checks", ",".join(CHECKS), "--continue-on-failure", "--max-failures", "20"),
-            *("--seed", "1", "--generation-database", "none", "--max-time", seconds, "--workers", "2"),
+            *("--seed", "1", "--generation-database", "none", "--max-time", seconds),
+            # Hypothesis parses source text, which fails now and then in Python 3.11 when two threads do it at once.
+            *("--workers", "1"),
         ]
         environment = os.environ | {"SCHEMATHESIS_HOOKS": "hooks", "PYTHONPATH": str(here)}
         code = subprocess.run(fuzzer, env=environment, cwd=tempfile.gettempdir(), check=False).returncode
