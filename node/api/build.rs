@@ -8,7 +8,7 @@ use std::{env, fs};
 
 use prost_types::{DescriptorProto, FileDescriptorProto, FileDescriptorSet};
 
-const FILES: [&str; 20] = [
+const FILES: [&str; 21] = [
     "google/api/http.proto",
     "google/api/annotations.proto",
     "pushrail/v1/json.proto",
@@ -29,6 +29,7 @@ const FILES: [&str; 20] = [
     "pushrail/v1/nodes.proto",
     "pushrail/v1/api_keys.proto",
     "pushrail/v1/stats.proto",
+    "pushrail/v1/maintenance.proto",
 ];
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {

@@ -12,6 +12,8 @@ use openraft::EntryPayload;
 use openraft::storage::EntryResponder;
 use pushrail_machine::apply::apply;
 use pushrail_machine::codec::decode_entry;
+use pushrail_machine::command::Command;
+use pushrail_machine::query;
 use pushrail_machine::store::StoreError;
 use pushrail_machine::txn::Txn;
 use pushrail_model::hint::Hint;
@@ -105,7 +107,8 @@ fn serve(state: &State, persister: &Persister, jobs: &Receiver<Job>) {
     }
 }
 
-fn apply_group(state: &State, group: Group) -> Result<(), StoreError> {
+/// Applies `group` on the calling thread.
+pub(crate) fn apply_group(state: &State, group: Group) -> Result<(), StoreError> {
     if let Some(failure) = state.failure().borrow().clone() {
         return Err(state::io_error(
             "apply an entry".into(),
@@ -131,6 +134,7 @@ fn apply_next(
     let mut membership = None;
     let mut answered = Vec::new();
     let mut hints = Vec::new();
+    let mut verifies = false;
     for (entry, responder) in entries {
         // Order: an entry that was applied already would be applied twice.
         if last >= Some(entry.log_id) {
@@ -141,9 +145,9 @@ fn apply_next(
             ));
         }
         last = Some(entry.log_id);
-        let answers = apply_entry(&mut txn, entry, &mut membership, &mut hints)?;
+        let answers = apply_entry(&mut txn, entry, &mut membership, &mut hints, &mut verifies)?;
         answered.extend(responder.map(|responder| (responder, answers)));
-        if txn.rows() >= WRITE_ROWS || txn.ranges() >= WRITE_RANGES {
+        if verifies || txn.rows() >= WRITE_ROWS || txn.ranges() >= WRITE_RANGES {
             break;
         }
     }
@@ -153,6 +157,9 @@ fn apply_next(
     current
         .store
         .commit(&txn.into_changes(), &state::meta(&last, membership.as_ref()))?;
+    if verifies {
+        state.verify_now();
+    }
     state.publish(Progress {
         applied: Some(last),
         generation: current.number,
@@ -169,12 +176,18 @@ fn apply_entry(
     entry: LogEntry,
     membership: &mut Option<StoredMembership>,
     hints: &mut Vec<Hint>,
+    verifies: &mut bool,
 ) -> Result<EntryAnswers, StoreError> {
     match entry.payload {
         EntryPayload::Blank => Ok(EntryAnswers::default()),
         EntryPayload::Normal(Payload(bytes)) => {
             let (term, index) = (entry.log_id.leader_id.term, LogIndex(entry.log_id.index));
-            let applied = apply(txn, &decode_entry(term, index, &bytes)?)?;
+            let entry = decode_entry(term, index, &bytes)?;
+            let applied = apply(txn, &entry)?;
+            let mut commands = entry.batches.iter().flat_map(|batch| &batch.commands);
+            // A repeated batch leaves the row as it is.
+            *verifies = commands.any(|command| matches!(command, Command::VerifyState(_)))
+                && query::verification(txn)?.is_some_and(|row| row.index == index);
             hints.extend(applied.hints);
             Ok(EntryAnswers(applied.answers))
         }

@@ -54,6 +54,8 @@ pub struct ReplicaConfig {
     pub snapshot_bytes_per_second: u64,
     /// How soon erased data leaves the log, the snapshots and the state's files.
     pub erase_within: Duration,
+    /// Free bytes that this node wants to keep on its disk.
+    pub disk_reserve_bytes: u64,
     /// How nodes prove themselves to each other; `None`: connections between nodes are in plain text.
     pub tls: Option<PeerTls>,
     /// Which peers may be spoken to: all, but in tests of faults.
@@ -73,6 +75,7 @@ impl ReplicaConfig {
             log: LogLimits::default(),
             snapshot_bytes_per_second: SNAPSHOT_BYTES_PER_SECOND,
             erase_within: ERASE_WITHIN,
+            disk_reserve_bytes: 0,
             tls: None,
             filter: Arc::new(OpenFilter),
         }

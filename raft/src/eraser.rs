@@ -18,6 +18,7 @@ use pushrail_rocks::RocksStore;
 use tokio::time::{Instant, sleep};
 
 use crate::clock::Clock;
+use crate::disk;
 use crate::eraser::record::{Pass, Position, Record};
 use crate::error::Failure;
 use crate::metrics::ERASURE_PENDING;
@@ -231,7 +232,7 @@ async fn save(record: Record, path: &Path) {
 
 /// A file system that does not report its free space does not hold an erasure up.
 fn free_bytes(store: &RocksStore) -> u64 {
-    rustix::fs::statvfs(store.path()).map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize))
+    disk::free_bytes(&store.path()).unwrap_or(u64::MAX)
 }
 
 async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {

@@ -99,6 +99,7 @@ impl LeaderClient {
             time_of_day: Timestamp(answer.time_of_day),
             commit: LogIndex(answer.commit),
             length: Span(answer.length).as_duration(),
+            disk_reserve_reached: answer.disk_reserve_reached,
         })
     }
 
@@ -261,6 +262,7 @@ fn question_to(node: NodeId, report: &MemberReport) -> proto::LeaseQuestion {
         recorded: report.recorded,
         behind: report.behind,
         drained: report.drained,
+        disk: report.disk.map(Into::into),
     }
 }
 
@@ -281,6 +283,7 @@ pub(crate) fn question_from(question: &proto::LeaseQuestion) -> MemberReport {
         recorded: question.recorded,
         behind: question.behind,
         drained: question.drained,
+        disk: question.disk.map(Into::into),
     }
 }
 
@@ -310,6 +313,7 @@ pub(crate) fn status_to(status: ClusterStatus) -> proto::ClusterStatusResponse {
             recorded: report.recorded,
             behind: report.behind,
             drained: report.drained,
+            disk: report.disk.map(Into::into),
             copying: member.copying.map(|copying| proto::Copying {
                 sent: copying.sent,
                 bytes: copying.bytes,
@@ -346,6 +350,7 @@ fn status_from(status: proto::ClusterStatusResponse) -> ClusterStatus {
             recorded: member.recorded,
             behind: member.behind,
             drained: member.drained,
+            disk: member.disk.map(Into::into),
         };
         MemberStatus {
             node: NodeId(node),

@@ -17,6 +17,7 @@ use tokio::time::{timeout, timeout_at};
 
 use crate::clock::Clock;
 use crate::config::{LEASE, REACHED_WITHIN};
+use crate::disk;
 use crate::error::ReadError;
 use crate::lease::{Grant, LeaseKeeper};
 use crate::lease_table::LeaseTable;
@@ -144,6 +145,7 @@ impl LeaderService {
             time_of_day: stamp.time_of_day,
             commit,
             length: Duration::ZERO,
+            disk_reserve_reached: self.disk_reserve_reached(),
         };
         if report.behind || !self.reaches(node) {
             return Ok(told);
@@ -162,6 +164,17 @@ impl LeaderService {
             length: LEASE,
             ..told
         })
+    }
+
+    fn disk_reserve_reached(&self) -> bool {
+        let (known, now) = (self.lease_table.members(), self.clock.monotonic());
+        let since = self.lease_table.leading().map_or(now, |(_, since)| since);
+        let membership = membership::present(self.state.raft());
+        let voters = membership.voter_ids().map(|id| match known.get(&NodeId(id)) {
+            Some(known) => (known.report.disk, age(now, known.at)),
+            None => (None, age(now, since)),
+        });
+        disk::reserve_reached(&voters.collect::<Vec<_>>())
     }
 
     /// Whether `node` was a member, and has left for good.

@@ -5,7 +5,7 @@
 //! none before it has caught up, and first applies what was committed when it was let in again.
 
 use std::collections::VecDeque;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -19,6 +19,7 @@ use tokio_util::sync::CancellationToken;
 use crate::catchup::CatchUp;
 use crate::clock::Clock;
 use crate::config::LEASE_INTERVAL;
+use crate::disk::DiskSpace;
 use crate::error::ReadError;
 use crate::faulty::{self, Bug};
 use crate::leader_client::LeaderClient;
@@ -49,6 +50,8 @@ pub(crate) struct Grant {
     pub commit: LogIndex,
     /// How long the lease runs from when the question was sent; zero: it is none, as the node has yet to catch up.
     pub length: Duration,
+    /// The voters above their disk reserve are no majority.
+    pub disk_reserve_reached: bool,
 }
 
 /// Whether this node may start attempts, until when, and what time it is in the state. A glance: take a new one
@@ -122,6 +125,8 @@ pub(crate) struct Reported {
     pub recorded: bool,
     /// This node is out of service, and goes on running.
     pub drained: bool,
+    /// The space on its disk.
+    pub disk: Option<DiskSpace>,
 }
 
 /// Keeps what the leader granted.
@@ -132,6 +137,7 @@ pub(crate) struct LeaseKeeper {
     reported: Mutex<Reported>,
     // Something is to be told at once.
     urgent: Notify,
+    disk_reserve_reached: AtomicBool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -164,11 +170,14 @@ impl LeaseKeeper {
             held: Mutex::default(),
             reported: Mutex::default(),
             urgent: Notify::new(),
+            disk_reserve_reached: AtomicBool::new(false),
         }
     }
 
     /// Takes a grant for a question sent at `sent`.
     pub(crate) fn take(&self, grant: &Grant, sent: Instant) {
+        self.disk_reserve_reached
+            .store(grant.disk_reserve_reached, Ordering::Relaxed);
         let now = self.clock.monotonic();
         let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
         let stood_still = held.has_lapsed_unseen(grant.state_time, now);
@@ -238,6 +247,15 @@ impl LeaseKeeper {
 
     pub(crate) fn report_work(&self, work: Work) {
         self.reported.lock().unwrap_or_else(PoisonError::into_inner).work = work;
+    }
+
+    pub(crate) fn report_disk(&self, disk: Option<DiskSpace>) {
+        self.reported.lock().unwrap_or_else(PoisonError::into_inner).disk = disk;
+    }
+
+    /// What the leader last said of the disks.
+    pub(crate) fn disk_reserve_reached(&self) -> bool {
+        self.disk_reserve_reached.load(Ordering::Relaxed)
     }
 
     pub(crate) fn leave(&self) {
@@ -317,6 +335,7 @@ pub(crate) async fn keep_asking(
             recorded: reported.recorded || (reported.drained && reported.work.shards == 0),
             behind: keeper.is_behind(applied),
             drained: reported.drained,
+            disk: reported.disk,
         };
         // Order: the time is taken before the question leaves.
         let sent = clock.monotonic();

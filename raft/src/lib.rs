@@ -2,19 +2,24 @@
 
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test may fail loudly"))]
 
+pub mod backup;
 pub mod clock;
 pub mod config;
+pub mod disk;
 pub mod error;
 pub mod faulty;
 pub mod hints;
 mod history;
+pub mod inspect;
 pub mod lease;
 pub mod metrics;
 pub mod replica;
+pub mod restore;
 pub mod status;
 pub mod supervisor;
 pub mod tls;
 pub mod types;
+pub mod verification;
 pub mod view;
 pub mod wire;
 
@@ -67,4 +72,5 @@ mod transfer;
 mod transfer_candidates;
 mod transport;
 mod trim;
+mod verifier;
 mod watermark;

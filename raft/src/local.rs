@@ -19,10 +19,14 @@ use crate::origin::Origin;
 use crate::seal::Seals;
 use crate::watermark::Watermark;
 
+mod offline;
+
 const LOCK: &str = "LOCK";
 const IDENTITY: &str = "identity";
 /// Stands there once the cluster has removed the node; for people, it says so in words.
 const REMOVED_FILE: &str = "removed";
+/// Stands there once the state has differed from that of a majority, and says how.
+const DIVERGED_FILE: &str = "diverged";
 /// What stands in every directory of a node beside that.
 const OURS: [&str; 3] = ["log", "watermark", "state"];
 /// The file's version while the cluster's data have the first format, and from the second one on: a program that does not
@@ -134,6 +138,9 @@ impl DataDir {
             return Err(StartError::Removed {
                 path: root.to_path_buf(),
             });
+        }
+        if let Ok(why) = fs::read_to_string(root.join(DIVERGED_FILE)) {
+            return Err(damaged(format!("{}; {RECOVERY}", why.trim())));
         }
         if !found.complete {
             return Err(refuse(
@@ -283,9 +290,23 @@ impl DataDir {
 
     /// Remembers that the cluster has removed this node: it never starts on this directory again.
     pub(crate) fn retire(&mut self) -> Result<(), StartError> {
+        self.mark(REMOVED_FILE, REMOVED)
+    }
+
+    /// Remembers that the state differs from that of a majority: the node never starts on this directory again.
+    pub(crate) fn mark_diverged(&self, why: &str) -> Result<(), StartError> {
+        self.mark(DIVERGED_FILE, why)
+    }
+
+    /// The node that it belongs to.
+    pub(crate) fn node(&self) -> NodeId {
+        NodeId(self.identity.node)
+    }
+
+    fn mark(&self, name: &str, text: &str) -> Result<(), StartError> {
         let write = || {
-            let mut file = File::create(self.root.join(REMOVED_FILE))?;
-            writeln!(file, "{REMOVED}")?;
+            let mut file = File::create(self.root.join(name))?;
+            writeln!(file, "{text}")?;
             file.sync_all()?;
             File::open(&self.root)?.sync_all()
         };

@@ -52,3 +52,13 @@ pub const PROPOSE_RESENT_TOTAL: &str = "pushrail_propose_resent_total";
 pub const ENTRY_BATCHES: &str = "pushrail_entry_batches";
 /// Bytes of one entry of this leader.
 pub const ENTRY_BYTES: &str = "pushrail_entry_bytes";
+/// Free bytes on the disk of the data directory.
+pub const DISK_FREE_BYTES: &str = "pushrail_disk_free_bytes";
+/// This node's disk reserve.
+pub const DISK_RESERVE_BYTES: &str = "pushrail_disk_reserve_bytes";
+/// 1 while the voters above their disk reserve are no majority, else 0.
+pub const DISK_RESERVE_REACHED: &str = "pushrail_disk_reserve_reached";
+/// 1 if the digests of the last comparison differ, else 0.
+pub const STATE_MISMATCH: &str = "pushrail_state_mismatch";
+/// When this node's state last agreed with that of a majority.
+pub const STATE_VERIFIED_TIMESTAMP_SECONDS: &str = "pushrail_state_verified_timestamp_seconds";

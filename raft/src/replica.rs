@@ -17,6 +17,7 @@ use pushrail_model::token::Token;
 pub use pushrail_rocks::Properties;
 use tokio::time::Instant;
 
+use crate::backup::BackupSource;
 use crate::clock::Clock;
 use crate::config::{PROPOSE_DEADLINE, ReplicaConfig};
 use crate::error::{Failure, InitError, ProposeError, ReadError, StartError, Unfit};
@@ -28,6 +29,7 @@ use crate::start::Parts;
 use crate::status::{ClusterStatus, Leadership, MemberView, Role, Status, Work};
 use crate::steward;
 use crate::types::NodeAddresses;
+use crate::verification::Comparison;
 use crate::view::{Answered, Freshness, View};
 
 /// How long a read may wait for the leader and for the state.
@@ -342,6 +344,26 @@ impl Replica {
     /// This node is about to stop, and all that its attempts brought back is on record.
     pub fn recorded(&self) {
         self.parts.lease.recorded();
+    }
+
+    /// Whether the cluster was restored and is not resumed yet: nothing may reach a destination.
+    pub fn awaits_resume(&self) -> bool {
+        self.parts.awaits_resume()
+    }
+
+    /// Whether the voters above their disk reserve are no majority, as the leader last said.
+    pub fn disk_reserve_reached(&self) -> bool {
+        self.parts.lease.disk_reserve_reached()
+    }
+
+    /// The latest comparison of the nodes' states since this node's start.
+    pub fn comparison(&self) -> Option<Comparison> {
+        self.parts.verifier.latest()
+    }
+
+    /// Makes files of this node's present state, for a backup. It waits for the disk.
+    pub fn backup_source(&self) -> Result<BackupSource, StoreError> {
+        BackupSource::new(self.parts.snapshots.checkpoint()?)
     }
 
     /// Figures of the state's database, for metrics. Whoever samples them now and then has a replica that ends soon after a

@@ -32,6 +32,7 @@ use crate::proposer::{Arrival, Outcome, ProposerHandle, Reply, ReplyTo};
 use crate::tls::accept::{Handshakes, PortTls};
 use crate::transfer::receive::Receiver;
 use crate::types::Raft;
+use crate::verifier::Verifier;
 use crate::wire::proto::peer_server::{Peer, PeerServer};
 use crate::wire::{self, WireError, proto};
 
@@ -48,6 +49,7 @@ pub(crate) struct Service {
     pub(crate) proposer: ProposerHandle,
     pub(crate) leader_service: Arc<LeaderService>,
     pub(crate) founder: Arc<Bootstrapper>,
+    pub(crate) verifier: Arc<Verifier>,
     pub(crate) stop: CancellationToken,
 }
 
@@ -297,6 +299,7 @@ impl Peer for Service {
             commit: grant.commit.0,
             length: Span::from_duration(grant.length).0,
             removed: false,
+            disk_reserve_reached: grant.disk_reserve_reached,
         }))
     }
 
@@ -331,6 +334,14 @@ impl Peer for Service {
                 Fenced::SilentOwner(owner) => Some(owner.0),
             },
         }))
+    }
+
+    async fn digest(
+        &self,
+        request: Request<proto::DigestRequest>,
+    ) -> Result<Response<proto::DigestResponse>, Status> {
+        let asker = self.peers.admit(request.metadata())?.source;
+        Ok(Response::new(self.verifier.answer(asker, request.get_ref())))
     }
 
     async fn cluster_status(

@@ -3,6 +3,7 @@
 //! The core, its timers, the peers' service and the lease run on a runtime of their own: a busy node must not look
 //! like a dead node. The batcher and the proposer run on the caller's.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use pushrail_machine::erasure::Erased;
@@ -18,6 +19,7 @@ use crate::bootstrap::Bootstrapper;
 use crate::clock::Clock;
 use crate::clockwatch::ClockWatch;
 use crate::config::{self, ReplicaConfig};
+use crate::disk;
 use crate::drain;
 use crate::eraser::Eraser;
 use crate::error::{Failure, StartError, in_full};
@@ -39,6 +41,7 @@ use crate::peers::Peers;
 use crate::propose::{self, BatcherHandle};
 use crate::proposer;
 use crate::service::{self, Service};
+use crate::snapshot::Snapshots;
 use crate::steward::Steward;
 use crate::stores::{self, Stores};
 use crate::supervisor::Supervisor;
@@ -47,6 +50,7 @@ use crate::tls::PeerTls;
 use crate::transfer::receive::Receiver;
 use crate::trim::Trimmer;
 use crate::types::{Raft, StoredMembership};
+use crate::verifier::Verifier;
 
 mod stop;
 
@@ -66,6 +70,10 @@ pub(crate) struct Parts {
     pub(crate) founder: Arc<Bootstrapper>,
     pub(crate) batcher: BatcherHandle,
     pub(crate) hints: HintSender,
+    pub(crate) snapshots: Snapshots,
+    pub(crate) verifier: Arc<Verifier>,
+    // Set once the cluster is known to await no resume, which never changes again.
+    in_service: AtomicBool,
     pub(crate) failed: watch::Sender<Option<Failure>>,
     // Both are let go when it stops: another process may use them then.
     log: Mutex<Option<LogStore>>,
@@ -200,6 +208,12 @@ impl Parts {
 
         let receiver = Receiver::new(Arc::clone(&peers), state.clone(), snapshots.clone(), log.clone());
         receiver.forget_unless_resumed();
+        let verifier = Arc::new(Verifier::new(
+            Arc::clone(&peers),
+            Arc::clone(&clock),
+            Arc::clone(&dir),
+            opened.state.clone(),
+        ));
         // Order: whoever answers peers is ready before the core can campaign.
         let service = Service {
             peers: Arc::clone(&peers),
@@ -209,6 +223,7 @@ impl Parts {
             proposer,
             leader_service,
             founder: Arc::clone(&founder),
+            verifier: Arc::clone(&verifier),
             stop: stop.clone(),
         };
         let tls = config.tls.as_ref().map(PeerTls::port);
@@ -284,6 +299,15 @@ impl Parts {
         tasks.spawn_on(supervisor.task("the watch of the clocks", clocks.run()), &core);
         let drain = drain::keep_out(state.clone(), Arc::clone(&lease), stop.clone());
         tasks.spawn_on(supervisor.task("the watch of the drain", drain), &core);
+        let verifying = Arc::clone(&verifier).run(stop.clone());
+        tasks.spawn_on(supervisor.task("the verifier", verifying), &core);
+        let disk = disk::watch(
+            config.data_dir.clone(),
+            config.disk_reserve_bytes,
+            Arc::clone(&lease),
+            stop.clone(),
+        );
+        tasks.spawn_on(supervisor.task("the watch of the disk", disk), &core);
         let asking = lease::keep_asking(
             Arc::clone(&questions),
             Arc::clone(&lease),
@@ -307,6 +331,9 @@ impl Parts {
             founder,
             batcher,
             hints,
+            snapshots,
+            verifier,
+            in_service: AtomicBool::new(false),
             failed,
             log: Mutex::new(Some(log)),
             dir,
@@ -324,6 +351,20 @@ impl Parts {
             self.peers.name_cluster(row.cluster);
             Some(row.cluster)
         })
+    }
+
+    /// Whether the cluster was restored and is not resumed yet. An unreadable state counts as such.
+    pub(crate) fn awaits_resume(&self) -> bool {
+        if self.in_service.load(Ordering::Relaxed) {
+            return false;
+        }
+        let view = self.state.view();
+        let awaits = !matches!(query::restored(&view), Ok(None));
+        // An empty node may yet join a restored cluster.
+        if !awaits && matches!(query::cluster(&view), Ok(Some(_))) {
+            self.in_service.store(true, Ordering::Relaxed);
+        }
+        awaits
     }
 
     /// Bytes and entries of this node's log.

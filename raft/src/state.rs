@@ -13,7 +13,7 @@ use bytes::Bytes;
 use pushrail_machine::store::{KeyRange, Read, StoreError, Table, Visit};
 use pushrail_model::ids::LogIndex;
 use pushrail_rocks::{Properties, RocksOptions, RocksStore};
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 
 use crate::error::Failure;
 use crate::hints::HintSender;
@@ -69,6 +69,9 @@ struct Shared {
     retired: Mutex<Vec<Arc<Generation>>>,
     progress: watch::Sender<Progress>,
     failure: watch::Sender<Option<Failure>>,
+    /// The view whose digest is wanted, until the verifier takes it.
+    to_verify: Mutex<Option<pushrail_rocks::View>>,
+    verify: Notify,
     hints: HintSender,
 }
 
@@ -114,6 +117,8 @@ impl State {
                 retired: Mutex::default(),
                 progress: watch::Sender::new(progress),
                 failure: watch::Sender::new(None),
+                to_verify: Mutex::default(),
+                verify: Notify::new(),
                 hints,
             }),
         };
@@ -176,6 +181,32 @@ impl State {
     /// Says how far the state has come. Only the thread that applies says so, or an install while none runs.
     pub(crate) fn publish(&self, progress: Progress) {
         self.shared.progress.send_replace(progress);
+    }
+
+    /// Keeps the state as it is now for the verifier. Only the thread that applies calls this.
+    pub(crate) fn verify_now(&self) {
+        *self
+            .shared
+            .to_verify
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner) = Some(self.current().store.view());
+        self.shared.verify.notify_one();
+    }
+
+    /// Waits for the next view that [`State::verify_now`] keeps.
+    pub(crate) async fn next_to_verify(&self) -> pushrail_rocks::View {
+        loop {
+            self.shared.verify.notified().await;
+            if let Some(view) = self
+                .shared
+                .to_verify
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+                .take()
+            {
+                return view;
+            }
+        }
     }
 
     /// Says that the node must stop. The first reason stays.
@@ -335,7 +366,14 @@ pub(crate) fn io_error(what: String, source: io::Error) -> StoreError {
     StoreError::Io { what, source }
 }
 
-fn database(dir: &Path, number: u64) -> PathBuf {
+/// The directory of the current database in `dir`.
+pub(crate) fn current_database(dir: &Path) -> Result<PathBuf, StoreError> {
+    let gone = || io_error(format!("read {}", dir.join(CURRENT).display()), missing());
+    Ok(database(dir, read_current(dir)?.ok_or_else(gone)?))
+}
+
+/// The directory of a generation's database.
+pub(crate) fn database(dir: &Path, number: u64) -> PathBuf {
     dir.join(format!("{PREFIX}{number}"))
 }
 

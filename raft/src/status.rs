@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use pushrail_model::ids::{BootId, LogIndex, NodeId};
 use pushrail_model::time::Timestamp;
 
+use crate::disk::DiskSpace;
 use crate::types::NodeAddresses;
 
 /// What this node knows by itself.
@@ -133,6 +134,8 @@ pub struct MemberReport {
     pub behind: bool,
     /// It is out of service until it is resumed or restarted.
     pub drained: bool,
+    /// The space on its disk, once it is measured.
+    pub disk: Option<DiskSpace>,
 }
 
 /// What the delivery loops of a node have before them.

@@ -138,7 +138,7 @@ fn fit(root: &Path, log: &LogStore, state: &State) -> Result<(), StartError> {
 }
 
 /// A log that has lost something makes the node a stranger to what it has promised: it may not come back as itself.
-fn refused(root: &Path, error: LogError) -> StartError {
+pub(crate) fn refused(root: &Path, error: LogError) -> StartError {
     match &error {
         LogError::Watermark(WatermarkError::Version { .. }) => StartError::Version {
             path: root.to_path_buf(),
@@ -158,7 +158,7 @@ fn refused(root: &Path, error: LogError) -> StartError {
 }
 
 /// A state that cannot be read is no better; what is not damaged may be cured without losing the directory.
-fn unusable(root: &Path, error: StoreError) -> StartError {
+pub(crate) fn unusable(root: &Path, error: StoreError) -> StartError {
     match Failure::of_store(&error).cause {
         Cause::Damage => damaged_directory(root, &error),
         Cause::Disk | Cause::Parted | Cause::Internal | Cause::Removed | Cause::Other => {

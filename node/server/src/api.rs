@@ -109,6 +109,9 @@ impl Api {
         events: Vec<v1::NewEvent>,
         until: Instant,
     ) -> Vec<Result<publish::Accepted, error::ApiError>> {
+        if let Some(refusal) = self.publish_refusal() {
+            return vec![Err(refusal); events.len()];
+        }
         let room = self.inner.publishing.try_acquire_many(publish::kib(&events));
         let Ok(_room) = room else {
             let busy = || error::ApiError::Busy {
@@ -132,6 +135,16 @@ impl Api {
     pub(crate) fn wants_notices(&self, tenant: &TenantId) -> Result<bool, StoreError> {
         let routing = self.inner.routing.of(&self.inner.replica.view(), tenant)?;
         Ok(routing.is_some_and(|routing| routing.wants_notices()))
+    }
+
+    /// Returns why the cluster takes no events, if it takes none. A drill must acknowledge none: it is thrown away.
+    fn publish_refusal(&self) -> Option<error::ApiError> {
+        if self.replica().awaits_resume() {
+            return Some(error::ApiError::Restored);
+        }
+        self.replica()
+            .disk_reserve_reached()
+            .then_some(error::ApiError::DiskReserve)
     }
 
     fn publisher(&self, are_notices: bool) -> publish::Publisher<'_, Replica> {

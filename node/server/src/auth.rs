@@ -20,7 +20,7 @@ use axum::middleware::Next;
 use metrics::counter;
 use pushrail_api::access::{self, Method};
 use pushrail_api::v1::Access;
-use pushrail_machine::query::api_keys;
+use pushrail_machine::query::{self, api_keys};
 use pushrail_model::api_key::Role;
 use pushrail_model::ids::{ApiKeyId, TenantId};
 use pushrail_model::time::Timestamp;
@@ -170,7 +170,15 @@ impl Guard {
     fn stored(&self, id: &ApiKeyId) -> Result<Caller, ApiError> {
         // Order: the lease comes first. While it is held, this node's state has every revocation that is acknowledged.
         let now = self.confirmed_now()?;
-        let key = api_keys::find(&self.0.replica.view(), id)?;
+        let view = self.0.replica.view();
+        let key = api_keys::find(&view, id)?;
+        // The answer is the same whether there is such an old key or not.
+        if self.0.replica.awaits_resume()
+            && let Some(restored) = query::restored(&view)?
+            && key.as_ref().is_none_or(|key| key.created <= restored.data_time)
+        {
+            return Err(ApiError::KeyBeforeRestore);
+        }
         let key = key
             .filter(|key| !key.is_expired(now))
             .ok_or(ApiError::KeyInvalid)?;

@@ -17,6 +17,7 @@ mod count;
 mod deliveries;
 mod destinations;
 mod dlq;
+mod doctor;
 mod error;
 mod events;
 mod explain;
@@ -79,6 +80,8 @@ pub enum Verb {
     Cluster(cluster::Noun),
     /// Drain or resume a node
     Node(node::Noun),
+    /// Say what is wrong with a cluster, a stopped node's directory or a backup, and what to do
+    Doctor(doctor::Doctor),
     /// Manage tenants
     Tenants(tenants::Noun),
     /// Manage destinations
@@ -134,6 +137,9 @@ pub fn run(verb: Verb, serve: impl FnOnce(Flags) -> ExitCode) -> ExitCode {
             Box::pin(cluster::run(session, noun.verb))
         }),
         Verb::Node(noun) => run_client(noun.connection, |session| Box::pin(node::run(session, noun.verb))),
+        Verb::Doctor(doctor) => run_client(doctor.connection, |session| {
+            Box::pin(doctor::run(session, doctor.data_dir))
+        }),
         Verb::Tenants(noun) => run_client(noun.connection, |session| {
             Box::pin(tenants::run(session, noun.verb))
         }),

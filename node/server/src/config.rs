@@ -64,6 +64,8 @@ pub struct Config {
     pub raft: RaftConfig,
     /// The state.
     pub state: StateConfig,
+    /// The disk.
+    pub disk: DiskConfig,
     /// Shutdown.
     pub shutdown: ShutdownConfig,
 }
@@ -155,6 +157,11 @@ pub struct CredentialsConfig {
 pub struct Hidden(String);
 
 impl Hidden {
+    /// Hides a text.
+    pub fn new(text: String) -> Self {
+        Self(text)
+    }
+
     /// The text.
     pub fn expose(&self) -> &str {
         &self.0
@@ -193,6 +200,15 @@ pub struct RaftConfig {
 pub struct StateConfig {
     /// Speed of the background check for damaged data, in bytes per second; 0 turns it off.
     pub scrub_bytes_per_second: usize,
+    /// Time between two comparisons of the nodes' states; zero turns the schedule off.
+    pub verify_every: Duration,
+}
+
+/// The disk.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DiskConfig {
+    /// Free bytes that the node keeps for delivering and purging.
+    pub reserve_bytes: usize,
 }
 
 /// Shutdown.
@@ -291,6 +307,10 @@ impl Config {
                 "1MiB",
                 units::size(0, 1 << 30),
             ),
+            verify_every: keys.take("state.verify_every", "24h", units::duration("0s", "8760h")),
+        };
+        let disk = DiskConfig {
+            reserve_bytes: keys.take("disk.reserve", "1GiB", units::size(0, 1 << 50)),
         };
         let shutdown = ShutdownConfig {
             limit: keys.take("shutdown.limit", "25s", units::duration("0s", "10m")),
@@ -312,6 +332,7 @@ impl Config {
             credentials,
             raft,
             state,
+            disk,
             shutdown,
         };
         keys.refuse_unknown();

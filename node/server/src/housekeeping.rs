@@ -73,6 +73,7 @@ fn update(
     gauge!(names::ROCKSDB_BACKGROUND_ERRORS).set(properties.background_errors as f64);
     let stalled = properties.write_stopped || properties.delayed_write_rate > 0;
     gauge!(names::ROCKSDB_WRITES_STALLED).set(if stalled { 1.0 } else { 0.0 });
+    gauge!(names::AWAITS_RESUME).set(u8::from(replica.awaits_resume()));
 
     let view = replica.view();
     let mut locked = None;

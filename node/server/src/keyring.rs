@@ -20,6 +20,7 @@ use crate::text_file;
 
 mod event_keys;
 mod key;
+pub(crate) mod needed;
 
 /// First byte of a sealed credential; no JSON object begins with it.
 const SEALED: u8 = 1;

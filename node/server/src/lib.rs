@@ -17,6 +17,7 @@ pub mod shards;
 pub mod telemetry;
 
 mod auth;
+mod backup;
 mod certificates;
 mod console;
 mod convert;

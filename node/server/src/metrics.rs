@@ -18,6 +18,10 @@ pub const DELIVERIES_TOTAL: &str = "pushrail_deliveries_total";
 pub const ATTEMPTS_TOTAL: &str = "pushrail_attempts_total";
 /// How long an attempt took, by `kind` and `outcome`.
 pub const ATTEMPT_DURATION_SECONDS: &str = "pushrail_attempt_duration_seconds";
+/// When the last backup from this node was stored.
+pub const BACKUP_TIMESTAMP_SECONDS: &str = "pushrail_backup_timestamp_seconds";
+/// 1 while a restored cluster waits to be resumed, else 0.
+pub const AWAITS_RESUME: &str = "pushrail_awaits_resume";
 /// Retries that were scheduled.
 pub const RETRIES_SCHEDULED_TOTAL: &str = "pushrail_retries_scheduled_total";
 /// From the arrival of a publish on this node to its acknowledgement.
@@ -148,6 +152,7 @@ const KNOWN_LABELS: &[(&str, &str, &[&str])] = &[
         PUBLISH_REJECTED_TOTAL,
         "reason",
         &[
+            reasons::DISK_RESERVE.name,
             reasons::FIELD_INVALID.name,
             reasons::IDEMPOTENCY_KEY_CONFLICT.name,
             reasons::NO_QUORUM.name,
@@ -176,6 +181,7 @@ fn begin_at_zero() {
             metrics::counter!(metric.name).absolute(0);
         }
     }
+    metrics::gauge!(BACKUP_TIMESTAMP_SECONDS).set(0);
     // The log starts before the metrics.
     metrics::counter!(LOG_LINES_DROPPED_TOTAL).absolute(telemetry::dropped_lines());
     for (name, label, values) in KNOWN_LABELS {

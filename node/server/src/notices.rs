@@ -48,7 +48,8 @@ pub(crate) async fn run(api: Api, operator: Option<TenantId>) -> String {
     loop {
         tokio::time::sleep(INTERVAL).await;
         let now = api.replica().lease().state_now();
-        let Some(leadership) = api.replica().leadership().filter(|_| now > Timestamp::ZERO) else {
+        let works = now > Timestamp::ZERO && !api.replica().awaits_resume();
+        let Some(leadership) = api.replica().leadership().filter(|_| works) else {
             watch = None;
             continue;
         };

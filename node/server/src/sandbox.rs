@@ -243,6 +243,8 @@ fn config(directory: &Directory, number: usize, ports: &NodePorts) -> Result<Con
     // The receiver is on this machine.
     config.delivery.allowed_networks = vec![ipnet::Ipv4Net::new_assert([127, 0, 0, 0].into(), 8).into()];
     config.credentials.keys_file = Some(directory.keys_file()?);
+    // A temporary directory may be small.
+    config.disk.reserve_bytes = 16 << 20;
     config.shutdown.limit = Duration::from_secs(5);
     Ok(config)
 }

@@ -46,6 +46,7 @@ mod incoming;
 mod listener;
 pub(crate) mod open_files;
 mod shutdown;
+mod systemd;
 
 /// Time for the replica to report the cause that also ended another part of the node.
 const SHARED_FAILURE_TIME: Duration = Duration::from_millis(500);
@@ -166,6 +167,10 @@ pub async fn start(config: Config, environment: Environment) -> Result<Running, 
     let readiness = Readiness::of(replica.clone());
     let clock = Arc::clone(&environment.clock);
     let mut background = background(&supervisor, &replica, &keyring, clock, metrics_handle);
+    let verifying = upkeep::verify::run(replica.clone(), config.state.verify_every);
+    background.push(tokio::spawn(
+        supervisor.fallible_task("the schedule of comparisons", verifying),
+    ));
     let limits = ApiLimits {
         payload_bytes_max: config.publish.payload_bytes_max,
     };
@@ -285,6 +290,7 @@ fn replica_config(config: &Config, peers: Arc<dyn PeerFilter>, tls: Option<PeerT
         },
         snapshot_bytes_per_second: config.raft.snapshot_bytes_per_second as u64,
         erase_within: config.raft.erase_within,
+        disk_reserve_bytes: config.disk.reserve_bytes as u64,
         tls,
         filter: peers,
         ..ReplicaConfig::new(config.node_id, data_dir, config.peer_listen)
@@ -388,6 +394,8 @@ async fn run(config: Config) -> u8 {
             return code;
         }
     };
+    // It waits for no leader: the first of three nodes would never be ready.
+    systemd::notify("READY=1");
     let code = tokio::select! {
         failure = running.failed() => {
             if failure.cause != Cause::Removed {
@@ -400,6 +408,7 @@ async fn run(config: Config) -> u8 {
         }
         () = asked() => exit::STOPPED,
     };
+    systemd::notify("STOPPING=1");
     let failed = running.failed();
     // A core that was told to end has not failed; a disk that refuses the last writes, or a part that panics, has.
     let broken = async {

@@ -9,7 +9,7 @@ mod api_keys;
 mod attempts;
 mod caller;
 mod changes;
-mod cluster;
+pub(crate) mod cluster;
 mod dead_letters;
 mod deadline;
 mod deliveries;
@@ -19,6 +19,7 @@ mod events;
 mod filter;
 mod format;
 mod kinds;
+mod maintenance;
 mod membership;
 mod nodes;
 mod oversize;
@@ -41,6 +42,7 @@ use pushrail_api::v1::deliveries_server::DeliveriesServer;
 use pushrail_api::v1::destinations_server::DestinationsServer;
 use pushrail_api::v1::events_server::EventsServer;
 use pushrail_api::v1::kinds_server::KindsServer;
+use pushrail_api::v1::maintenance_server::MaintenanceServer;
 use pushrail_api::v1::nodes_server::NodesServer;
 use pushrail_api::v1::publisher_server::PublisherServer;
 use pushrail_api::v1::routes_server::RoutesServer;
@@ -88,6 +90,7 @@ pub(crate) async fn router(api: &Api, guard: Guard) -> (Routes, Health) {
         .add_service(StatsServer::new(stats::Stats::new(api)))
         .add_service(KindsServer::new(kinds::Kinds))
         .add_service(ClusterServer::new(cluster::Cluster::new(api)))
+        .add_service(MaintenanceServer::new(maintenance::Maintenance::new(api)))
         .add_service(NodesServer::new(nodes::Nodes::new(api)))
         .add_service(ApiKeysServer::new(api_keys::ApiKeys::new(api, &guard)));
     let guarded = axum::middleware::from_fn_with_state(guard, auth::authorize);

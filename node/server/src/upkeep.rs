@@ -15,6 +15,7 @@ mod removals;
 mod requests;
 mod retained;
 mod settings;
+pub(crate) mod verify;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -60,7 +61,8 @@ async fn run_retention(replica: Replica) -> String {
             continue;
         };
         let due = last_run.due(leadership.term, now);
-        if !due.any {
+        // The data of a restored cluster stay as they are until it is resumed.
+        if !due.any || replica.awaits_resume() {
             continue;
         }
         match apply_retention(&replica, leadership.term, now, due.daily).await {

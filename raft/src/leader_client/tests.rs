@@ -20,6 +20,10 @@ fn the_leaders_view_comes_back_as_it_went() {
         recorded: true,
         behind: true,
         drained: true,
+        disk: Some(crate::disk::DiskSpace {
+            free_bytes: 7,
+            reserve_bytes: 8,
+        }),
     };
     let member = |node, report| MemberStatus {
         node: NodeId(node),

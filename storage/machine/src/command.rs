@@ -35,6 +35,7 @@ mod remove_api_key;
 mod remove_destination;
 mod remove_route;
 mod remove_tenant;
+mod resume_cluster;
 mod rewrap_credentials;
 mod rewrap_keys;
 mod rotate_credential;
@@ -45,6 +46,7 @@ mod start_replay;
 mod update_destination;
 mod update_route;
 mod update_tenant;
+mod verify_state;
 mod weight;
 
 use pushrail_model::response::Response;
@@ -195,4 +197,8 @@ commands! {
     advance_expunge::AdvanceExpunge,
     /// Keys of private events sealed by another key of the ring.
     rewrap_keys::RewrapKeys,
+    /// A restored cluster resumed.
+    resume_cluster::ResumeCluster,
+    /// The nodes' states compared.
+    verify_state::VerifyState,
 }

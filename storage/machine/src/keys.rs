@@ -99,6 +99,14 @@ key!(
     Meta, QuotaUseKey { partition: Partition, tenant: TenantNo } tag 8
 );
 key!(
+    /// The cluster was restored, and is not resumed yet.
+    Meta, RestoredKey {} tag 80
+);
+key!(
+    /// The last comparison of the nodes' states.
+    Meta, VerificationKey {} tag 81
+);
+key!(
     /// A tenant.
     Tenants, TenantKey { partition: Partition, tenant: TenantNo }
 );

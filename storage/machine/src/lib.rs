@@ -14,6 +14,7 @@ pub mod erasure;
 pub mod invariants;
 pub mod memory;
 pub mod query;
+pub mod restore;
 pub mod store;
 pub mod txn;
 

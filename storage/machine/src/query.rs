@@ -30,11 +30,11 @@ pub mod working_keys;
 
 use pushrail_model::time::Timestamp;
 
-use crate::keys::ClusterKey;
+use crate::keys::{ClusterKey, RestoredKey, VerificationKey};
 use crate::store::{Read, StoreError};
 use crate::tables;
 
-pub use crate::tables::cluster::ClusterRow;
+pub use crate::tables::cluster::{ClusterRow, Restored, Verification};
 
 /// The state's time; zero before the first entry.
 pub fn clock(read: &dyn Read) -> Result<Timestamp, StoreError> {
@@ -49,4 +49,14 @@ pub fn format(read: &dyn Read) -> Result<u32, StoreError> {
 /// The cluster's identity, once it is initialised.
 pub fn cluster(read: &dyn Read) -> Result<Option<ClusterRow>, StoreError> {
     tables::get(read, &ClusterKey {})
+}
+
+/// Where the data come from, while a restored cluster waits to be resumed.
+pub fn restored(read: &dyn Read) -> Result<Option<Restored>, StoreError> {
+    tables::get(read, &RestoredKey {})
+}
+
+/// The last entry at which the nodes compared their states.
+pub fn verification(read: &dyn Read) -> Result<Option<Verification>, StoreError> {
+    tables::get(read, &VerificationKey {})
 }

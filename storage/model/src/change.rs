@@ -94,6 +94,8 @@ pub enum Action {
     ExpungeStarted,
     /// All payloads of a tenant were erased.
     ExpungeDone,
+    /// A restored cluster was resumed.
+    ClusterResumed,
 }
 
 /// How an object stood, without its credential.

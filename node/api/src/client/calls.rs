@@ -11,6 +11,7 @@ use crate::v1::deliveries_client::DeliveriesClient;
 use crate::v1::destinations_client::DestinationsClient;
 use crate::v1::events_client::EventsClient;
 use crate::v1::kinds_client::KindsClient;
+use crate::v1::maintenance_client::MaintenanceClient;
 use crate::v1::nodes_client::NodesClient;
 use crate::v1::publisher_client::PublisherClient;
 use crate::v1::routes_client::RoutesClient;
@@ -214,6 +215,22 @@ calls! {
         |_| Repeat::Read;
     /// Lists refused calls.
     list_denied = ApiKeysClient.list_denied(ListDeniedRequest) -> ListDeniedResponse, |_| Repeat::Read;
+
+    /// Begins a backup on the node that answers.
+    start_backup = MaintenanceClient.start_backup(StartBackupRequest) -> StartBackupResponse, |_| Repeat::Read;
+    /// Reads a piece of a backup.
+    read_backup = MaintenanceClient.read_backup(ReadBackupRequest) -> ReadBackupResponse, |_| Repeat::Read;
+    /// Ends a backup.
+    finish_backup = MaintenanceClient.finish_backup(FinishBackupRequest) -> FinishBackupResponse, |_| Repeat::Read;
+    /// Returns what a restored cluster would send.
+    preview_resume = MaintenanceClient.preview_resume(PreviewResumeRequest) -> PreviewResumeResponse, |_| Repeat::Read;
+    /// Resumes a restored cluster.
+    resume_cluster = MaintenanceClient.resume(ResumeClusterRequest) -> ResumeClusterResponse, |_| Repeat::Harmless;
+    /// Begins a comparison of the nodes' states.
+    verify_cluster = MaintenanceClient.verify(VerifyClusterRequest) -> VerifyClusterResponse, |_| Repeat::Harmless;
+    /// Returns the latest comparison.
+    get_verification = MaintenanceClient.get_verification(GetVerificationRequest) -> GetVerificationResponse,
+        |_| Repeat::Read;
 
     /// Drains a node, or returns the progress.
     drain_node = NodesClient.drain(DrainNodeRequest) -> DrainNodeResponse, |_| Repeat::Harmless;

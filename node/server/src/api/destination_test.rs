@@ -104,6 +104,10 @@ impl Api {
             object_type: ObjectType::Destination,
             id: id.to_string(),
         })?;
+        // Order: after the read, since an empty node may have got a restored state meanwhile.
+        if self.replica().awaits_resume() {
+            return Err(ApiError::Restored);
+        }
         let now = self.replica().lease().wall_now();
         let event_id = format!("{ID_PREFIX}{:032x}", rand::random::<u128>());
         let body = body(&tenant, &destination, now);

@@ -42,6 +42,7 @@ pub(crate) enum ObjectType {
     DeadLetter,
     Job,
     ApiKey,
+    Backup,
 }
 
 impl ObjectType {
@@ -56,6 +57,7 @@ impl ObjectType {
             Self::DeadLetter => "dead letter",
             Self::Job => "job",
             Self::ApiKey => "API key",
+            Self::Backup => "backup",
         }
     }
 
@@ -140,6 +142,12 @@ pub(crate) enum ApiError {
         limit: u64,
         wait: Duration,
     },
+    /// The nodes above their disk reserve are no majority.
+    DiskReserve,
+    /// The cluster was restored, and is not resumed yet.
+    Restored,
+    /// The API key is not one that the restored cluster has made.
+    KeyBeforeRestore,
     /// The call needs an API key.
     KeyRequired,
     /// There is no such API key, or it counts no more.

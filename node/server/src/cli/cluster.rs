@@ -1,6 +1,10 @@
 //! `pushrail cluster`.
 
+mod backup;
 mod members;
+mod restore;
+mod resume;
+mod verify;
 
 use clap::{Args, Subcommand};
 use pushrail_api::v1::{
@@ -47,6 +51,14 @@ pub(super) enum Verb {
     Update(members::Put),
     /// Finish an upgrade: raise the data format to the newest that all nodes support; this cannot be undone
     RaiseFormat,
+    /// Copy all data of the running cluster into a directory of this machine, and verify the copy
+    Backup(backup::Backup),
+    /// Make the first node of a new cluster from a backup or a stopped node's directory; contacts no node
+    Restore(restore::RestoreArgs),
+    /// Show what a restored cluster would send, and let it begin
+    Resume(resume::Resume),
+    /// Compare the nodes' states; a node that differs from an agreeing majority stops
+    Verify(verify::Verify),
 }
 
 fn member(text: &str) -> Result<MemberAddresses, String> {
@@ -102,6 +114,10 @@ pub(super) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
         Verb::Remove(remove) => members::remove(session, remove).await,
         Verb::Replace(replace) => members::replace(session, replace).await,
         Verb::Update(put) => members::update(session, put).await,
+        Verb::Backup(args) => backup::run(session, args).await,
+        Verb::Restore(args) => restore::run(session, args).await,
+        Verb::Resume(args) => resume::run(session, args).await,
+        Verb::Verify(args) => verify::run(session, args).await,
         Verb::RaiseFormat => {
             let answer = session.client.raise_format(RaiseFormatRequest {}).await;
             let answer = answer.trying(|| "raise the format of the cluster's data".to_owned())?;
@@ -116,7 +132,7 @@ pub(super) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
 
 /// Returns the status from a node that belongs to the cluster, if there is one. A node that lost its disk knows no
 /// cluster until the leader has restored it.
-async fn status(client: &Client) -> Result<ClusterStatusResponse, ClientError> {
+pub(super) async fn status(client: &Client) -> Result<ClusterStatusResponse, ClientError> {
     let first = client.cluster_status(ClusterStatusRequest {}).await?;
     if !is_blank(&first) {
         return Ok(first);
@@ -130,11 +146,11 @@ async fn status(client: &Client) -> Result<ClusterStatusResponse, ClientError> {
     Ok(first)
 }
 
-fn is_blank(status: &ClusterStatusResponse) -> bool {
+pub(super) fn is_blank(status: &ClusterStatusResponse) -> bool {
     status.cluster.is_empty() && status.members.is_empty()
 }
 
-fn node(member: &Member) -> u64 {
+pub(super) fn node(member: &Member) -> u64 {
     member.addresses.as_ref().map_or(0, |addresses| addresses.node)
 }
 
@@ -181,6 +197,12 @@ fn details(status: &ClusterStatusResponse) -> String {
     if !status.clocks_apart.is_empty() {
         text.push_str(&format!("\nnothing is accepted: {}\n", status.clocks_apart));
     }
+    if status.awaits_resume {
+        text.push_str("\nrestored: nothing is accepted or delivered until `pushrail cluster resume`\n");
+    }
+    if status.disk_reserve_reached {
+        text.push_str("\nno event is accepted: the nodes above their disk reserve are no majority\n");
+    }
     text.push('\n');
     let length = |length| times::length_of(length).map_or_else(|| "-".to_owned(), times::length);
     let rows = status.members.iter().map(|member| {
@@ -220,6 +242,9 @@ fn details(status: &ClusterStatusResponse) -> String {
             addresses.client,
             addresses.peer,
             addresses.http,
+            member
+                .disk_free_bytes
+                .map_or_else(|| "-".to_owned(), format::disk_bytes),
         ]
     });
     let heads = [
@@ -237,6 +262,7 @@ fn details(status: &ClusterStatusResponse) -> String {
         "client",
         "peer",
         "http",
+        "disk free",
     ];
     text.push_str(&table(&heads, rows));
     text

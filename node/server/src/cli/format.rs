@@ -48,6 +48,14 @@ pub(super) fn death_in_words(number: i32) -> &'static str {
     }
 }
 
+/// Prints a size on disk.
+pub(super) fn disk_bytes(count: u64) -> String {
+    match usize::try_from(count) {
+        Ok(small) if small < 1 << 30 => bytes(small),
+        Ok(_) | Err(_) => format!("{:.1} GiB", count as f64 / f64::from(1 << 30)),
+    }
+}
+
 /// Prints a size.
 pub(super) fn bytes(count: usize) -> String {
     let tenths = |unit: usize| {

@@ -92,6 +92,8 @@ pub(super) fn cluster(status: &v1::ClusterStatusResponse) -> Value {
         "applied": status.applied,
         "applied_index": index(&status.applied),
         "age": length(status.age),
+        "awaits_resume": status.awaits_resume,
+        "disk_reserve_reached": status.disk_reserve_reached,
         "log_bytes": status.log_bytes,
         "log_entries": status.log_entries,
         "snapshot_index": (status.snapshot_index > 0).then_some(status.snapshot_index),
@@ -123,6 +125,8 @@ fn member(member: &v1::Member, answering_node: u64) -> Value {
         "shards_owned": member.shards_owned,
         "queue_depth": member.last_seen.is_some().then_some(member.queue_depth),
         "oldest_due_age": length(member.oldest_due_age),
+        "disk_free_bytes": member.disk_free_bytes,
+        "disk_reserve_bytes": member.disk_reserve_bytes,
         "clock_ahead": length(member.clock_ahead),
         "format": (member.format > 0).then_some(member.format),
     })

@@ -32,7 +32,7 @@ pub(super) fn admit(visit: &mut Visit) -> Result<bool, Status> {
                 visit.is_admitted = true;
                 return Ok(true);
             }
-            Err(ApiError::KeyInvalid) => {}
+            Err(ApiError::KeyInvalid | ApiError::KeyBeforeRestore) => {}
             Err(error) => return Err(status::read(error)),
         }
     }
@@ -93,7 +93,7 @@ pub(super) fn sign_out(visit: &Visit) -> Outcome {
 pub(super) fn enter(visit: &mut Visit) -> Outcome {
     let (grant, token) = match visit.console.guard.open_link(visit.params.get("link")) {
         Ok(opened) => opened,
-        Err(ApiError::KeyInvalid) => {
+        Err(ApiError::KeyInvalid | ApiError::KeyBeforeRestore) => {
             refused(visit, "console/enter", ApiError::KeyInvalid);
             return ended(visit);
         }

@@ -3,8 +3,8 @@
 use pushrail_raft::metrics as raft;
 
 use super::{
-    ATTEMPT_DURATION_SECONDS, ATTEMPTS_IN_FLIGHT, ATTEMPTS_TOTAL, BUILD_INFO,
-    CERTIFICATE_END_TIMESTAMP_SECONDS, CREDENTIALS, CREDENTIALS_SEALED_ANEW_TOTAL, DEAD_LETTERS,
+    ATTEMPT_DURATION_SECONDS, ATTEMPTS_IN_FLIGHT, ATTEMPTS_TOTAL, AWAITS_RESUME, BACKUP_TIMESTAMP_SECONDS,
+    BUILD_INFO, CERTIFICATE_END_TIMESTAMP_SECONDS, CREDENTIALS, CREDENTIALS_SEALED_ANEW_TOTAL, DEAD_LETTERS,
     DELIVERIES_TOTAL, DENIED_TOTAL, LOG_LINES_DROPPED_TOTAL, OLDEST_PENDING_AGE_SECONDS, PENDING,
     PUBLISH_ACK_DURATION_SECONDS, PUBLISH_ACKNOWLEDGED_TOTAL, PUBLISH_REJECTED_TOTAL,
     PUBLISH_TO_RECEIVER_SECONDS, RETENTION_DROPPED_TOTAL, RETRIES_SCHEDULED_TOTAL, ROCKSDB_BACKGROUND_ERRORS,
@@ -332,6 +332,48 @@ pub const ALL: &[Metric] = &[
         &["kind"],
         "connections in plain text that ports with a certificate accepted, since `tls.accept_plain` is true: of callers \
          (`client` for gRPC, `http`) and of other nodes (`peer`)",
+    ),
+    metric(
+        raft::DISK_FREE_BYTES,
+        MetricType::Gauge,
+        &[],
+        "free bytes on the disk of the data directory",
+    ),
+    metric(
+        raft::DISK_RESERVE_BYTES,
+        MetricType::Gauge,
+        &[],
+        "this node's `disk.reserve`",
+    ),
+    metric(
+        raft::DISK_RESERVE_REACHED,
+        MetricType::Gauge,
+        &[],
+        "1 while the cluster refuses publishes for want of disk space, else 0",
+    ),
+    metric(
+        raft::STATE_MISMATCH,
+        MetricType::Gauge,
+        &[],
+        "1 if the nodes' states differed at their last comparison, else 0",
+    ),
+    metric(
+        raft::STATE_VERIFIED_TIMESTAMP_SECONDS,
+        MetricType::Gauge,
+        &[],
+        "when this node's state last agreed with a majority, in seconds since 1970; 0: not since its start",
+    ),
+    metric(
+        BACKUP_TIMESTAMP_SECONDS,
+        MetricType::Gauge,
+        &[],
+        "when the last backup from this node was stored, in seconds since 1970; 0: none since its start",
+    ),
+    metric(
+        AWAITS_RESUME,
+        MetricType::Gauge,
+        &[],
+        "1 while a restored cluster waits for `pushrail cluster resume`, else 0",
     ),
     metric(
         ROCKSDB_MEMTABLE_BYTES,

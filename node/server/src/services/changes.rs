@@ -126,6 +126,7 @@ fn changed_objects(change: &Change) -> (&str, &str) {
         | Action::ExpungeStarted
         | Action::ExpungeDone
         | Action::MemberAdded
+        | Action::ClusterResumed
         | Action::MemberMoved
         | Action::MemberRemoved
         | Action::ApiKeyCreated
@@ -192,6 +193,7 @@ fn change_fact(fact: Action) -> ChangeFact {
         Action::JobCancelled => ChangeFact::JobCancelled,
         Action::DestinationDisabled => ChangeFact::DestinationDisabled,
         Action::MemberAdded => ChangeFact::MemberAdded,
+        Action::ClusterResumed => ChangeFact::ClusterResumed,
         Action::MemberMoved => ChangeFact::MemberMoved,
         Action::MemberRemoved => ChangeFact::MemberRemoved,
         Action::ApiKeyCreated => ChangeFact::ApiKeyCreated,

@@ -11,6 +11,7 @@ use pushrail_api::v1::{
 };
 use pushrail_machine::command::MemberChange;
 use pushrail_machine::query::{self, assignment};
+use pushrail_machine::restore::NOBODY;
 use pushrail_model::ids::NodeId;
 use pushrail_model::member::MemberWish;
 use pushrail_model::shard::SHARDS;
@@ -27,7 +28,7 @@ use crate::convert;
 use crate::services::cluster::member_fields::{member, members};
 use crate::services::{address_check, caller, format, membership, service, status};
 
-mod member_fields;
+pub(crate) mod member_fields;
 
 pub(super) use member_fields::MEMBERS_MAX;
 
@@ -171,7 +172,7 @@ impl Cluster {
             .await?;
         let (row, clock, format, owned, wishes) = answered.value;
         let mut shards: BTreeMap<NodeId, u32> = BTreeMap::new();
-        for (_, ownership) in &owned {
+        for (_, ownership) in owned.iter().filter(|(_, ownership)| ownership.owner != NOBODY) {
             *shards.entry(ownership.owner).or_default() += 1;
         }
         let mut response = ClusterStatusResponse {
@@ -192,6 +193,8 @@ impl Cluster {
             log_bytes: here.log_bytes,
             log_entries: here.log_entries,
             snapshot_index: here.snapshot.map_or(0, |index| index.0),
+            awaits_resume: replica.awaits_resume(),
+            disk_reserve_reached: replica.disk_reserve_reached(),
         };
         let seen = if here.initialised {
             replica.cluster_status().await.ok()
@@ -268,6 +271,8 @@ fn reported(
         shown.queue_depth = report.work.depth;
         shown.format = report.format;
         shown.drained = report.drained;
+        shown.disk_free_bytes = report.disk.map(|disk| disk.free_bytes);
+        shown.disk_reserve_bytes = report.disk.map(|disk| disk.reserve_bytes);
         let age = report.work.oldest_due_age;
         shown.oldest_due_age = convert::length(age).filter(|_| !age.is_zero());
         // Counted from the last report: the leader never grants a longer lease, and none to a node that is behind.

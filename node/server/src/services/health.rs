@@ -12,6 +12,7 @@ use pushrail_api::v1::deliveries_server::DeliveriesServer;
 use pushrail_api::v1::destinations_server::DestinationsServer;
 use pushrail_api::v1::events_server::EventsServer;
 use pushrail_api::v1::kinds_server::KindsServer;
+use pushrail_api::v1::maintenance_server::MaintenanceServer;
 use pushrail_api::v1::nodes_server::NodesServer;
 use pushrail_api::v1::publisher_server::PublisherServer;
 use pushrail_api::v1::routes_server::RoutesServer;
@@ -25,8 +26,8 @@ use tracing::{info, warn};
 
 use crate::readiness::Readiness;
 use crate::services::{
-    api_keys, attempts, changes, cluster, dead_letters, deliveries, destinations, events, kinds, nodes,
-    publisher, routes, stats, tenants,
+    api_keys, attempts, changes, cluster, dead_letters, deliveries, destinations, events, kinds, maintenance,
+    nodes, publisher, routes, stats, tenants,
 };
 
 /// How often readiness is checked: well within a lease.
@@ -44,7 +45,7 @@ enum Needs {
 }
 
 /// The services' names in health checks; the empty one stands for the whole node.
-const SERVICES: [(&str, Needs); 15] = [
+const SERVICES: [(&str, Needs); 16] = [
     ("", Needs::Quorum),
     (PublisherServer::<publisher::Publisher>::NAME, Needs::Quorum),
     (TenantsServer::<tenants::Tenants>::NAME, Needs::Quorum),
@@ -64,6 +65,7 @@ const SERVICES: [(&str, Needs); 15] = [
     (ChangesServer::<changes::Changes>::NAME, Needs::State),
     (KindsServer::<kinds::Kinds>::NAME, Needs::Node),
     (ApiKeysServer::<api_keys::ApiKeys>::NAME, Needs::Quorum),
+    (MaintenanceServer::<maintenance::Maintenance>::NAME, Needs::Quorum),
     // It must serve before the cluster is formed, and while something is wrong.
     (ClusterServer::<cluster::Cluster>::NAME, Needs::Node),
     (NodesServer::<nodes::Nodes>::NAME, Needs::Node),

@@ -152,12 +152,24 @@ reasons! {
         "Repeat the request with the same request id: it waits again.";
     /// Too much waits here.
     NODE_BUSY, Unavailable,
-        "This node has no room for more: of events that wait to be accepted (256 MiB of payloads), of tests of destinations (16 at a time), or of calls that wait for events (256). Nothing was done.",
+        "This node has no room for more: of events that wait to be accepted (256 MiB of payloads), of tests of destinations (16 at a time), of backups (4), or of calls that wait for events (256). Nothing was done.",
         "Try again a little later, or ask another node.";
     /// The tenant publishes more than its quota allows.
     QUOTA_EXCEEDED, ResourceExhausted,
         "The tenant's quota is used up: events or bytes a second, or deliveries that wait. The event was not accepted.",
         "Wait for as long as RetryInfo says (over HTTP: Retry-After); an operator can raise the quota.";
+    /// The disks are nearly full.
+    DISK_RESERVE, ResourceExhausted,
+        "The nodes with more free disk space than their reserve (disk.reserve) are no majority. The event was not accepted; deliveries and retention go on.",
+        "Try again later. An operator can enlarge the disks or shorten the retention; `pushrail doctor` names the nodes.";
+    /// A restored cluster is not resumed yet.
+    CLUSTER_RESTORED, FailedPrecondition,
+        "The cluster was restored, and neither accepts events nor tests destinations until it is resumed.",
+        "Use the live cluster. If this one is to replace it, run `pushrail cluster resume`.";
+    /// This node has no such backup in progress.
+    BACKUP_NOT_FOUND, NotFound,
+        "This node has no such backup in progress: another node began it, the node was restarted, an erasure removed its files, or nobody read them for a minute.",
+        "Begin the backup again, at the address of one node and not through a load balancer.";
     /// The call needs an API key.
     API_KEY_REQUIRED, Unauthenticated,
         "This node lets nobody in without an API key, and the call had none.",

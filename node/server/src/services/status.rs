@@ -16,6 +16,8 @@ use crate::services::reasons::{self, Reason};
 const RETRY_ELECTION: Duration = Duration::from_millis(500);
 /// Retry delay after a short delay of this node.
 const RETRY_SOON: Duration = Duration::from_millis(100);
+/// Retry delay while disks are full.
+const RETRY_DISK: Duration = Duration::from_secs(30);
 /// The trailer that stops gRPC's built-in retries; any negative value does.
 const RETRY_PUSHBACK: &str = "grpc-retry-pushback-ms";
 
@@ -83,7 +85,10 @@ fn status(error: &ApiError, call: Call) -> Status {
             | ApiError::NoLeader { .. }
             | ApiError::Behind { .. }
             | ApiError::Busy { .. }
+            | ApiError::DiskReserve
             | ApiError::OverQuota { .. }
+            | ApiError::Restored
+            | ApiError::KeyBeforeRestore
             | ApiError::KeyRequired
             | ApiError::KeyInvalid
             | ApiError::NotAllowed { .. }
@@ -125,6 +130,7 @@ pub(crate) fn reason(error: &ApiError) -> Reason {
             ObjectType::DeadLetter => reasons::DEAD_LETTER_NOT_FOUND,
             ObjectType::Job => reasons::JOB_NOT_FOUND,
             ObjectType::ApiKey => reasons::API_KEY_NOT_FOUND,
+            ObjectType::Backup => reasons::BACKUP_NOT_FOUND,
         },
         ApiError::AlreadyExists { .. } => reasons::ALREADY_EXISTS,
         ApiError::KeyConflict { .. } => reasons::IDEMPOTENCY_KEY_CONFLICT,
@@ -149,7 +155,9 @@ pub(crate) fn reason(error: &ApiError) -> Reason {
         ApiError::Busy { .. } => reasons::NODE_BUSY,
         ApiError::OverQuota { .. } => reasons::QUOTA_EXCEEDED,
         ApiError::KeyRequired => reasons::API_KEY_REQUIRED,
-        ApiError::KeyInvalid => reasons::API_KEY_INVALID,
+        ApiError::DiskReserve => reasons::DISK_RESERVE,
+        ApiError::Restored => reasons::CLUSTER_RESTORED,
+        ApiError::KeyInvalid | ApiError::KeyBeforeRestore => reasons::API_KEY_INVALID,
         ApiError::NotAllowed { .. } | ApiError::ForeignTenant { .. } => reasons::NOT_ALLOWED,
         ApiError::KeysUnconfirmed => reasons::API_KEYS_UNCONFIRMED,
         ApiError::Stopping => reasons::NODE_STOPPING,
@@ -205,7 +213,8 @@ fn message(error: &ApiError) -> String {
         }
         ApiError::LastInService(unfit) => format!("no other node could take over: {}", each(unfit)),
         ApiError::FormatNeeded { needed, present } => format!(
-            "the cluster's data have format {present}, and this needs format {needed}: a change of the members, a destination \
+            "the cluster's data have format {present}, and this needs format {needed}: a change of the members, a comparison \
+             of the states, a destination \
              that is no webhook, an id that is longer than 64 characters or has others than a-z, 0-9 and -, or \
              attempts that are followed"
         ),
@@ -242,6 +251,17 @@ fn message(error: &ApiError) -> String {
         ApiError::Busy { with } => format!("this node has no room for more {with}"),
         ApiError::OverQuota { what, limit, .. } => {
             format!("the tenant's quota of {limit} {what} is used up")
+        }
+        ApiError::DiskReserve => {
+            "not accepted: no majority of the nodes has more free disk space than its disk.reserve".to_owned()
+        }
+        ApiError::Restored => {
+            "the cluster was restored, and neither accepts nor sends events until it is resumed".to_owned()
+        }
+        ApiError::KeyBeforeRestore => {
+            "the cluster was restored, and takes no old API key until it is resumed: use the key in \
+             auth.bootstrap_key_file"
+                .to_owned()
         }
         ApiError::KeyRequired => {
             "this node asks for an API key: send it as `authorization: Bearer …`".to_owned()
@@ -305,6 +325,9 @@ fn add_details(error: &ApiError, details: &mut ErrorDetails, metadata: &mut Hash
             details.add_quota_failure_violation(*what, format!("at most {limit}"));
             details.set_retry_info(Some(*wait));
         }
+        ApiError::DiskReserve => {
+            details.set_retry_info(Some(RETRY_DISK));
+        }
         ApiError::VersionMoved { present } => {
             metadata.insert("version".to_owned(), present.to_string());
         }
@@ -342,6 +365,8 @@ fn add_details(error: &ApiError, details: &mut ErrorDetails, metadata: &mut Hash
         }
         ApiError::ClusterExists
         | ApiError::Removed { .. }
+        | ApiError::Restored
+        | ApiError::KeyBeforeRestore
         | ApiError::KeyRequired
         | ApiError::KeyInvalid
         | ApiError::NotAllowed { .. }

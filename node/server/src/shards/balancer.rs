@@ -34,7 +34,7 @@ pub(crate) async fn run(replica: Replica, clock: Arc<dyn Clock>) -> String {
     let mut stability = Stability::default();
     loop {
         tokio::time::sleep(INTERVAL).await;
-        let Some(leadership) = replica.leadership() else {
+        let Some(leadership) = replica.leadership().filter(|_| !replica.awaits_resume()) else {
             stability = Stability::default();
             continue;
         };

@@ -47,7 +47,7 @@ pub(crate) async fn run(replica: Replica) -> String {
     let mut memory = Memory::default();
     loop {
         tokio::time::sleep(INTERVAL).await;
-        let Some(leadership) = replica.leadership() else {
+        let Some(leadership) = replica.leadership().filter(|_| !replica.awaits_resume()) else {
             memory = Memory::default();
             continue;
         };

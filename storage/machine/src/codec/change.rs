@@ -30,6 +30,7 @@ choice!(
         JobCancelled,
         DestinationDisabled,
         MemberAdded,
+        ClusterResumed,
         MemberMoved,
         MemberRemoved,
         ApiKeyCreated,

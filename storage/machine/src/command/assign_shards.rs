@@ -7,7 +7,7 @@ use pushrail_model::shard::{Ownership, ShardId};
 
 use crate::codec::wire::{choice, message};
 use crate::context::Context;
-use crate::keys::AssignmentKey;
+use crate::keys::{AssignmentKey, RestoredKey};
 use crate::store::StoreError;
 use crate::tables;
 
@@ -52,6 +52,9 @@ message!(
 );
 
 pub(super) fn handle(context: &mut Context<'_, '_>, command: &AssignShards) -> Result<Response, StoreError> {
+    if tables::stands(context.txn, &RestoredKey {})? {
+        return Ok(Response::Shards(0));
+    }
     let mut changed = 0;
     for wish in &command.moves {
         let present = tables::get(context.txn, &AssignmentKey { shard: wish.shard })?;

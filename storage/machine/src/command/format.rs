@@ -26,6 +26,8 @@ impl Command {
             | Self::ExpungeEvent(_)
             | Self::ExpungeTenant(_)
             | Self::AdvanceExpunge(_)
+            | Self::ResumeCluster(_)
+            | Self::VerifyState(_)
             | Self::RewrapKeys(_) => {
                 return SECOND;
             }

@@ -11,7 +11,7 @@ use pushrail_model::shard::Partition;
 use crate::changes;
 use crate::codec::wire::{choice, message};
 use crate::context::Context;
-use crate::keys::DestinationCountsKey;
+use crate::keys::{DestinationCountsKey, RestoredKey};
 use crate::reject;
 use crate::requests::{self, Act, Asked, Object};
 use crate::store::StoreError;
@@ -99,6 +99,10 @@ pub(super) fn handle(
 
     let before = changes::destination(&destination);
     (destination.held, destination.held_since) = match command.wanted {
+        // Its windows stand still until the cluster is resumed, too.
+        WantedState::Active if tables::stands(context.txn, &RestoredKey {})? => {
+            (destination.held, destination.held_since)
+        }
         WantedState::Active => (destination.held_until(context.now), None),
         WantedState::Paused => (destination.held, destination.held_since.or(Some(context.now))),
     };

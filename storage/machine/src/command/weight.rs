@@ -22,6 +22,7 @@ impl Command {
             | Self::DropEvents(_)
             | Self::DropRetained(_)
             | Self::AdvanceExpunge(_)
+            | Self::ResumeCluster(_)
             | Self::ExpungeEvent(_) => limits::UPKEEP_ROWS_MAX,
             Self::ExpireDeadLetters(command) => command.letters.len(),
             Self::DropRequests(command) => command.rows.len(),
@@ -31,6 +32,7 @@ impl Command {
             Self::RewrapKeys(command) => command.keys.len(),
             Self::RecordDenied(command) => command.denied.len(),
             Self::InitCluster(_)
+            | Self::VerifyState(_)
             | Self::RaiseFormat(_)
             | Self::PutApiKey(_)
             | Self::RemoveApiKey(_)

@@ -19,9 +19,11 @@ pub(super) fn targets(check: &mut Check, read: &dyn Read) -> Result<Targets, Sto
     tenants(check, read)?;
     let mut targets = Targets::new();
     let mut wanted = BTreeMap::new();
+    let restored = crate::query::restored(read)?.is_some();
     for (key, destination) in all::<DestinationKey>(read)? {
         check.expect(
-            destination.state.holds() == destination.held_since.is_some(),
+            destination.state.holds() == destination.held_since.is_some()
+                || (restored && !destination.state.holds()),
             || {
                 format!(
                     "destination {} is held without since, or the other way",

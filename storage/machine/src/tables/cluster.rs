@@ -1,12 +1,12 @@
 //! The cluster's own rows: the state's clock, its identity, the numbers that tenants get.
 
-use pushrail_model::ids::TenantNo;
+use pushrail_model::ids::{LogIndex, TenantNo};
 use pushrail_model::member::MemberWish;
 use pushrail_model::shard::Partition;
 use pushrail_model::time::Timestamp;
 
 use crate::codec::wire::message;
-use crate::keys::{ClockKey, ClusterKey, FormatKey, MemberKey, NextTenantKey};
+use crate::keys::{ClockKey, ClusterKey, FormatKey, MemberKey, NextTenantKey, RestoredKey, VerificationKey};
 use crate::store::{Read, StoreError};
 use crate::tables::{Row, get};
 
@@ -19,6 +19,24 @@ pub struct ClusterRow {
     pub hash_key: u64,
     /// When it was initialised, in the state's time.
     pub created: Timestamp,
+}
+
+/// Says that the cluster was restored, and is not resumed yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Restored {
+    /// The cluster that the data come from.
+    pub source: u128,
+    /// The time of their last entry. Everything that the restored cluster does is later.
+    pub data_time: Timestamp,
+}
+
+/// An entry at which the nodes compare their states.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Verification {
+    /// Its place in the log.
+    pub index: LogIndex,
+    /// Its time.
+    pub at: Timestamp,
 }
 
 /// The state's time.
@@ -66,6 +84,21 @@ message!(
         spent_version
     }
 );
+message!(
+    Restored = Restored {
+        source: (source_high, source_low),
+        data_time
+    }
+);
+message!(Verification = Verification { index, at });
+
+impl Row for RestoredKey {
+    type Value = Restored;
+}
+
+impl Row for VerificationKey {
+    type Value = Verification;
+}
 
 impl Row for ClockKey {
     type Value = Clock;

@@ -120,6 +120,8 @@ fn name_of(command: &Command) -> &'static str {
         Command::ExpungeTenant(_) => "expunge_tenant",
         Command::AdvanceExpunge(_) => "advance_expunge",
         Command::RewrapKeys(_) => "rewrap_keys",
+        Command::ResumeCluster(_) => "resume_cluster",
+        Command::VerifyState(_) => "verify_state",
     }
 }
 

@@ -68,6 +68,8 @@ pub(crate) fn by(mut command: Command, name: &str) -> Command {
         | Command::ExpungeEvent(_)
         | Command::ExpungeTenant(_)
         | Command::AdvanceExpunge(_)
+        | Command::ResumeCluster(_)
+        | Command::VerifyState(_)
         | Command::RewrapKeys(_)
         | Command::RecordDenied(_) => return command,
     };
@@ -145,6 +147,8 @@ pub(crate) fn request(command: &Command) -> Option<String> {
         | Command::ExpungeEvent(_)
         | Command::ExpungeTenant(_)
         | Command::AdvanceExpunge(_)
+        | Command::ResumeCluster(_)
+        | Command::VerifyState(_)
         | Command::RewrapKeys(_) => return None,
     };
     (!id.is_empty()).then(|| format!("{act} {tenant}{object} {id}"))

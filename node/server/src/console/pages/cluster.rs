@@ -1,6 +1,6 @@
 //! The cluster: its nodes, who leads, and who lags.
 
-use pushrail_api::v1::{ClusterStatusRequest, Member};
+use pushrail_api::v1::{ClusterStatusRequest, ClusterStatusResponse, Member};
 
 use crate::console::frame::Outcome;
 use crate::console::view::marks::{Figures, Shape};
@@ -17,6 +17,7 @@ const COLUMNS: &[(&str, &str)] = &[
     ("Shards", "num wide"),
     ("Waiting", "num"),
     ("Oldest due", "num wide"),
+    ("Disk free", "num wide"),
 ];
 
 pub(super) async fn show(visit: &Visit) -> Outcome {
@@ -26,7 +27,7 @@ pub(super) async fn show(visit: &Visit) -> Outcome {
             "none".to_owned(),
             "No node leads, so nothing is accepted or delivered.".to_owned(),
         ),
-        node => (format!("node {node}"), words::capital(&status.clocks_apart)),
+        node => (format!("node {node}"), warning(&status)),
     };
     let figures = [
         ("Leader", leader),
@@ -50,6 +51,16 @@ pub(super) async fn show(visit: &Visit) -> Outcome {
     .show()
 }
 
+fn warning(status: &ClusterStatusResponse) -> String {
+    if status.awaits_resume {
+        "The cluster was restored. Nothing is accepted or delivered until it is resumed.".to_owned()
+    } else if status.disk_reserve_reached {
+        "The disks are nearly full, so no event is accepted. Deliveries go on.".to_owned()
+    } else {
+        words::capital(&status.clocks_apart)
+    }
+}
+
 fn row(member: &Member) -> Row {
     let addresses = member.addresses.clone().unwrap_or_default();
     let state = match (member.live, member.copying) {
@@ -60,6 +71,7 @@ fn row(member: &Member) -> Row {
             words::bytes(copy.total_bytes)
         )),
         (Some(false), _) => Shape::Dead.says("not heard from"),
+        _ if member.disk_free_bytes < member.disk_reserve_bytes => Shape::Retrying.says("disk nearly full"),
         _ if member.removing => Shape::Waiting.says("leaving"),
         _ if member.joining => Shape::Retrying.says("joining"),
         _ if member.drained => Shape::Waiting.says("drained"),
@@ -75,5 +87,6 @@ fn row(member: &Member) -> Row {
         Cell::text(member.shards_owned),
         Cell::Text(words::number(member.queue_depth)),
         Cell::Text(words::length(member.oldest_due_age)),
+        Cell::Text(member.disk_free_bytes.map(words::bytes).unwrap_or_default()),
     ])
 }

@@ -77,6 +77,7 @@ pub(super) fn differences(change: &Change) -> Vec<FieldChange> {
         | Action::DeliveriesRetried
         | Action::DestinationDisabled
         | Action::MemberAdded
+        | Action::ClusterResumed
         | Action::MemberMoved
         | Action::MemberRemoved
         | Action::ApiKeyCreated

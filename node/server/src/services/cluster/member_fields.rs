@@ -76,7 +76,7 @@ fn parse_members(asked: &[MemberAddresses]) -> (BTreeMap<NodeId, NodeAddresses>,
 }
 
 /// Checks a member to add or to move.
-pub(super) fn member(
+pub(crate) fn member(
     name: &str,
     asked: Option<MemberAddresses>,
 ) -> Result<(NodeId, NodeAddresses), ApiError> {

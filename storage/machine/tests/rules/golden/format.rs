@@ -3,6 +3,7 @@
 use pushrail_machine::codec::{decode_batch, encode_batch};
 use pushrail_machine::command::{
     ChangeMembers, Command, InitCluster, MemberChange, PutApiKey, RaiseFormat, RecordDenied, RemoveApiKey,
+    ResumeCluster, VerifyState,
 };
 use pushrail_model::api_key::{ApiKey, Denied, Role};
 use pushrail_model::change::Actor;
@@ -130,4 +131,22 @@ fn a_format_of_tomorrow_stops_the_node() {
         error.to_string(),
         "the format of the data is of a kind unknown here"
     );
+}
+
+#[test]
+fn commands_of_maintenance_are_written_as_they_were() {
+    let resume = Command::ResumeCluster(ResumeCluster {
+        actor: Some(Actor::default()),
+    });
+    for (name, command) in [
+        ("resume_cluster", resume),
+        ("verify_state", Command::VerifyState(VerifyState)),
+    ] {
+        assert_eq!(command.format(), format::SECOND);
+        let batch = batch_of(command);
+
+        let kept = golden(&format!("command-{name}.bin"), &encode_batch(&batch));
+
+        assert_eq!(decode_batch(kept).unwrap(), batch);
+    }
 }

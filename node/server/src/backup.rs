@@ -1,0 +1,139 @@
+//! A backup on disk: `backup.json` describes it, and `files/` has the files of the state, each under its name and checksum.
+//!
+//! Invariant: the files that `backup.json` names stay until another `backup.json` has replaced it, so an interrupted run
+//! leaves the earlier backup whole.
+
+pub(crate) mod directory;
+pub(crate) mod fetch;
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use pushrail_api::ClientError;
+use pushrail_machine::digest::digest;
+use pushrail_machine::query;
+use pushrail_machine::store::StoreError;
+use pushrail_raft::view::View;
+use serde::{Deserialize, Serialize};
+use xxhash_rust::xxh3::xxh3_128;
+
+use crate::convert;
+use crate::keyring::needed::needed_keys;
+
+/// Bytes of a file that one call reads.
+pub(crate) const PIECE_BYTES: u64 = 1024 * 1024;
+/// The version of the layout.
+pub(crate) const VERSION: u32 = 1;
+
+/// A backup could not be made or read.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum BackupError {
+    /// A file could not be used.
+    #[error("use {path}")]
+    Io {
+        path: PathBuf,
+        #[source]
+        source: io::Error,
+    },
+    /// The directory is in use, or holds something else.
+    #[error("{0}")]
+    Refused(String),
+    /// Bytes are not what they should be.
+    #[error("{0}")]
+    Damaged(String),
+    /// The state in the files cannot be read.
+    #[error("read the state in the backup")]
+    State(#[from] StoreError),
+    /// A call failed.
+    #[error(transparent)]
+    Call(Box<ClientError>),
+}
+
+/// The content of `backup.json`.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Manifest {
+    pub(crate) version: u32,
+    pub(crate) cluster: String,
+    pub(crate) node: u64,
+    pub(crate) state: Summary,
+    pub(crate) files: Vec<StoredFile>,
+}
+
+/// A file of the state.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct StoredFile {
+    pub(crate) name: String,
+    pub(crate) bytes: u64,
+    pub(crate) checksum: String,
+}
+
+/// What a state holds.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Summary {
+    pub(crate) term: u64,
+    pub(crate) index: u64,
+    pub(crate) format: u32,
+    /// Of its last entry.
+    pub(crate) time: String,
+    pub(crate) digest: String,
+    pub(crate) credential_keys: BTreeSet<String>,
+}
+
+impl Summary {
+    /// Reads every row of a state, which checks the store's own checksums.
+    pub(crate) fn of(view: &View) -> Result<Self, StoreError> {
+        Ok(Self {
+            term: view.token().term,
+            index: view.applied().0,
+            format: query::format(view)?,
+            time: convert::rfc3339(query::clock(view)?),
+            digest: digest(view)?.to_string(),
+            credential_keys: needed_keys(view)?,
+        })
+    }
+
+    /// The names of the needed keys, for people.
+    pub(crate) fn keys_text(&self) -> String {
+        if self.credential_keys.is_empty() {
+            return "none".to_owned();
+        }
+        Vec::from_iter(self.credential_keys.iter().cloned()).join(", ")
+    }
+}
+
+impl Manifest {
+    /// Checks that a state is the one that was backed up.
+    pub(crate) fn check(&self, found: &Summary) -> Result<(), BackupError> {
+        if found.digest == self.state.digest {
+            return Ok(());
+        }
+        Err(BackupError::Damaged(format!(
+            "the state has the digest {}, and the backup names {}",
+            found.digest, self.state.digest
+        )))
+    }
+}
+
+/// Returns the checksum of a piece.
+pub(crate) fn checksum(data: &[u8]) -> String {
+    format!("{:032x}", xxh3_128(data))
+}
+
+/// Names the file in an error.
+fn at(path: &Path) -> impl Fn(io::Error) -> BackupError {
+    move |source| BackupError::Io {
+        path: path.to_owned(),
+        source,
+    }
+}
+
+/// Refuses a name that could lead out of its directory.
+fn check_name(name: &str) -> Result<(), BackupError> {
+    if Path::new(name).file_name().is_some_and(|last| last == name) {
+        return Ok(());
+    }
+    Err(BackupError::Damaged(format!(
+        "`{name}` is no plain name of a file"
+    )))
+}

@@ -1,0 +1,229 @@
+//! The directory of a backup: locks it, checks its files, replaces its manifest, and copies its state out.
+
+use std::collections::BTreeSet;
+use std::fs::{self, DirBuilder, File, TryLockError};
+use std::io::{self, BufRead as _, BufReader, Write};
+use std::os::unix::fs::{DirBuilderExt as _, symlink};
+use std::path::{Path, PathBuf};
+
+use pushrail_model::format::NEWEST;
+use pushrail_raft::inspect::open_state;
+use xxhash_rust::xxh3::Xxh3;
+
+use crate::backup::{BackupError, Manifest, StoredFile, Summary, VERSION, at, check_name};
+
+const MANIFEST: &str = "backup.json";
+const FILES: &str = "files";
+/// Its name also tells an interrupted first backup from a stranger's directory, whose files must not be removed.
+const LOCK: &str = "backup.lock";
+/// A file that is being written.
+const PARTIAL: &str = "partial";
+
+/// A backup's directory, locked against a run that would change it.
+pub(crate) struct BackupDir {
+    root: PathBuf,
+    _lock: Option<File>,
+}
+
+impl BackupDir {
+    /// Whether a backup was begun in `root`.
+    pub(crate) fn is_at(root: &Path) -> bool {
+        root.join(MANIFEST).exists() || root.join(LOCK).exists()
+    }
+
+    /// Opens a backup for reading; its medium may be read-only.
+    pub(crate) fn open(root: &Path) -> Result<(Self, Manifest), BackupError> {
+        let lock = File::open(root.join(LOCK)).ok();
+        if let Some(lock) = &lock {
+            locked(root, lock.try_lock_shared())?;
+        }
+        let dir = Self {
+            root: root.to_owned(),
+            _lock: lock,
+        };
+        let unfinished = || {
+            BackupError::Damaged(format!(
+                "{} has no {MANIFEST}: the backup was not finished",
+                root.display()
+            ))
+        };
+        let manifest = dir.manifest()?.ok_or_else(unfinished)?;
+        Ok((dir, manifest))
+    }
+
+    /// Takes a directory for a backup of `cluster`. It must be missing, be empty, or hold an earlier one.
+    pub(crate) fn create(root: &Path, cluster: &str) -> Result<Self, BackupError> {
+        let refused = |holds: String| {
+            BackupError::Refused(format!(
+                "{} holds {holds}; name an empty directory",
+                root.display()
+            ))
+        };
+        // Payloads lie in it.
+        let make = |path: &Path| {
+            DirBuilder::new()
+                .recursive(true)
+                .mode(0o700)
+                .create(path)
+                .map_err(at(path))
+        };
+        make(root)?;
+        if !Self::is_at(root)
+            && let Some(name) = names(root)?.iter().find(|name| *name != "lost+found")
+        {
+            return Err(refused(format!("`{name}` and no backup")));
+        }
+        let lock = File::create(root.join(LOCK)).map_err(at(root))?;
+        locked(root, lock.try_lock())?;
+        let dir = Self {
+            root: root.to_owned(),
+            _lock: Some(lock),
+        };
+        if let Some(earlier) = dir.manifest()?.filter(|earlier| earlier.cluster != cluster) {
+            return Err(refused(format!(
+                "a backup of cluster {}, and this is cluster {cluster}",
+                earlier.cluster
+            )));
+        }
+        make(&root.join(FILES))?;
+        Ok(dir)
+    }
+
+    /// Lists the files of earlier runs, finished or not.
+    pub(super) fn stored(&self) -> Result<Vec<StoredFile>, BackupError> {
+        let dir = self.root.join(FILES);
+        let files = names(&dir)?.into_iter().filter_map(|stored| {
+            let (name, checksum) = stored.rsplit_once('.')?;
+            let bytes = fs::metadata(dir.join(&stored)).ok()?.len();
+            Some(StoredFile {
+                name: name.to_owned(),
+                bytes,
+                checksum: checksum.to_owned(),
+            })
+        });
+        Ok(files.collect())
+    }
+
+    pub(super) fn path(&self, file: &StoredFile) -> PathBuf {
+        self.root
+            .join(FILES)
+            .join(format!("{}.{}", file.name, file.checksum))
+    }
+
+    pub(super) fn partial(&self) -> PathBuf {
+        self.root.join(FILES).join(PARTIAL)
+    }
+
+    /// Opens these files as a state, and reads all of it.
+    pub(crate) fn read_through(&self, files: &[StoredFile]) -> Result<Summary, BackupError> {
+        let links = tempfile::tempdir().map_err(at(&std::env::temp_dir()))?;
+        for file in files {
+            let path = self.path(file);
+            let link = |target| symlink(target, links.path().join(&file.name));
+            path.canonicalize().and_then(link).map_err(at(&path))?;
+        }
+        let view = open_state(links.path())?;
+        Ok(Summary::of(&view)?)
+    }
+
+    /// Makes `manifest` the backup, and removes all other files.
+    pub(crate) fn commit(&self, manifest: &Manifest) -> Result<(), BackupError> {
+        let (files, path) = (self.root.join(FILES), self.root.join(MANIFEST));
+        let write = || {
+            let mut file = File::create(self.partial())?;
+            writeln!(file, "{}", serde_json::to_string_pretty(manifest)?)?;
+            file.sync_all()?;
+            // Order: the names of the files are on disk before the manifest, and that before anything is removed.
+            File::open(&files)?.sync_all()?;
+            fs::rename(self.partial(), &path)?;
+            File::open(&self.root)?.sync_all()
+        };
+        write().map_err(at(&path))?;
+        let needed: BTreeSet<PathBuf> = manifest.files.iter().map(|file| self.path(file)).collect();
+        let all = self.stored()?.into_iter().map(|file| self.path(&file));
+        all.filter(|path| !needed.contains(path))
+            .try_for_each(|path| fs::remove_file(&path).map_err(at(&path)))
+    }
+
+    /// Checks every file and every row.
+    pub(crate) fn verify(&self, manifest: &Manifest) -> Result<(), BackupError> {
+        for file in &manifest.files {
+            self.read(file, |_| Ok(()))?;
+        }
+        manifest.check(&self.read_through(&manifest.files)?)
+    }
+
+    /// Copies the files into the new directory `target`, and checks them on the way.
+    pub(crate) fn copy_to(&self, manifest: &Manifest, target: &Path) -> Result<(), BackupError> {
+        fs::create_dir(target).map_err(at(target))?;
+        for file in &manifest.files {
+            let path = target.join(&file.name);
+            let mut copy = File::create(&path).map_err(at(&path))?;
+            self.read(file, |piece| copy.write_all(piece).map_err(at(&path)))?;
+            copy.sync_all().map_err(at(&path))?;
+        }
+        File::open(target)
+            .and_then(|dir| dir.sync_all())
+            .map_err(at(target))
+    }
+
+    fn read(
+        &self,
+        file: &StoredFile,
+        mut take: impl FnMut(&[u8]) -> Result<(), BackupError>,
+    ) -> Result<(), BackupError> {
+        let path = self.path(file);
+        let mut reader = BufReader::with_capacity(1 << 20, File::open(&path).map_err(at(&path))?);
+        let mut hash = Xxh3::new();
+        while let piece @ [_, ..] = reader.fill_buf().map_err(at(&path))? {
+            hash.update(piece);
+            take(piece)?;
+            let length = piece.len();
+            reader.consume(length);
+        }
+        let found = format!("{:032x}", hash.digest128());
+        if found != file.checksum {
+            return Err(BackupError::Damaged(format!(
+                "{} is damaged: its checksum is {found}",
+                path.display()
+            )));
+        }
+        Ok(())
+    }
+
+    fn manifest(&self) -> Result<Option<Manifest>, BackupError> {
+        let path = self.root.join(MANIFEST);
+        let text = match fs::read(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            read => read.map_err(at(&path))?,
+        };
+        let manifest: Manifest = serde_json::from_slice(&text)
+            .map_err(|error| BackupError::Damaged(format!("{} is damaged: {error}", path.display())))?;
+        if manifest.version > VERSION || manifest.state.format > NEWEST {
+            return Err(BackupError::Refused(format!(
+                "{} has version {} and data format {}; this program reads up to {VERSION} and {NEWEST}",
+                path.display(),
+                manifest.version,
+                manifest.state.format
+            )));
+        }
+        for file in &manifest.files {
+            check_name(&file.name)?;
+            check_name(&file.checksum)?;
+        }
+        Ok(Some(manifest))
+    }
+}
+
+fn locked(root: &Path, tried: Result<(), TryLockError>) -> Result<(), BackupError> {
+    tried.map_err(|error| match error {
+        TryLockError::WouldBlock => BackupError::Refused(format!("another process uses {}", root.display())),
+        TryLockError::Error(error) => at(root)(error),
+    })
+}
+
+fn names(dir: &Path) -> Result<Vec<String>, BackupError> {
+    let entries = fs::read_dir(dir).map_err(at(dir))?;
+    let names = entries.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()));
+    names.collect::<io::Result<_>>().map_err(at(dir))
+}

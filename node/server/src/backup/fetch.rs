@@ -1,0 +1,125 @@
+//! Fetches the files of a backup from a node. A file of an earlier run is kept if each of its pieces has the node's checksum:
+//! a name says nothing, because every node numbers its files by itself.
+
+use std::fs::{self, File};
+use std::io::{Read as _, Write as _};
+
+use pushrail_api::Client;
+use pushrail_api::v1::{BackupFile, ReadBackupRequest, ReadBackupResponse, StartBackupResponse};
+use xxhash_rust::xxh3::Xxh3;
+
+use crate::backup::directory::BackupDir;
+use crate::backup::{BackupError, PIECE_BYTES, StoredFile, at, check_name, checksum};
+
+/// Brings all files into `dir`. Returns them, and the number of bytes that the node sent.
+pub(crate) async fn fetch(
+    client: &Client,
+    started: &StartBackupResponse,
+    dir: &BackupDir,
+) -> Result<(Vec<StoredFile>, u64), BackupError> {
+    let mut fetcher = Fetcher {
+        client,
+        backup: &started.backup,
+        dir,
+        earlier: dir.stored()?,
+        fetched_bytes: 0,
+    };
+    let mut files = Vec::new();
+    for file in &started.files {
+        check_name(&file.name)?;
+        files.push(fetcher.file(file).await?);
+    }
+    Ok((files, fetcher.fetched_bytes))
+}
+
+struct Fetcher<'a> {
+    client: &'a Client,
+    backup: &'a str,
+    dir: &'a BackupDir,
+    earlier: Vec<StoredFile>,
+    fetched_bytes: u64,
+}
+
+impl Fetcher<'_> {
+    async fn file(&mut self, file: &BackupFile) -> Result<StoredFile, BackupError> {
+        let alike = |stored: &StoredFile| stored.name == file.name && stored.bytes == file.bytes;
+        while let Some(place) = self.earlier.iter().position(alike) {
+            let stored = self.earlier.swap_remove(place);
+            if self.is_unchanged(&stored).await? {
+                return Ok(stored);
+            }
+        }
+        self.download(file).await
+    }
+
+    async fn is_unchanged(&mut self, stored: &StoredFile) -> Result<bool, BackupError> {
+        let path = self.dir.path(stored);
+        let local = File::open(&path).map_err(at(&path))?;
+        let (mut hash, mut piece) = (Xxh3::new(), Vec::new());
+        for offset in offsets(stored.bytes) {
+            piece.clear();
+            (&local)
+                .take(PIECE_BYTES)
+                .read_to_end(&mut piece)
+                .map_err(at(&path))?;
+            hash.update(&piece);
+            let known = checksum(&piece);
+            if self.piece(&stored.name, offset, &known).await?.checksum != known {
+                return Ok(false);
+            }
+        }
+        Ok(format!("{:032x}", hash.digest128()) == stored.checksum)
+    }
+
+    async fn download(&mut self, file: &BackupFile) -> Result<StoredFile, BackupError> {
+        let partial = self.dir.partial();
+        let mut local = File::create(&partial).map_err(at(&partial))?;
+        let mut hash = Xxh3::new();
+        for offset in offsets(file.bytes) {
+            let piece = self.piece(&file.name, offset, "").await?;
+            if piece.data.len() as u64 != PIECE_BYTES.min(file.bytes - offset)
+                || checksum(&piece.data) != piece.checksum
+            {
+                return Err(BackupError::Damaged(format!(
+                    "{} arrived damaged at byte {offset}",
+                    file.name
+                )));
+            }
+            hash.update(&piece.data);
+            local.write_all(&piece.data).map_err(at(&partial))?;
+        }
+        local.sync_all().map_err(at(&partial))?;
+        let stored = StoredFile {
+            name: file.name.clone(),
+            bytes: file.bytes,
+            checksum: format!("{:032x}", hash.digest128()),
+        };
+        fs::rename(&partial, self.dir.path(&stored)).map_err(at(&partial))?;
+        Ok(stored)
+    }
+
+    async fn piece(
+        &mut self,
+        file: &str,
+        offset: u64,
+        known: &str,
+    ) -> Result<ReadBackupResponse, BackupError> {
+        let request = ReadBackupRequest {
+            backup: self.backup.to_owned(),
+            file: file.to_owned(),
+            offset,
+            known_checksum: known.to_owned(),
+        };
+        let piece = self
+            .client
+            .read_backup(request)
+            .await
+            .map_err(|error| BackupError::Call(error.into()))?;
+        self.fetched_bytes += piece.data.len() as u64;
+        Ok(piece)
+    }
+}
+
+fn offsets(bytes: u64) -> impl Iterator<Item = u64> {
+    (0..bytes.div_ceil(PIECE_BYTES)).map(|piece| piece * PIECE_BYTES)
+}

@@ -1,0 +1,29 @@
+//! Tells systemd how the process stands, as `sd_notify` does.
+
+use std::ffi::OsStr;
+use std::io;
+use std::os::linux::net::SocketAddrExt as _;
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::net::{SocketAddr, UnixDatagram};
+use std::time::Duration;
+
+/// A supervisor that reads nothing must not hold the node up.
+const SEND_WITHIN: Duration = Duration::from_secs(5);
+
+/// Sends `state` to the socket that `NOTIFY_SOCKET` names, if it names one.
+pub(super) fn notify(state: &str) {
+    let socket = std::env::var_os("NOTIFY_SOCKET").filter(|socket| !socket.is_empty());
+    if let Some(Err(error)) = socket.map(|socket| send(&socket, state)) {
+        tracing::warn!(%error, state, "systemd could not be notified (NOTIFY_SOCKET)");
+    }
+}
+
+fn send(socket: &OsStr, state: &str) -> io::Result<usize> {
+    let address = match socket.as_bytes().strip_prefix(b"@") {
+        Some(name) => SocketAddr::from_abstract_name(name)?,
+        None => SocketAddr::from_pathname(socket)?,
+    };
+    let sender = UnixDatagram::unbound()?;
+    sender.set_write_timeout(Some(SEND_WITHIN))?;
+    sender.send_to_addr(state.as_bytes(), &address)
+}

@@ -1,0 +1,63 @@
+//! Says what a restored cluster would send once it is resumed. It reads counters, never the deliveries.
+
+use std::cmp::Reverse;
+
+use pushrail_api::v1::{DestinationBacklog, PreviewResumeResponse};
+use pushrail_machine::query::upkeep::{keepers, letters};
+use pushrail_machine::query::{self, api_keys, config, counts, jobs};
+use pushrail_machine::store::{Read, StoreError};
+use pushrail_model::time::Timestamp;
+
+use crate::convert;
+
+/// Destinations per read and in the answer, and jobs that are counted.
+const ROWS: usize = 1000;
+
+pub(super) fn of(view: &dyn Read, now: Timestamp) -> Result<PreviewResumeResponse, StoreError> {
+    let Some(restored) = query::restored(view)? else {
+        return Ok(PreviewResumeResponse::default());
+    };
+    let mut keys = api_keys::all(view)?;
+    keys.retain(|key| key.created <= restored.data_time && !key.is_expired(now));
+    let mut preview = PreviewResumeResponse {
+        awaits_resume: true,
+        source_cluster: format!("{:032x}", restored.source),
+        data_time: convert::moment(restored.data_time),
+        dead_letters_expire: !letters::over(view, &keepers(view)?, now)?.is_empty(),
+        running_jobs: u32::try_from(jobs::running(view, None, ROWS)?.len()).unwrap_or(u32::MAX),
+        api_keys: keys.iter().map(|key| key.id.to_string()).collect(),
+        ..PreviewResumeResponse::default()
+    };
+    let mut after = None;
+    loop {
+        let (rows, next) = config::all_destinations(view, after.as_deref(), ROWS)?;
+        for (partition, tenant, destination) in rows {
+            let counts = counts::destination(view, partition, tenant, destination.number)?;
+            let paused = destination.state.holds();
+            preview.dead_letters += counts.dead;
+            match paused {
+                true => preview.deliveries_paused += counts.scheduled,
+                false => preview.deliveries += counts.scheduled,
+            }
+            if counts.scheduled > 0
+                && let Some(tenant) = config::tenant_by_number(view, partition, tenant)?
+            {
+                preview.destinations.push(DestinationBacklog {
+                    tenant: tenant.id.to_string(),
+                    destination: destination.id.to_string(),
+                    kind: destination.spec.kind,
+                    deliveries: counts.scheduled,
+                    paused,
+                });
+            }
+        }
+        preview
+            .destinations
+            .sort_by_key(|backlog| Reverse(backlog.deliveries));
+        preview.destinations.truncate(ROWS);
+        after = next;
+        if after.is_none() {
+            return Ok(preview);
+        }
+    }
+}

@@ -1,0 +1,54 @@
+//! Runs on the leader: has the nodes compare their states on a schedule. The state has the time of the last comparison, so
+//! restarts and elections keep the schedule.
+
+use std::time::Duration;
+
+use pushrail_machine::command::{Command, VerifyState};
+use pushrail_machine::query;
+use pushrail_machine::store::StoreError;
+use pushrail_raft::replica::Replica;
+use tracing::debug;
+
+use crate::telemetry::chain;
+
+/// The longest time between two looks at the schedule.
+const INTERVAL_MAX: Duration = Duration::from_secs(10 * 60);
+/// The shortest one.
+const INTERVAL_MIN: Duration = Duration::from_secs(1);
+
+/// Runs until it is dropped. Returns only if the state cannot be read, with the reason.
+pub(crate) async fn run(replica: Replica, every: Duration) -> String {
+    if every.is_zero() {
+        return std::future::pending().await;
+    }
+    loop {
+        tokio::time::sleep((every / 10).clamp(INTERVAL_MIN, INTERVAL_MAX)).await;
+        let Some(leadership) = replica.leadership() else {
+            continue;
+        };
+        match is_due(&replica, every) {
+            Ok(false) => {}
+            Ok(true) => {
+                if let Err(error) = replica
+                    .propose_leading(leadership.term, Command::VerifyState(VerifyState))
+                    .await
+                {
+                    debug!(%error, "no comparison was begun, looking again");
+                }
+            }
+            Err(error) => return chain(&error),
+        }
+    }
+}
+
+fn is_due(replica: &Replica, every: Duration) -> Result<bool, StoreError> {
+    let view = replica.view();
+    let is_running = replica.comparison().is_some_and(|latest| !latest.finished);
+    if is_running || query::format(&view)? < Command::VerifyState(VerifyState).format() {
+        return Ok(false);
+    }
+    let last = query::verification(&view)?
+        .map(|last| last.at)
+        .or(query::cluster(&view)?.map(|row| row.created));
+    Ok(last.is_some_and(|last| replica.lease().state_now().since(last).as_duration() >= every))
+}

@@ -1,0 +1,49 @@
+//! The files that a backup is copied from: a checkpoint of the state, which goes when it is dropped.
+
+use std::fs::{self, File};
+use std::io::{self, Read as _, Seek as _, SeekFrom};
+
+use pushrail_machine::store::StoreError;
+
+use crate::snapshot::Files;
+use crate::state::io_error;
+
+/// A checkpoint of this node's state.
+pub struct BackupSource {
+    checkpoint: Files,
+    files: Vec<(String, u64)>,
+}
+
+impl BackupSource {
+    pub(crate) fn new(checkpoint: Files) -> Result<Self, StoreError> {
+        let list = || {
+            let entries = fs::read_dir(checkpoint.path())?.map(|entry| {
+                let entry = entry?;
+                Ok((
+                    entry.file_name().to_string_lossy().into_owned(),
+                    entry.metadata()?.len(),
+                ))
+            });
+            entries.collect::<io::Result<_>>()
+        };
+        let files = list().map_err(|error| io_error("list the files of a checkpoint".into(), error))?;
+        Ok(Self { checkpoint, files })
+    }
+
+    /// The name and the bytes of each file.
+    pub fn files(&self) -> &[(String, u64)] {
+        &self.files
+    }
+
+    /// Reads up to `bytes_max` of one of these files; `None`: it has no such file.
+    pub fn read(&self, name: &str, offset: u64, bytes_max: u64) -> io::Result<Option<Vec<u8>>> {
+        let Some((name, bytes)) = self.files.iter().find(|(known, _)| known == name) else {
+            return Ok(None);
+        };
+        let mut file = File::open(self.checkpoint.path().join(name))?;
+        file.seek(SeekFrom::Start(offset.min(*bytes)))?;
+        let mut data = Vec::new();
+        file.take(bytes_max).read_to_end(&mut data)?;
+        Ok(Some(data))
+    }
+}

@@ -1,0 +1,97 @@
+//! The comparison of the nodes' states at one index, and what follows from their digests. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use pushrail_machine::digest::Digest;
+use pushrail_model::ids::{LogIndex, NodeId};
+
+/// One comparison, as one node knows it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Comparison {
+    /// The entry at which the states are compared.
+    pub index: LogIndex,
+    /// The voters at that entry.
+    pub voters: BTreeSet<NodeId>,
+    /// All members at that entry, each with its digest once that is known.
+    pub digests: BTreeMap<NodeId, Option<Digest>>,
+    /// Whether this node waits for no more digests.
+    pub finished: bool,
+}
+
+/// The result of a comparison.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    /// Digests are still being computed.
+    Running,
+    /// All members have the same digest.
+    Agreed,
+    /// No digests differ, but some member gave none.
+    Incomplete,
+    /// Some member differs from an agreeing majority, and stops.
+    Diverged,
+    /// Digests differ, and no majority agrees: all go on.
+    NoMajority,
+}
+
+impl Comparison {
+    /// The result so far.
+    pub fn outcome(&self) -> Outcome {
+        match (self.has_mismatch(), self.majority()) {
+            (true, Some(_)) => Outcome::Diverged,
+            _ if !self.finished => Outcome::Running,
+            (true, None) => Outcome::NoMajority,
+            (false, _) if self.digests.values().all(Option::is_some) => Outcome::Agreed,
+            (false, _) => Outcome::Incomplete,
+        }
+    }
+
+    /// Whether this member differs from an agreeing majority.
+    pub fn differs(&self, node: NodeId) -> bool {
+        self.digest(node)
+            .zip(self.majority())
+            .is_some_and(|(own, agreed)| own != agreed)
+    }
+
+    pub(crate) fn digest(&self, node: NodeId) -> Option<Digest> {
+        self.digests.get(&node).copied().flatten()
+    }
+
+    /// The digest that more than half of all voters have, silent ones counted.
+    pub(crate) fn majority(&self) -> Option<Digest> {
+        let votes = || self.voters.iter().filter_map(|voter| self.digest(*voter));
+        votes().find(|digest| votes().filter(|other| other == digest).count() > self.voters.len() / 2)
+    }
+
+    pub(crate) fn has_mismatch(&self) -> bool {
+        self.digests.values().flatten().collect::<BTreeSet<_>>().len() > 1
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_majority_of_all_voters_stops_a_node() {
+        // Node 4 does not vote; 0 is no digest.
+        for (digests, outcome, stopped) in [
+            ([7, 7, 7, 7], Outcome::Agreed, None),
+            ([7, 7, 0, 7], Outcome::Incomplete, None),
+            ([7, 8, 7, 0], Outcome::Diverged, Some(2)),
+            ([7, 7, 7, 8], Outcome::Diverged, Some(4)),
+            ([7, 8, 0, 7], Outcome::NoMajority, None),
+            ([7, 8, 9, 7], Outcome::NoMajority, None),
+        ] {
+            let digests = digests.map(|digest| (digest > 0).then_some(Digest(digest)));
+            let comparison = Comparison {
+                index: LogIndex(1),
+                voters: (1..=3).map(NodeId).collect(),
+                digests: (1..).map(NodeId).zip(digests).collect(),
+                finished: true,
+            };
+
+            assert_eq!(comparison.outcome(), outcome);
+            assert_eq!((1..=4).find(|node| comparison.differs(NodeId(*node))), stopped);
+        }
+    }
+}

@@ -1,0 +1,36 @@
+//! `VerifyState`: notes the entry at which the nodes compare their states. Each node computes its digest outside `apply`.
+
+use pushrail_model::response::Response;
+
+use crate::codec::wire::Wire;
+use crate::codec::{DecodeError, proto};
+use crate::context::Context;
+use crate::keys::VerificationKey;
+use crate::store::StoreError;
+use crate::tables;
+use crate::tables::cluster::Verification;
+
+/// Has the nodes compare their states as this entry leaves them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct VerifyState;
+
+impl Wire for VerifyState {
+    type Message = proto::VerifyState;
+
+    fn to_wire(&self) -> proto::VerifyState {
+        proto::VerifyState {}
+    }
+
+    fn from_wire(_: proto::VerifyState) -> Result<Self, DecodeError> {
+        Ok(Self)
+    }
+}
+
+pub(super) fn handle(context: &mut Context<'_, '_>, _: &VerifyState) -> Result<Response, StoreError> {
+    let row = Verification {
+        index: context.index,
+        at: context.now,
+    };
+    tables::put(context.txn, &VerificationKey {}, &row);
+    Ok(Response::Done)
+}

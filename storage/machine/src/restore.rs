@@ -1,0 +1,85 @@
+//! Turns the state of one cluster into the first state of a new one, which waits for `ResumeCluster`.
+//!
+//! Invariant: until then no node owns a shard, so none starts an attempt, and all retry windows stand still.
+
+use pushrail_model::format::SECOND;
+use pushrail_model::ids::{Epoch, LogIndex, NodeId};
+use pushrail_model::shard::Ownership;
+
+use crate::command::Entry;
+use crate::context::Context;
+use crate::keys::{ClusterKey, DestinationKey, Key, MemberKey, RestoredKey, SessionBatchKey, SessionKey};
+use crate::query::{self, ClusterRow, Restored};
+use crate::store::{KeyRange, StoreError};
+use crate::txn::Txn;
+use crate::{format, id_offset, tables};
+
+/// Owns the shards of a restored cluster. No member has this number, and the rows keep their epochs.
+pub const NOBODY: NodeId = NodeId(0);
+
+/// Makes the state of `source` that of the new `cluster`, as the entry at `term` and `index`.
+pub fn restore(
+    txn: &mut Txn<'_>,
+    source: ClusterRow,
+    cluster: u128,
+    term: u64,
+    index: LogIndex,
+) -> Result<(), StoreError> {
+    let data_time = query::clock(txn)?;
+    // The hash key stays: idempotency keys are found by it.
+    tables::put(txn, &ClusterKey {}, &ClusterRow { cluster, ..source });
+    tables::put(
+        txn,
+        &RestoredKey {},
+        &Restored {
+            source: source.cluster,
+            data_time,
+        },
+    );
+    // The new nodes may have the numbers of the old ones.
+    for node in query::members::wishes(txn)?.into_keys() {
+        tables::delete(txn, &MemberKey { node });
+    }
+    clear::<SessionKey>(txn)?;
+    clear::<SessionBatchKey>(txn)?;
+
+    let entry = Entry {
+        index,
+        term,
+        time: data_time,
+        batches: Vec::new(),
+    };
+    let present = format::present(txn)?;
+    let id_offset = id_offset::at(txn, term, index, data_time)?;
+    let mut context = Context::new(txn, &entry, data_time, id_offset, present);
+    context.tick();
+    // The first format would give the ids again that the source gave after this state.
+    format::raise(&mut context, SECOND)?;
+    for (shard, ownership) in query::assignment::all(context.txn)? {
+        let unowned = Ownership {
+            owner: NOBODY,
+            epoch: Epoch(ownership.epoch.0 + 1),
+            moving_to: None,
+        };
+        context.put_ownership(shard, &unowned);
+    }
+    for (key, mut destination) in
+        tables::rows::<DestinationKey>(context.txn, KeyRange::prefix(&[]), usize::MAX)?
+    {
+        destination.held_since.get_or_insert(data_time);
+        context.put_destination(key.partition, key.tenant, &destination);
+    }
+    context.finish().map(drop)
+}
+
+fn clear<K: Key>(txn: &mut Txn<'_>) -> Result<(), StoreError> {
+    let mut keys: Vec<K> = Vec::new();
+    tables::scan_keys(txn, KeyRange::prefix(&[]), |key| {
+        keys.push(key);
+        Ok(tables::more(true))
+    })?;
+    for key in &keys {
+        tables::delete(txn, key);
+    }
+    Ok(())
+}
