@@ -3,8 +3,10 @@
 use std::path::PathBuf;
 use std::process::{Command, Output};
 
+use harness::cluster::Cluster;
 use harness::eventually::eventually;
 use harness::process::pushrail;
+use serde_json::Value;
 
 use crate::world::{SOON, World};
 
@@ -15,9 +17,14 @@ pub(crate) struct Terminal {
 
 impl Terminal {
     pub(crate) fn of(world: &mut World) -> Self {
+        Self::at(&mut world.cluster, 1)
+    }
+
+    /// Asks one node of a cluster.
+    pub(crate) fn at(cluster: &mut Cluster, node: u64) -> Self {
         Self {
-            home: world.cluster.directory(),
-            servers: world.cluster.node(1).client_address().to_string(),
+            home: cluster.directory(),
+            servers: cluster.node(node).client_address().to_string(),
         }
     }
 
@@ -54,6 +61,28 @@ impl Terminal {
         String::from_utf8(output.stderr).unwrap()
     }
 
+    /// What a command prints as JSON that succeeds.
+    pub(crate) fn json(&self, line: &str) -> Value {
+        serde_json::from_str(&self.runs(&format!("{line} -o json"))).unwrap()
+    }
+
+    /// All that a line prints that ends with this code.
+    pub(crate) fn exits(&self, code: i32, line: &str) -> String {
+        let output = self.output(line);
+        assert_eq!(output.status.code(), Some(code), "`{line}`: {output:?}");
+        String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+    }
+
+    /// Repeats a line until it prints these words, and returns all that it printed.
+    pub(crate) async fn says(&self, line: &str, words: &str) -> String {
+        eventually(words, SOON, || async {
+            let output = self.output(line);
+            let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+            if text.contains(words) { Ok(text) } else { Err(text) }
+        })
+        .await
+    }
+
     /// Publishes an event of the type `hook.made`; returns its id.
     pub(crate) fn publish(&self, payload: &str) -> String {
         self.runs(&format!(
@@ -63,17 +92,10 @@ impl Terminal {
 
     /// Waits until an event's story has these words, and returns it.
     pub(crate) async fn story_says(&self, event: &str, words: &str) -> String {
-        eventually(words, SOON, || async {
-            let story = self.output(&format!(
-                "pushrail events explain {event} --consistency linearizable"
-            ));
-            let story = String::from_utf8([story.stdout, story.stderr].concat()).unwrap();
-            if story.contains(words) {
-                Ok(story)
-            } else {
-                Err(story)
-            }
-        })
+        self.says(
+            &format!("pushrail events explain {event} --consistency linearizable"),
+            words,
+        )
         .await
     }
 }

@@ -9,6 +9,7 @@ use harness::audit::{Audit, Endpoint, audit, settled};
 use harness::behaviour::Behaviour;
 use harness::cluster::{Cluster, Shape};
 use harness::eventually::eventually;
+use harness::http;
 use harness::load::{Acknowledged, Plan};
 use harness::receiver::Receiver;
 
@@ -145,4 +146,19 @@ impl World {
         settled(api, &self.endpoints, SOON).await.unwrap();
         audit(api, acknowledged, &self.endpoints).await
     }
+}
+
+/// Waits until a metric without labels is above zero on a node.
+pub(crate) async fn metric_rises(cluster: &mut Cluster, node: u64, name: &str) {
+    let address = cluster.node(node).http_address();
+    eventually(name, SOON, || async {
+        let (_, page) = http::get(address, "/metrics").await?;
+        let value = page
+            .lines()
+            .find_map(|line| line.strip_prefix(name)?.trim().parse::<f64>().ok());
+        (value > Some(0.0))
+            .then_some(())
+            .ok_or_else(|| format!("{value:?}"))
+    })
+    .await;
 }

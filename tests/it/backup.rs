@@ -1,0 +1,113 @@
+//! Backups: whole, cheap when repeated, verified, and never written over something else.
+
+use harness::api_client::{event, incompressible};
+use harness::behaviour::Behaviour;
+use harness::cluster::{Cluster, Shape};
+use harness::process::pushrail;
+use harness::released::program;
+
+use crate::doctor::damage_largest;
+use crate::restore::{restore_line, start_restored};
+use crate::terminal::{Terminal, has};
+use crate::world::{SOON, World, metric_rises};
+
+const BACKUP: &str = "pushrail cluster backup --to backup";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_repeated_backup_fetches_what_has_changed_or_is_damaged_and_a_restore_refuses_damage() {
+    let mut cluster = Cluster::start(Shape::three().nodes(1)).await;
+    let (terminal, api) = (Terminal::at(&mut cluster, 1), cluster.api(1));
+    api.create_tenant("acme").await.unwrap();
+    for number in 0..20 {
+        api.publish(event("acme", "a", incompressible(number, 200_000)))
+            .await
+            .unwrap();
+    }
+
+    let first = terminal.json(BACKUP);
+    terminal.publish("{}");
+    let second = terminal.json(BACKUP);
+
+    assert!(first["fetched_bytes"].as_u64() > Some(4_000_000), "{first}");
+    assert!(second["fetched_bytes"].as_u64() < Some(400_000), "{second}");
+    assert!(second["index"].as_u64() > first["index"].as_u64());
+    assert_eq!(
+        terminal.runs("ls backup/files | wc -l"),
+        second["files"].to_string()
+    );
+    terminal
+        .says("echo left: $(ls node-1/snapshots | wc -l)", "left: 0")
+        .await;
+    metric_rises(&mut cluster, 1, "pushrail_backup_timestamp_seconds").await;
+
+    let name = damage_largest(&terminal.home.join("backup/files"));
+    let restore = "pushrail cluster restore --from backup --data-dir new --member 1=a:1,a:2,a:3";
+    has(&terminal.exits(1, "pushrail doctor --data-dir backup"), &name);
+    has(&terminal.exits(1, restore), &name);
+    terminal.runs(BACKUP);
+    terminal.runs("pushrail doctor --data-dir backup");
+    terminal.runs(restore);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn neither_backup_nor_restore_writes_over_anything_else() {
+    let mut cluster = Cluster::start(Shape::three().nodes(1)).await;
+    let other = Cluster::start(Shape::three().nodes(1)).await;
+    let terminal = Terminal::at(&mut cluster, 1);
+    terminal.runs(BACKUP);
+    let restore = "pushrail cluster restore --member 1=a:1,a:2,a:3";
+
+    for (line, words) in [
+        (
+            format!("{BACKUP} --server {}", other.addresses(1).client),
+            "holds a backup of cluster",
+        ),
+        (format!("flock backup/backup.lock {BACKUP}"), "another process"),
+        ("pushrail cluster backup --to node-1".to_owned(), "and no backup"),
+        (
+            format!("{restore} --from backup --data-dir node-1"),
+            "name an empty directory",
+        ),
+        (
+            format!("{restore} --from node-1 --data-dir new"),
+            "another process",
+        ),
+    ] {
+        has(&terminal.exits(5, &line), words);
+    }
+
+    terminal.runs("pushrail doctor --data-dir backup");
+    cluster.check();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cluster_of_the_first_release_is_backed_up_through_its_first_new_node() {
+    let aside = tempfile::tempdir().unwrap();
+    let Some(old) = program("2d739e8", aside.path()) else {
+        return;
+    };
+    let mut world = World::of(Shape::three().program(&old)).await;
+    let hook = world.webhook("acme", "hook", Behaviour::default()).await;
+    world.api().pause("acme", "hook").await.unwrap();
+    world.cluster.node(1).terminate(SOON).await;
+    world.cluster.node(1).run_with(&pushrail());
+    world.cluster.restart(1);
+    world.cluster.ready().await;
+    let live = Terminal::of(&mut world);
+    let before = live.publish("1");
+
+    assert_eq!(live.json(BACKUP)["format"], 1);
+    has(&live.exits(5, "pushrail cluster verify"), "needs format 2");
+    let after = live.publish("2");
+    world.cluster.check();
+    let mut restored = Cluster::unformed(Shape::three().nodes(1)).await;
+    live.runs(&restore_line(&mut restored, "backup"));
+    let terminal = start_restored(&mut restored).await;
+    terminal.runs("pushrail cluster resume --yes");
+    restored.ready().await;
+    terminal.runs("pushrail destinations resume hook");
+
+    assert!(world.arrived(&hook, 1).await.contains_key(&before));
+    assert!(terminal.publish("3") > after);
+    assert_eq!(terminal.json("pushrail cluster status")["format"], 2);
+}

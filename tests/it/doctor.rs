@@ -1,0 +1,60 @@
+//! `pushrail doctor` says what is wrong with a cluster or a directory, and changes nothing.
+
+use std::fs;
+use std::path::Path;
+
+use harness::cluster::Cluster;
+
+use crate::replicas::state_of;
+use crate::terminal::{Terminal, has};
+use crate::world::SOON;
+
+/// Flips a bit in the largest file of data in `dir`; returns its name.
+pub(crate) fn damage_largest(dir: &Path) -> String {
+    let names = fs::read_dir(dir)
+        .unwrap()
+        .map(|entry| entry.unwrap().file_name().into_string().unwrap());
+    let of_data = names.filter(|name| !name.starts_with(char::is_uppercase));
+    let name = of_data
+        .max_by_key(|name| fs::metadata(dir.join(name)).unwrap().len())
+        .unwrap();
+    let mut bytes = fs::read(dir.join(&name)).unwrap();
+    bytes[200] ^= 1;
+    fs::write(dir.join(&name), bytes).unwrap();
+    name
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_doctor_names_silent_nodes_a_lost_majority_and_damaged_files() {
+    let mut cluster = Cluster::three().await;
+    let terminal = Terminal::at(&mut cluster, 1);
+    assert_eq!(terminal.json("pushrail doctor")["healthy"], true);
+    has(
+        &terminal.exits(1, "pushrail doctor --data-dir node-3"),
+        "another process",
+    );
+
+    cluster.node(3).terminate(SOON).await;
+    has(
+        &terminal.says("pushrail doctor", "node 3 is silent").await,
+        "cluster replace 3",
+    );
+    cluster.kill(2);
+    has(
+        &terminal.says("pushrail doctor", "no leader has a majority").await,
+        "cluster restore",
+    );
+
+    let sums = "find node-2 node-3 -type f | sort | xargs cksum";
+    let before = terminal.runs(sums);
+    for node in [2, 3] {
+        let report = terminal.json(&format!("pushrail doctor --data-dir node-{node}"));
+        assert!(report["facts"]["log_index"].as_u64() > Some(0), "{report}");
+    }
+    assert_eq!(terminal.runs(sums), before);
+    let dir = cluster.node(3).data_dir();
+    let damaged = [dir.join("log"), state_of(&dir)].map(|part| damage_largest(&part));
+    let report = terminal.exits(1, "pushrail doctor --data-dir node-3");
+    damaged.iter().for_each(|name| has(&report, name));
+    has(&report, "start the node on an empty one");
+}

@@ -1,0 +1,45 @@
+//! A node tells systemd when it is ready, without a leader, and when it stops.
+
+use std::os::linux::net::SocketAddrExt as _;
+use std::os::unix::net::{SocketAddr, UnixDatagram};
+
+use harness::http;
+use harness::node::Node;
+use harness::process::{Outlives, Process, Signal, pushrail};
+
+use crate::world::SOON;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_without_a_cluster_says_that_it_is_ready_and_that_it_stops() {
+    let directory = tempfile::tempdir().unwrap();
+    let node = Node::new(1, directory.path(), &[]);
+    let path = directory.path().join("notify").display().to_string();
+    for (name, address) in [
+        (path.clone(), SocketAddr::from_pathname(&path)),
+        (format!("@{path}"), SocketAddr::from_abstract_name(&path)),
+    ] {
+        let socket = UnixDatagram::bind_addr(&address.unwrap()).unwrap();
+        socket.set_read_timeout(Some(SOON)).unwrap();
+        let next = || {
+            let mut message = [0; 64];
+            let length = socket.recv(&mut message).unwrap();
+            message[..length].to_vec()
+        };
+        let environment = [("NOTIFY_SOCKET".to_owned(), name)];
+
+        let mut process = Process::spawn_in(
+            &environment,
+            &pushrail(),
+            &node.args(),
+            Outlives::Nothing,
+            &node.log(),
+        )
+        .unwrap();
+
+        assert_eq!(next(), b"READY=1");
+        assert_eq!(http::get(node.http_address(), "/healthz").await.unwrap().0, 200);
+        process.signal(Signal::Term);
+        assert_eq!(next(), b"STOPPING=1");
+        assert!(process.end(SOON).await.unwrap().success());
+    }
+}
