@@ -1,4 +1,4 @@
-//! The disk reserve, on small file systems that really fill up.
+//! The disk reserve, and small file systems that really fill up.
 
 use std::fs;
 use std::io::Write as _;
@@ -10,6 +10,7 @@ use harness::api_client::{event, incompressible};
 use harness::behaviour::Behaviour;
 use harness::cluster::{Cluster, Shape};
 use harness::eventually::eventually;
+use harness::http;
 use harness::process::{Outlives, Process};
 use harness::receiver::Receiver;
 use pushrail_api::{Accepted, failure};
@@ -50,6 +51,11 @@ async fn publishes_are_refused_only_where_the_nodes_with_room_are_no_majority() 
         assert_eq!(failure::reason(&refused).as_deref(), Some("DISK_RESERVE"));
         assert_eq!(failure::accepted(&refused), Some(Accepted::No));
     }
+    let (_, page) = http::get(world.cluster.node(3).http_address(), "/console/cluster")
+        .await
+        .unwrap();
+    has(&page, "Disk free");
+    has(&page, "disk nearly full");
     world.api().resume("acme", "hook").await.unwrap();
     world.arrived(&hook, 2).await;
 }

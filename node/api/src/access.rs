@@ -111,7 +111,7 @@ mod tests {
             .filter(|(_, method)| method.access == Access::Unspecified)
             .map(|(path, _)| path.as_str())
             .filter(|path| {
-                !["Cluster/", "Nodes/", "ApiKeys/"]
+                !["Cluster/", "Nodes/", "ApiKeys/", "Maintenance/"]
                     .iter()
                     .any(|own| path.contains(own))
             })

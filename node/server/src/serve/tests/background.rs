@@ -34,7 +34,7 @@ async fn a_node_has_failed_when_one_of_its_background_tasks_has_ended() {
         seen.push(failure.why);
         running.stop().await;
     }
-    assert_eq!(seen.len(), 10, "{seen:?}");
+    assert_eq!(seen.len(), 11, "{seen:?}");
     assert!(
         seen.contains(&"upkeep ended: it was dropped".to_owned()),
         "{seen:?}"

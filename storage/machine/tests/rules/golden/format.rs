@@ -5,6 +5,9 @@ use pushrail_machine::command::{
     ChangeMembers, Command, InitCluster, MemberChange, PutApiKey, RaiseFormat, RecordDenied, RemoveApiKey,
     ResumeCluster, VerifyState,
 };
+use pushrail_machine::digest::digest;
+use pushrail_machine::memory::MemoryStore;
+use pushrail_machine::store::{Change, Changes, Table};
 use pushrail_model::api_key::{ApiKey, Denied, Role};
 use pushrail_model::change::Actor;
 use pushrail_model::format;
@@ -149,4 +152,20 @@ fn commands_of_maintenance_are_written_as_they_were() {
 
         assert_eq!(decode_batch(kept).unwrap(), batch);
     }
+}
+
+/// Backups name their digest, and nodes of two versions compare theirs. Later tables come after these forty.
+#[test]
+fn the_digest_of_a_state_stays_as_it_was() {
+    let rows = Table::ALL.into_iter().take(40).map(|table| Change::Put {
+        table,
+        key: format!("{table:?}").into(),
+        value: "value".into(),
+    });
+    let mut store = MemoryStore::default();
+    store.commit(&Changes(rows.collect()));
+
+    let found = digest(&store).unwrap().0.to_be_bytes();
+
+    assert_eq!(golden("digest.bin", &found), found[..]);
 }
