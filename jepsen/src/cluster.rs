@@ -151,6 +151,11 @@ impl Cluster {
         &self.around.network
     }
 
+    /// What all nodes share.
+    pub fn surroundings(&self) -> &Surroundings {
+        &self.around
+    }
+
     /// The programs that nodes run.
     pub fn programs(&self) -> &[PathBuf] {
         &self.programs

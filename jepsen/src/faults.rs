@@ -21,7 +21,11 @@ mod partition;
 mod power;
 mod receivers;
 mod restart;
+mod rolling;
 mod stop;
+
+/// Longer than a node takes to stop.
+const STOPS_WITHIN: Duration = Duration::from_secs(40);
 
 /// Why no more faults can be made after one.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -64,6 +68,7 @@ pub fn all() -> Vec<Arc<dyn Fault>> {
         Arc::new(members::Members),
         Arc::new(receivers::Receivers),
         Arc::new(restart::Restart),
+        Arc::new(rolling::Rolling),
     ]
 }
 

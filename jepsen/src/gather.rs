@@ -246,7 +246,8 @@ impl Reading<'_> {
     }
 }
 
-fn linearizable() -> v1::Consistency {
+/// A read that sees all that was acknowledged before it.
+pub(crate) fn linearizable() -> v1::Consistency {
     v1::Consistency {
         level: Some(v1::consistency::Level::Linearizable(
             v1::consistency::Linearizable {},

@@ -1,6 +1,7 @@
 //! What happened in a run, as the file `history.jsonl` holds it: one JSON object a line. Times are microseconds since the
 //! run began, by the clock of the machine.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader};
 use std::path::Path;
@@ -12,6 +13,9 @@ pub type Micros = u64;
 
 /// The file of a run's directory.
 pub const FILE: &str = "history.jsonl";
+
+/// The sender of whatever a restored cluster sends. No member has this number.
+pub const RESTORED_NODE: u64 = 1_000_000;
 
 /// A history cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -58,6 +62,8 @@ pub enum Record {
     Order(Order),
     /// A read.
     Read(Read),
+    /// A backup that was restored beside the live cluster.
+    Restore(Restore),
     /// A fault, from its beginning to its end.
     Fault(Fault),
     /// A node was seen to lead from here on.
@@ -288,6 +294,36 @@ pub enum Saw {
     Nothing(String),
 }
 
+/// A backup that was restored beside the live cluster.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Restore {
+    /// When the newest backup that succeeded began.
+    pub backup_began: Micros,
+    /// What the restored cluster held.
+    pub found: Result<Restored, NotRestored>,
+}
+
+/// What a restored cluster held.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Restored {
+    /// The hash of each event's payload, by the event's id.
+    pub events: BTreeMap<String, String>,
+    /// Deliveries that it would send if it were resumed.
+    pub waiting: usize,
+}
+
+/// Why no restored cluster was read.
+#[derive(Clone, Debug, Serialize, Deserialize, thiserror::Error)]
+#[serde(rename_all = "snake_case")]
+pub enum NotRestored {
+    /// A command failed, or the restored node ended.
+    #[error("{0}")]
+    Failed(String),
+    /// The machine was too slow, or there was no backup.
+    #[error("{0}")]
+    Unknown(String),
+}
+
 /// A fault, from its beginning to its end.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Fault {
@@ -451,6 +487,8 @@ pub struct History {
     pub orders: Vec<Order>,
     /// Reads.
     pub reads: Vec<Read>,
+    /// Backups that were restored.
+    pub restores: Vec<Restore>,
     /// Faults.
     pub faults: Vec<Fault>,
     /// Who led from when on.
@@ -532,6 +570,7 @@ impl History {
             Record::Arrival(arrival) => self.arrivals.push(arrival),
             Record::Order(order) => self.orders.push(order),
             Record::Read(read) => self.reads.push(read),
+            Record::Restore(restore) => self.restores.push(restore),
             Record::Fault(fault) => self.faults.push(fault),
             Record::Leader(leader) => self.leaders.push(leader),
             Record::Life(life) => self.lives.push(life),

@@ -9,6 +9,7 @@ pub mod callers;
 pub mod chance;
 pub mod cli;
 pub mod cluster;
+mod drill;
 pub mod eventually;
 pub mod faults;
 pub mod gather;

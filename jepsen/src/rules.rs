@@ -11,6 +11,7 @@ mod reads;
 mod records;
 mod repeats;
 mod rest;
+mod restored;
 mod together;
 
 #[cfg(test)]
@@ -37,6 +38,7 @@ pub fn all() -> Vec<Box<dyn Rule>> {
         Box::new(paused::Paused),
         Box::new(reads::Reads),
         Box::new(repeats::Repeats),
+        Box::new(restored::Restores),
         Box::new(rest::Rest),
     ]
 }

@@ -9,6 +9,7 @@ use tokio_util::sync::CancellationToken;
 use crate::chance::Chance;
 use crate::world::World;
 
+mod backups;
 mod letters;
 mod publish;
 mod reads;
@@ -36,5 +37,6 @@ pub fn all() -> Vec<Arc<dyn Workload>> {
         Arc::new(settings::Settings),
         Arc::new(letters::Letters),
         Arc::new(reads::Reads),
+        Arc::new(backups::Backups),
     ]
 }

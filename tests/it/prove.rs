@@ -1,10 +1,14 @@
 //! Runs the failure suite for a minute: every promise is kept. With deliberate bugs, it finds each.
 
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 
 use harness::process::{beside, pushrail};
+
+/// Backups find none of the deliberate bugs, and would slow their search.
+const WITHOUT_BACKUPS: &str = "--workload=publish,settings,letters,reads";
 
 /// Runs `pushrail-jepsen run` on this binary; its history stays where it failed.
 fn run(binary: &Path, args: &[&str], environment: &[(&str, &str)]) -> (Output, tempfile::TempDir) {
@@ -20,11 +24,18 @@ fn run(binary: &Path, args: &[&str], environment: &[(&str, &str)]) -> (Output, t
 /// At a pace that nodes keep which were built without optimisation, beside another test.
 #[test]
 fn a_minute_of_faults_breaks_no_promise() {
-    let (output, out) = run(
-        &pushrail(),
-        &["--time", "60s", "--rate", "100", "--seed", "8526"],
-        &[],
-    );
+    // A rolling restart would take the time of three others.
+    let faults = "--fault=kill,stop,partition,delay,clock,disk,power,damage,members,receivers,restart";
+    is_valid(&[faults, "--time=60s", "--rate=100", "--seed=8526"]);
+}
+
+#[test]
+fn a_rolling_restart_of_five_nodes_breaks_no_promise() {
+    is_valid(&["--nodes=5", "--fault=rolling", "--time=5s", "--rate=50"]);
+}
+
+fn is_valid(args: &[&str]) {
+    let (output, out) = run(&pushrail(), args, &[]);
 
     let (said, progress) = (
         String::from_utf8_lossy(&output.stdout),
@@ -38,6 +49,30 @@ fn a_minute_of_faults_breaks_no_promise() {
         );
     }
     assert!(said.contains("valid: every promise was kept"), "{said}");
+    assert!(said.contains("kept    A restored backup"), "{said}");
+}
+
+/// A script stands in for `pushrail`: it resumes where it should show a preview.
+#[test]
+fn a_restored_cluster_that_sends_is_found() {
+    let directory = tempfile::tempdir().unwrap();
+    let script = directory.path().join("pushrail");
+    let text = r#"#!/bin/bash
+        exec "$REAL" "${@/#--dry-run/--yes}""#;
+    std::fs::write(&script, text).unwrap();
+    std::fs::set_permissions(&script, std::fs::Permissions::from_mode(0o755)).unwrap();
+
+    let args = [
+        "--fault=none",
+        "--workload=publish,backups",
+        "--time=5s",
+        "--rate=100",
+    ];
+    let (output, _out) = run(&script, &args, &[("REAL", pushrail().to_str().unwrap())]);
+
+    let judged = String::from_utf8_lossy(&output.stdout);
+    assert_eq!(output.status.code(), Some(1), "{judged}");
+    assert!(judged.contains("a restored cluster sent"), "{judged}");
 }
 
 /// Has the suite find a deliberate bug of `pushrail-faulty`, with faults that bring it to light, and say one of these of
@@ -48,7 +83,7 @@ fn finds(bug: &str, faults: &str, time: &str, said: &[&str]) {
     let (output, _out) = run(
         &faulty,
         // This seed cuts off each of the nodes, and leaders.
-        &["--fault", faults, "--time", time, "--seed", "2"],
+        &["--fault", faults, "--time", time, "--seed=2", WITHOUT_BACKUPS],
         &[("FAULTY", bug)],
     );
 

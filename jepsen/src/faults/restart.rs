@@ -1,16 +1,11 @@
 //! Nodes that are stopped in order and started again: on another version of the program, where one is given.
 
-use std::time::Duration;
-
 use async_trait::async_trait;
 
 use crate::chance::Chance;
 use crate::cluster::Target;
-use crate::faults::{Broken, Fault, Struck, broken, hold};
+use crate::faults::{Broken, Fault, STOPS_WITHIN, Struck, broken, hold};
 use crate::world::World;
-
-/// Longer than a node takes to stop.
-const STOPS_WITHIN: Duration = Duration::from_secs(40);
 
 /// SIGTERM, and a new start.
 pub(super) struct Restart;
