@@ -1,0 +1,39 @@
+# Holds the volume of a stopped node and the backups, for `pushrail cluster restore` and `pushrail doctor --data-dir`.
+apiVersion: v1
+kind: Pod
+metadata:
+  name: maintenance
+  namespace: pushrail
+spec:
+  terminationGracePeriodSeconds: 1
+  enableServiceLinks: false
+  automountServiceAccountToken: false
+  securityContext:
+    runAsNonRoot: true
+    runAsUser: 7400
+    runAsGroup: 7400
+    fsGroup: 7400
+    fsGroupChangePolicy: OnRootMismatch
+    seccompProfile: {type: RuntimeDefault}
+  containers:
+    - name: pushrail
+      image: registry.example.com/pushrail:0.1.0
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities: {drop: [ALL]}
+      command: [sleep, infinity]
+      volumeMounts:
+        - {name: data, mountPath: /var/lib/pushrail}
+        - {name: backups, mountPath: /backups}
+        - {name: secrets, mountPath: /etc/pushrail/secrets, readOnly: true}
+        - {name: tmp, mountPath: /tmp}
+  volumes:
+    - name: tmp
+      emptyDir: {}
+    - name: data
+      persistentVolumeClaim: {claimName: data-pushrail-1}
+    - name: backups
+      persistentVolumeClaim: {claimName: backups}
+    - name: secrets
+      secret: {secretName: pushrail, defaultMode: 0440}

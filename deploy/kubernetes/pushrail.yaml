@@ -1,0 +1,140 @@
+# Three nodes, with TLS, API keys and sealed credentials, for Kubernetes 1.32 or later. README.md has the commands.
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: pushrail
+  namespace: pushrail
+spec:
+  serviceName: pushrail-nodes
+  replicas: 3
+  # The pod pushrail-1 is node 1.
+  ordinals: {start: 1}
+  # No node is ready without a majority, so they start together. Updates still go one by one.
+  podManagementPolicy: Parallel
+  minReadySeconds: 10
+  persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
+  selector:
+    matchLabels: {app.kubernetes.io/name: pushrail}
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: pushrail}
+    spec:
+      # Keeps variables such as PUSHRAIL_PORT out of the node's configuration.
+      enableServiceLinks: false
+      automountServiceAccountToken: false
+      # Longer than preStop and shutdown.limit together.
+      terminationGracePeriodSeconds: 45
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 7400
+        runAsGroup: 7400
+        fsGroup: 7400
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {app.kubernetes.io/name: pushrail}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app.kubernetes.io/name: pushrail}
+      containers:
+        - name: pushrail
+          image: registry.example.com/pushrail:0.1.0
+          args: [serve]
+          env:
+            - name: PUSHRAIL_NODE_ID
+              valueFrom:
+                fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}
+            # For `kubectl exec pushrail-1 -- pushrail …`.
+            - {name: PUSHRAIL_SERVER, value: "https://localhost:7400"}
+            - {name: PUSHRAIL_CA_FILE, value: /etc/pushrail/secrets/ca.crt}
+            - {name: PUSHRAIL_API_KEY_FILE, value: /etc/pushrail/secrets/first-key}
+          ports:
+            - {name: grpc, containerPort: 7400}
+            - {name: peer, containerPort: 7401}
+            - {name: https, containerPort: 7402}
+          # A start reads the whole log.
+          startupProbe:
+            httpGet: {path: /healthz, port: https, scheme: HTTPS}
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 120
+          # Passes without a majority, too: a restart brings none.
+          livenessProbe:
+            httpGet: {path: /healthz, port: https, scheme: HTTPS}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: /readyz, port: https, scheme: HTTPS}
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 3
+          lifecycle:
+            # Until the Service sends no new callers here.
+            preStop:
+              sleep: {seconds: 5}
+          resources:
+            requests: {cpu: "1", memory: 1Gi}
+            limits: {memory: 4Gi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/pushrail}
+            - {name: secrets, mountPath: /etc/pushrail/secrets, readOnly: true}
+      volumes:
+        - name: secrets
+          secret: {secretName: pushrail, defaultMode: 0440}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 100Gi}
+---
+# Gives each node a stable name, such as pushrail-1.pushrail-nodes.
+apiVersion: v1
+kind: Service
+metadata:
+  name: pushrail-nodes
+  namespace: pushrail
+spec:
+  clusterIP: None
+  # Nodes must find each other to become ready.
+  publishNotReadyAddresses: true
+  selector: {app.kubernetes.io/name: pushrail}
+  ports:
+    - {name: grpc, port: 7400, targetPort: grpc}
+    - {name: peer, port: 7401, targetPort: peer}
+    - {name: https, port: 7402, targetPort: https}
+---
+# For callers: the nodes that are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: pushrail
+  namespace: pushrail
+spec:
+  selector: {app.kubernetes.io/name: pushrail}
+  ports:
+    - {name: grpc, port: 7400, targetPort: grpc}
+    - {name: https, port: 7402, targetPort: https}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: pushrail
+  namespace: pushrail
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app.kubernetes.io/name: pushrail}
