@@ -26,6 +26,8 @@ fn judged(cargo: &str, rustup: &str) -> Output {
         "destinations/run",
         "console/lint",
         "console/run",
+        "deploy/lint",
+        "deploy/run",
     ] {
         program(house.path().join("tests").join(script), "");
     }

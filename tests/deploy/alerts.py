@@ -1,0 +1,85 @@
+"""Each alert fires on series that call for it, is quiet on sound ones, and names a section of the runbook."""
+
+import json
+from typing import Any
+
+import yaml
+
+from commands import CACHE, DEPLOY, SCRATCH, Page, run, step
+
+FILE = DEPLOY / "monitoring/alerts.yml"
+# A value for each minute of two days, in promtool's notation.
+ZERO, ONE = "0x2880", "1x2880"
+# The series of a sound node.
+SOUND = {
+    "up": ONE,
+    "pushrail_raft_is_leader": ONE,
+    "pushrail_raft_leader_changes_total": "1x2870 4x9",
+    "pushrail_raft_applied_lag_entries": "20x2880",
+    'pushrail_clock_offset_seconds{node="1"}': "-0.1x2880",
+    'pushrail_publish_rejected_total{reason="QUOTA_EXCEEDED"}': "0+9x2880",
+    "pushrail_oldest_pending_age_seconds": ONE,
+    "pushrail_dead_letters": "5000+1x2880",
+    'pushrail_credentials{state="sealed"}': ONE,
+    'pushrail_raft_fsync_duration_seconds_bucket{le="0.1"}': "0+9x2880",
+    'pushrail_raft_fsync_duration_seconds_bucket{le="1"}': "0+9x2880",
+    'pushrail_raft_fsync_duration_seconds_bucket{le="+Inf"}': "0+9x2880",
+    "pushrail_disk_free_bytes": "9000-1x2880",
+    "pushrail_disk_reserve_bytes": "1000x2880",
+    "pushrail_disk_reserve_reached": ZERO,
+    "pushrail_state_mismatch": ZERO,
+    # A backup, and a restart after it.
+    "pushrail_backup_timestamp_seconds": "0x1999 120000x99 0x780",
+    "pushrail_awaits_resume": ZERO,
+    "pushrail_certificate_end_timestamp_seconds": "9000000x2880",
+}
+# What differs from that where an alert has to fire.
+TROUBLE = {
+    "NotScraped": {"up": "1x2000"},
+    "NodeDown": {"up": ZERO},
+    "MajorityDown": {"up": ZERO},
+    "NoLeader": {"pushrail_raft_is_leader": ZERO},
+    "LeaderChangesOften": {"pushrail_raft_leader_changes_total": "0+1x2880"},
+    "NodeBehind": {"pushrail_raft_applied_lag_entries": "5000x2880"},
+    "ClockWrong": {'pushrail_clock_offset_seconds{node="1"}': "-7x2880"},
+    "PublishesFail": {'pushrail_publish_rejected_total{reason="NODE_BUSY"}': "0+1x2880"},
+    "DeliveriesLate": {"pushrail_oldest_pending_age_seconds": "0+60x2880"},
+    "DeadLettersGrow": {"pushrail_dead_letters": "0+5x2880"},
+    "CredentialsLocked": {'pushrail_credentials{state="locked"}': ONE},
+    "DiskSlow": {'pushrail_raft_fsync_duration_seconds_bucket{le="0.1"}': ZERO},
+    "DiskFillsUp": {"pushrail_disk_free_bytes": "9000-2x2880"},
+    "DiskFull": {"pushrail_disk_free_bytes": "900x2880"},
+    "DiskReserveReached": {"pushrail_disk_reserve_reached": ONE},
+    "StatesDiffer": {"pushrail_state_mismatch": ONE},
+    "BackupOld": {"pushrail_backup_timestamp_seconds": "60x2880"},
+    "AwaitsResume": {"pushrail_awaits_resume": ONE},
+    "CertificateEnds": {"pushrail_certificate_end_timestamp_seconds": "900000x2880"},
+}
+
+
+def rules() -> list[Any]:
+    return yaml.safe_load(FILE.read_text())["groups"][0]["rules"]
+
+
+def test() -> None:
+    with step("alerts: each fires when it should"):
+        sections = {"runbook.md#" + title.lower().replace(" ", "-") for title in Page(DEPLOY / "runbook.md").blocks}
+        cases = [_case(SOUND, "ALERTS", [])]
+        for rule in rules():
+            assert rule["annotations"]["runbook"] in sections, rule
+            firing = f'count(ALERTS{{alertname="{rule["alert"]}", alertstate="firing"}})'
+            used = {name: values for name, values in SOUND.items() if name.partition("{")[0] in rule["expr"]}
+            cases.append(_case(used | TROUBLE[rule["alert"].removeprefix("Pushrail")], firing, [{"value": 1}]))
+        tests = SCRATCH / "alerts.json"
+        tests.write_text(json.dumps({"rule_files": [str(FILE)], "evaluation_interval": "1h", "tests": cases}))
+        run(CACHE / "prometheus/promtool", "check", "rules", "--lint-fatal", FILE)
+        run("env", f"TMPDIR={SCRATCH}", CACHE / "prometheus/promtool", "test", "rules", tests)
+
+
+def _case(series: dict[str, str], query: str, expected: list[Any]) -> Any:
+    given = [
+        {"series": (name if "{" in name else name + "{}").replace("{", '{job="pushrail",'), "values": values}
+        for name, values in series.items()
+    ]
+    check = {"expr": query, "eval_time": "48h", "exp_samples": [{"labels": "{}"} | one for one in expected]}
+    return {"interval": "1m", "input_series": given, "promql_expr_test": [check]}

@@ -1,0 +1,88 @@
+"""Stands in for a container engine: builds the Dockerfile's last stage around the test binary, and runs containers."""
+
+import functools
+import json
+import os
+import shlex
+import signal
+import threading
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from commands import DEPLOY, PATIENCE, run
+from machines import NETWORK, Machine, Mount
+
+_building = threading.Lock()
+
+
+@dataclass
+class Image:
+    files: Path
+    user: str = "0:0"
+    environment: dict[str, str] = field(default_factory=dict)
+    entrypoint: list[str] = field(default_factory=list)
+    command: list[str] = field(default_factory=list)
+
+
+def lines(text: str) -> list[str]:
+    """The commands of a script or a Dockerfile."""
+    return [line for line in text.replace("\\\n", "").splitlines() if line and not line.startswith("#")]
+
+
+def image() -> Image:
+    with _building:
+        return _build()
+
+
+@functools.cache
+def _build() -> Image:
+    builder = Machine("builder", ["sleep", "infinity"])
+    built = Image(builder.changes.with_name("image"))
+    for line in lines((DEPLOY / "docker/Dockerfile").read_text().rpartition("\nFROM ")[2])[1:]:
+        rest = line.partition(" ")[2]
+        match line.split():
+            case ["RUN", *_]:
+                builder.shell(rest)
+            case ["COPY", "--from=build", _, target]:
+                run("strip", "--strip-debug", "-o", builder.path(target), os.environ["PUSHRAIL"])
+            case ["COPY", "--chmod=644", source, target]:
+                run("install", "-m", "644", DEPLOY.parent / source, builder.path(target))
+            case ["ENV", *pairs]:
+                built.environment.update(pair.partition("=")[::2] for pair in pairs)
+            case ["USER", user]:
+                built.user = user
+            case ["ENTRYPOINT", *_]:
+                built.entrypoint = json.loads(rest)
+            case ["CMD", *_]:
+                built.command = json.loads(rest)
+            case words:
+                assert words[0] in ("VOLUME", "EXPOSE"), line
+    builder.power_off()
+    run("cp", "-al", builder.changes, built.files)
+    return built
+
+
+class Container(Machine):
+    """Runs the command as the first process, without any way to gain privileges."""
+
+    def __init__(
+        self, name: str, command: list[str], user: str, variables: dict[str, str], mounts: list[Mount], read_only: bool
+    ) -> None:
+        uid, gid = user.split(":")
+        # The one setting that the tests add: their webhook has no public address.
+        variables = image().environment | variables | {"PUSHRAIL_DELIVERY__ALLOWED_NETWORKS": NETWORK}
+        self.prefix = shlex.split(f"setpriv --reuid {uid} --regid {gid} --clear-groups --no-new-privs env")
+        self.prefix += [f"{name}={value}" for name, value in variables.items()]
+        super().__init__(name, [*self.prefix, *command], layers=[image().files], mounts=mounts, read_only=read_only)
+
+    def execute(self, command: Sequence[str]) -> str:
+        return self.run(*self.prefix, *command)
+
+    def succeeds(self, within_seconds: int = PATIENCE) -> None:
+        assert self.process.wait(within_seconds) == 0, self.log.read_text()[-3000:]
+        self.power_off()
+
+    def stop(self, grace_seconds: int) -> None:
+        os.kill(self.pid(), signal.SIGTERM)
+        self.succeeds(grace_seconds)

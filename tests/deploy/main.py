@@ -1,0 +1,40 @@
+"""Runs the tests that are named, or all, side by side."""
+
+import os
+import signal
+import sys
+import traceback
+from concurrent.futures import ThreadPoolExecutor
+
+import alerts
+import compose
+import kubernetes
+import machines
+import runbook
+
+TESTS = {"runbook": runbook.test, "compose": compose.test, "kubernetes": kubernetes.test, "alerts": alerts.test}
+
+
+def passes(name: str) -> bool:
+    try:
+        TESTS[name]()
+    except Exception:
+        traceback.print_exc()
+        return False
+    return True
+
+
+def main() -> None:
+    names = sys.argv[1:] or list(TESTS)
+    if not set(names) <= set(TESTS):
+        sys.exit(f"usage: tests/deploy/run [{'|'.join(TESTS)} …]")
+    # This is the first process of its namespace: all others end with it.
+    signal.signal(signal.SIGINT, lambda *_: os._exit(130))
+    machines.set_up()
+    # The runbook takes longer than the others together.
+    with ThreadPoolExecutor(2) as pool:
+        passed = list(pool.map(passes, names))
+    os._exit(0 if all(passed) else 1)
+
+
+main()

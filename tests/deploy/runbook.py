@@ -1,0 +1,264 @@
+"""Runs each block of deploy/runbook.md as it is printed, in the life of one cluster. The machines have a fresh Debian
+with systemd and ssh, and get the package; none sees the checkout."""
+
+import os
+import shlex
+import shutil
+from collections.abc import Callable
+
+import prometheus
+from commands import DEPLOY, SCRATCH, Page, eventually, fails, run, step
+from customer import Customer
+from machines import NETWORK, Server
+
+FOLDER = "/srv/cluster"
+STEPS = "/usr/share/pushrail/runbook.sh"
+
+
+class Runbook:
+    """An operator at the admin machine, and the machines that were set up so far."""
+
+    def __init__(self) -> None:
+        self.page = Page(DEPLOY / "runbook.md")
+        self.admin = Server("admin.test")
+        self.folder = FOLDER
+        self.admin.path(FOLDER).mkdir()
+        self.servers: dict[int, Server] = {}
+        self.customer: Customer
+
+    def paste(self, title: str, block: int = 0, answers: str = "") -> str:
+        commands = shlex.quote(self.page.block(title, block))
+        return self.admin.shell(f"cd {self.folder}; bash -c {commands} <<<{shlex.quote(answers)}")
+
+    def pushrail(self, args: str) -> str:
+        return self.admin.shell(f"cd {self.folder}; . {STEPS}; pushrail {args}")
+
+    def hosts(self) -> list[str]:
+        return [file.read_text().strip() for file in sorted(self.admin.path(f"{self.folder}/nodes").iterdir())]
+
+    def new_hosts(self, *numbers: int) -> str:
+        self.servers |= {number: Server(f"host-{number}.test") for number in numbers}
+        return " ".join(self.servers[number].name for number in numbers)
+
+    def check_members(self, *numbers: int) -> None:
+        """The folder and the cluster have the nodes on these hosts."""
+        status = self.pushrail("cluster status -o json")
+        assert self.hosts() == [self.servers[number].name for number in numbers]
+        assert {number for number, server in self.servers.items() if server.name in status} == set(numbers), status
+
+    def unit(self, number: int, name: str) -> str:
+        return self.servers[number].run("systemctl", "show", "pushrail", "--value", "--property", name).strip()
+
+    def package(self, name: str, revision: int) -> None:
+        settings = [f"REVISION={revision}", f"TMPDIR={SCRATCH}", "DPKG_DEB_COMPRESSOR_TYPE=none"]
+        run("env", *settings, DEPLOY / "debian/build", self.admin.path(f"{FOLDER}/{name}"), os.environ["PUSHRAIL"])
+
+    def running_revision(self, number: int) -> str:
+        """That of the installed package, if the node runs its binary."""
+        server = self.servers[number]
+        assert server.run("readlink", f"/proc/{self.unit(number, 'MainPID')}/exe") == "/usr/bin/pushrail\n"
+        return server.run("dpkg-query", "--show", "pushrail").strip().rpartition("-")[2]
+
+
+def first_start(book: Runbook) -> None:
+    book.package("pushrail.deb", 1)
+    book.paste("First start")
+    assert book.admin.shell("systemd-analyze verify --man=no pushrail.service 2>&1") == ""
+    book.paste("First start", 1, book.new_hosts(1, 2, 3))
+
+    book.check_members(1, 2, 3)
+    book.customer = Customer(book.pushrail, book.hosts, book.admin.path(f"{FOLDER}/certs/ca.crt"))
+    book.customer.check_protected(book.admin.path(f"{FOLDER}/admin.key").read_text())
+    assert book.servers[1].shell("ls /etc/pushrail/secrets") == "ca.crt\ncredential-keys\nnode.crt\nnode.key\n"
+    assert book.unit(1, "UnitFileState") == "enabled"
+    assert "has a cluster" in fails(lambda: book.paste("First start", 1, "host-1.test"))
+
+
+def change_the_configuration(book: Runbook) -> None:
+    file = book.admin.path(f"{FOLDER}/node.toml")
+    text = file.read_text()
+    file.write_text(text + "mistake = 1\n")
+    assert "mistake" in fails(lambda: book.paste("Change the configuration"))
+    assert book.servers[1].shell("cat /etc/pushrail/node.toml") == text
+
+    file.write_text(text.replace("allowed_networks = []", f'allowed_networks = ["{NETWORK}"]'))
+    book.paste("Change the configuration")
+    book.customer.check_nothing_lost()
+
+
+def add_a_node(book: Runbook) -> None:
+    host = book.new_hosts(4)
+    # This host is reached as another user, with sudo.
+    book.servers[4].shell("""useradd --create-home --password '*' ann; mv .ssh ~ann; chown -R ann ~ann
+        echo 'ann ALL=NOPASSWD: ALL' >/etc/sudoers.d/ann""")
+    book.admin.shell(f"printf 'Host {host}\\nUser ann\\n' >>.ssh/config")
+    assert "is used" in fails(lambda: book.paste("Add a node", answers=f"2 {host}"))
+    assert "another node" in fails(lambda: book.paste("Add a node", answers="4 host-2.test"))
+    with book.customer.publishing():
+        book.paste("Add a node", answers=f"4 {host}")
+    book.check_members(1, 2, 3, 4)
+
+
+def remove_a_node(book: Runbook) -> None:
+    with book.customer.publishing():
+        book.paste("Remove a node", answers="3")
+    book.check_members(1, 2, 4)
+    book.servers[3].shell("dpkg --purge pushrail; ls /var/lib/pushrail/data/* /etc/pushrail/secrets/credential-keys")
+    book.servers.pop(3).power_off()
+
+
+def replace_a_node(book: Runbook) -> None:
+    with book.customer.publishing():
+        book.servers[2].power_off()
+        book.paste("Replace a node", answers=f"2\n5 {book.new_hosts(5)}")
+    book.check_members(1, 4, 5)
+
+
+def monitor(book: Runbook) -> None:
+    book.paste("Monitor")
+    prometheus.start(book.admin.path(f"{FOLDER}/monitoring"))
+    prometheus.shows("sum(up) == 3")
+
+
+def renew_certificates(book: Runbook) -> None:
+    before = prometheus.query('max(pushrail_certificate_end_timestamp_seconds{kind="peer"})')[0]["value"][1]
+    book.paste("Renew certificates")
+    prometheus.shows(f"min(pushrail_certificate_end_timestamp_seconds) > {before}")
+
+
+def damaged_data(book: Runbook) -> None:
+    book.package("new.deb", 2)
+    with book.customer.publishing():
+        book.servers[4].shell("systemctl stop pushrail; find /var/lib/pushrail/data -name CURRENT -exec shred -x {} +")
+        fails(lambda: book.servers[4].shell("systemctl start pushrail"))
+        assert (book.unit(4, "ExecMainStatus"), book.unit(4, "SubState")) == ("65", "failed")
+        prometheus.raises("NodeDown")
+        # No block takes a second node away.
+        assert "node 4 is not ready" in fails(lambda: book.paste("Upgrade"))
+        assert "node 4 is not ready" in fails(lambda: book.paste("Damaged data", answers="5"))
+
+        book.paste("Damaged data", answers="4")
+
+
+def upgrade(book: Runbook) -> None:
+    with book.customer.publishing():
+        book.paste("Upgrade")
+        assert [book.running_revision(number) for number in (1, 4, 5)] == ["2"] * 3
+        book.paste("Upgrade", 1, "4")
+        assert book.running_revision(4) == "1"
+        book.paste("Upgrade", 2)
+
+
+def full_disk(book: Runbook) -> None:
+    def is_refused() -> bool:
+        try:
+            book.customer.publish()
+        except Exception as failure:
+            return "DISK_RESERVE" in str(failure)
+        return False
+
+    four, five = book.servers[4], book.servers[5]
+    with book.customer.publishing():
+        four.resize_disk(shutil.disk_usage(four.disk).used + 2**24)
+        prometheus.raises("DiskFull")
+        fails(lambda: four.shell("cat /dev/zero >/var/lib/pushrail/other"))
+        eventually("node 4 ends", lambda: book.unit(4, "ExecMainStatus") == "74")
+    five.resize_disk(2**29)
+    eventually("publishes are refused", is_refused)
+    prometheus.raises("DiskReserveReached")
+
+    assert "/var/lib/pushrail/other" in book.paste("Full disk")
+    book.paste("Full disk", 2, "acme 14d")
+    for server in (four, five):
+        server.resize_disk(2**37)
+    book.paste("Full disk", 1)
+    book.customer.check_nothing_lost()
+
+
+def check_the_cluster(book: Runbook) -> None:
+    assert book.paste("Check the cluster").count("active (running)") == 3
+    assert "acme" in book.paste("Check the cluster", 1)
+
+
+def backup(book: Runbook) -> None:
+    book.paste("Backup")
+    prometheus.check_queries()
+
+
+def lost_majority(book: Runbook) -> None:
+    # Two of four survive, and the best one is not the first.
+    book.paste("Add a node", answers=f"6 {book.new_hosts(6)}")
+    assert "has a majority" in fails(lambda: book.paste("Lost majority", 1, "4"))
+    assert "has a majority" in fails(lambda: book.paste("Lost majority", 2, "4"))
+    event = book.customer.leave_one_waiting()
+    eventually(
+        "node 4 has it", lambda: book.pushrail(f"events get {event} --tenant acme --server https://host-4.test:7400")
+    )
+    for number in (5, 6):
+        book.servers[number].crash()
+    prometheus.shows('ALERTS{alertname=~"PushrailMajorityDown|PushrailNoLeader"}')
+    eventually("the leases end", lambda: book.admin.shell(f"cd {FOLDER}; . {STEPS}; no_majority; echo none"))
+    assert "active (running)" in fails(lambda: book.paste("Check the cluster"))
+
+    assert "node 5 does not start" in book.paste("Lost majority")
+    assert "log_term" in book.paste("Lost majority", 1, "1 4")
+    book.paste("Lost majority", 2, "4 1")
+    book.paste("Add a node", answers=f"7 {book.new_hosts(7)}")
+    assert "shop" in book.paste("Complete a restored cluster")
+    book.paste("Complete a restored cluster", 1, "yes")
+
+    book.check_members(1, 4, 7)
+    book.customer.check_nothing_lost()
+    book.paste("Backup")
+
+
+def restore(book: Runbook) -> None:
+    customer = book.customer
+    customer.leave_one_waiting()
+    book.paste("Backup")
+    book.paste("Restore", answers=book.new_hosts(8, 9, 10))
+    book.folder += "/restored"
+    assert "shop" in book.paste("Complete a restored cluster")
+
+    book.check_members(8, 9, 10)
+    assert "not resumed" in fails(lambda: book.paste("Complete a restored cluster", 1, "no"))
+    assert "API_KEY_INVALID" in fails(customer.publish)
+    assert not any(book.servers[number].address in customer.sent for number in (8, 9, 10))
+
+    for number in (1, 4, 7):
+        book.servers[number].power_off()
+    book.paste("Complete a restored cluster", 1, "yes")
+    customer.check_nothing_lost()
+    book.paste("Monitor")
+
+
+SECTIONS: list[Callable[[Runbook], None]] = [
+    first_start,
+    change_the_configuration,
+    add_a_node,
+    remove_a_node,
+    replace_a_node,
+    monitor,
+    renew_certificates,
+    damaged_data,
+    upgrade,
+    full_disk,
+    check_the_cluster,
+    backup,
+    lost_majority,
+    restore,
+]
+
+
+def test() -> None:
+    book = Runbook()
+    try:
+        for section in SECTIONS:
+            with step("runbook: " + section.__name__.replace("_", " ")):
+                section(book)
+    except Exception as error:
+        for server in book.servers.values():
+            if server.process.poll() is None:
+                error.add_note(f"{server.name}:\n{server.shell('journalctl -o cat -n 8 -u pushrail')}")
+        raise
+    assert not book.page.untested, f"blocks without a test: {book.page.untested}"
