@@ -17,7 +17,7 @@ from commands import Failed, eventually, fails
 from machines import GATEWAY
 
 # Short at first, and long enough for a slow restore.
-RETRY_WAITS = ",".join(["2s"] * 25 + ["20s"] * 25)
+RETRIES = "--retry-floor 2s --retry-waits " + ",".join(["2s"] * 25 + ["20s"] * 25)
 
 _ports = itertools.count(9000)
 
@@ -48,7 +48,7 @@ class Customer:
         self.taken: set[str] = set()
         self.is_down = False
         pushrail("tenants create acme")
-        pushrail(f"destinations create shop --tenant acme --url {self._listen()} --retry-waits {RETRY_WAITS}")
+        pushrail(f"destinations create shop --tenant acme --url {self._listen()} {RETRIES}")
         pushrail("routes create --tenant acme --pattern order.paid --destination shop --filter data.total")
         self.key = json.loads(pushrail("keys create shop --role tenant --tenant acme -o json"))["secret"]
 

@@ -28,7 +28,9 @@ def set_up() -> None:
     run("mount", "-t", "tmpfs", "tmpfs", SCRATCH)
     HOSTS.write_text("127.0.0.1 localhost\n")
     run("mount", "--bind", HOSTS, "/etc/hosts")
-    links = f"link set lo up\nlink add name lan up type bridge\naddress add {GATEWAY}/24 dev lan\n"
+    # Without a hardware address of its own, a bridge changes it as machines join, and the others lose the gateway.
+    bridge = "link add name lan address 02:00:00:00:74:01 up type bridge"
+    links = f"link set lo up\n{bridge}\naddress add {GATEWAY}/24 dev lan\n"
     run("ip", "-batch", "-", text=links)
 
 
