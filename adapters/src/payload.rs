@@ -41,7 +41,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_door_compressed_comes_back_byte_for_byte() {
+    fn a_compressed_payload_comes_back_byte_for_byte() {
         let plain = b"{\"a\":1}".repeat(100);
         let packed = lz4_flex::block::compress(&plain);
 

@@ -270,7 +270,7 @@ mod tests {
                     for candidate in transfer_candidates {
                         let there = Clocks { leader: candidate, ..told.clone() };
                         let agreed = matches!(there.agreement(), Agreement::Agreed { .. });
-                        prop_assert!(agreed, "an heir may propose");
+                        prop_assert!(agreed, "a transfer candidate may propose");
                     }
                 }
             }

@@ -32,7 +32,7 @@ const LOOK: Duration = Duration::from_millis(50);
 const PAUSE_MIN: Duration = Duration::from_millis(25);
 const PAUSE_MAX: Duration = Duration::from_millis(500);
 
-const _: () = assert!(BATCHES_IN_FLIGHT as u64 <= limits::DOOR_BATCHES_OPEN_MAX);
+const _: () = assert!(BATCHES_IN_FLIGHT as u64 <= limits::SESSION_BATCHES_OPEN_MAX);
 
 /// What waits, what is on its way, and to whom.
 pub(crate) struct Batcher {

@@ -39,7 +39,7 @@ impl LeaderTransport {
 impl Transport for LeaderTransport {
     fn superseded(&self) {
         let (node, boot) = (self.peers.me(), self.peers.start().boot);
-        self.peers.be_outrun(format!(
+        self.peers.mark_superseded(format!(
             "the cluster knows a later start of node {node} than this one, which is start {boot} of its data directory, \
              and takes nothing from it. Either another process runs as this node: stop it. Or this directory was made \
              while the clock was behind: give this machine a new node id and an empty directory"
@@ -53,7 +53,7 @@ impl Transport for LeaderTransport {
                 reply,
             });
         }
-        let open = usize::try_from(limits::DOOR_BATCHES_OPEN_MAX).unwrap_or(usize::MAX);
+        let open = usize::try_from(limits::SESSION_BATCHES_OPEN_MAX).unwrap_or(usize::MAX);
         let (outbound, batches) = mpsc::channel(open);
         let call = Call {
             peers: Arc::clone(&self.peers),

@@ -160,12 +160,12 @@ impl Peers {
     /// Takes note of an error that another node answered: one says that this process must not go on.
     pub(crate) fn heard(&self, status: &Status) {
         if status.code() == Code::AlreadyExists {
-            self.be_outrun(status.message().to_owned());
+            self.mark_superseded(status.message().to_owned());
         }
     }
 
     /// This process must not go on.
-    pub(crate) fn be_outrun(&self, why: String) {
+    pub(crate) fn mark_superseded(&self, why: String) {
         self.superseded.get_or_init(|| why);
     }
 

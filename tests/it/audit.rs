@@ -13,12 +13,12 @@ use harness::process::{Outlives, Process, Signal, pushrail};
 use crate::world::{SOON, World};
 
 /// A directory with exports, and the addresses of the cluster, of which this node is asked first.
-struct Desk {
+struct Workspace {
     home: PathBuf,
     servers: String,
 }
 
-impl Desk {
+impl Workspace {
     fn of(world: &mut World, first: u64) -> Self {
         let mut nodes = world.cluster.ids();
         nodes.sort_by_key(|id| *id != first);
@@ -55,8 +55,8 @@ async fn each_attempt_is_followed_and_exported_once_though_a_node_dies() {
     let mut world = World::three().await;
     let hook = world.webhook("acme", "orders", Behaviour::default()).await;
     let asked = world.cluster.follower().await;
-    let desk = Desk::of(&mut world, asked);
-    let screen = desk.home.join("screen");
+    let workspace = Workspace::of(&mut world, asked);
+    let screen = workspace.home.join("screen");
     let args = [
         "attempts",
         "tail",
@@ -65,17 +65,17 @@ async fn each_attempt_is_followed_and_exported_once_though_a_node_dies() {
         "-o",
         "name",
         "--server",
-        &desk.servers,
+        &workspace.servers,
     ];
     let args: Vec<String> = args.map(str::to_owned).to_vec();
     let mut tail = Process::spawn(&pushrail(), &args, Outlives::Nothing, &screen).unwrap();
     let attempts = || {
-        let text = desk.read("screen");
+        let text = workspace.read("screen");
         let lines = text.lines().filter(|line| line.starts_with("att_"));
         lines.map(str::to_owned).collect::<Vec<_>>()
     };
     eventually("it follows", SOON, || async {
-        let text = desk.read("screen");
+        let text = workspace.read("screen");
         text.contains("following attempts").then_some(()).ok_or(text)
     })
     .await;
@@ -87,9 +87,9 @@ async fn each_attempt_is_followed_and_exported_once_though_a_node_dies() {
     let events = load.finish(SOON).await.unwrap();
 
     let exported = eventually("every attempt is exported", SOON, || async {
-        std::fs::remove_file(desk.home.join("all")).ok();
-        desk.runs("attempts export --tenant acme --file all");
-        let text = desk.read("all");
+        std::fs::remove_file(workspace.home.join("all")).ok();
+        workspace.runs("attempts export --tenant acme --file all");
+        let text = workspace.read("all");
         let missing = events.iter().filter(|one| !text.contains(&one.event)).count();
         match missing {
             0 => Ok(text),
@@ -126,26 +126,26 @@ async fn an_export_of_changes_proves_itself_and_names_what_was_touched() {
     for tenant in ["acme", "globex"] {
         world.webhook(tenant, "orders", Behaviour::default()).await;
     }
-    let desk = Desk::of(&mut world, 1);
-    desk.runs("destinations pause orders --tenant acme --actor =ann");
-    desk.runs("destinations resume orders --tenant acme");
+    let workspace = Workspace::of(&mut world, 1);
+    workspace.runs("destinations pause orders --tenant acme --actor =ann");
+    workspace.runs("destinations resume orders --tenant acme");
 
-    desk.runs("changes export --file all");
-    desk.runs("changes export --tenant acme --file own");
-    desk.runs("changes export --tenant acme --format csv --bom --file own.csv");
-    desk.runs("changes verify all");
-    desk.runs("changes verify own");
-    let (code, text) = desk.run("changes export --file own");
+    workspace.runs("changes export --file all");
+    workspace.runs("changes export --tenant acme --file own");
+    workspace.runs("changes export --tenant acme --format csv --bom --file own.csv");
+    workspace.runs("changes verify all");
+    workspace.runs("changes verify own");
+    let (code, text) = workspace.run("changes export --file own");
     assert_eq!(code, Some(5), "{text}");
-    let own = desk.read("own");
-    std::fs::write(desk.home.join("altered"), own.replace("=ann", "=bob")).unwrap();
+    let own = workspace.read("own");
+    std::fs::write(workspace.home.join("altered"), own.replace("=ann", "=bob")).unwrap();
     let without = own.lines().enumerate().filter(|(place, _)| *place != 1);
     let without: String = without.map(|(_, line)| format!("{line}\n")).collect();
-    std::fs::write(desk.home.join("shorter"), without).unwrap();
+    std::fs::write(workspace.home.join("shorter"), without).unwrap();
 
     let (altered, shorter) = (
-        desk.run("changes verify altered"),
-        desk.run("changes verify shorter"),
+        workspace.run("changes verify altered"),
+        workspace.run("changes verify shorter"),
     );
     assert!(
         altered.0 == Some(1) && altered.1.contains("was altered"),
@@ -155,7 +155,7 @@ async fn an_export_of_changes_proves_itself_and_names_what_was_touched() {
         shorter.0 == Some(1) && shorter.1.contains("1 change is missing"),
         "{shorter:?}"
     );
-    let csv = desk.read("own.csv");
+    let csv = workspace.read("own.csv");
     assert!(
         csv.starts_with("\u{feff}at,by,") && csv.contains(",'=ann,"),
         "{csv}"

@@ -91,7 +91,7 @@ async fn no_way_of_writing_an_address_gets_past_the_guard() {
 }
 
 #[test]
-fn a_url_that_hides_its_host_is_refused_at_the_door() {
+fn a_url_that_hides_its_host_is_refused_at_once() {
     for (url, why) in [
         ("http://1.1.1.1@127.0.0.1/", "user name"),
         ("http://example.com@169.254.169.254/", "user name"),

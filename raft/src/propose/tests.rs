@@ -205,7 +205,7 @@ async fn commands_that_are_much_work_share_a_batch_only_as_far_as_an_entry_shoul
 }
 
 #[tokio::test]
-async fn a_command_has_an_answer_in_time_even_where_the_door_is_stuck() {
+async fn a_command_has_an_answer_in_time_even_where_the_batcher_is_stuck() {
     let (_leader, seen) = watch::channel(None);
     let (opened, _leaders) = mpsc::unbounded_channel();
     let transport = Box::new(FakeTransport {
@@ -278,7 +278,7 @@ async fn where_a_batch_was_refused_those_who_have_time_left_go_in_another_one() 
 }
 
 #[tokio::test]
-async fn a_command_larger_than_an_entry_is_refused_at_the_door() {
+async fn a_command_larger_than_an_entry_is_refused_at_once() {
     let world = World::new();
     let large = Command::PutTenant(PutTenant {
         quota: Default::default(),
@@ -300,7 +300,7 @@ async fn a_command_larger_than_an_entry_is_refused_at_the_door() {
 }
 
 #[tokio::test]
-async fn a_stopping_door_leaves_no_command_without_an_answer() {
+async fn a_stopping_batcher_leaves_no_command_without_an_answer() {
     let mut world = World::new();
     let mut leader = world.elect(2, 1).await;
     let sent = world.propose(LONG);

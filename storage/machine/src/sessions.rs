@@ -77,7 +77,7 @@ pub(crate) fn keep(
 /// Drops the rows from `from` up to `to`. They are few, and single deletions are cheaper than a range for all who
 /// read across it later; only a node that skips numbers needs one.
 fn drop_rows(context: &mut Context<'_, '_>, batch: &Batch, from: BatchNumber, to: BatchNumber) {
-    if to.0 - from.0 <= limits::DOOR_BATCHES_OPEN_MAX {
+    if to.0 - from.0 <= limits::SESSION_BATCHES_OPEN_MAX {
         for number in from.0..to.0 {
             tables::delete(context.txn, &key_of(batch, BatchNumber(number)));
         }

@@ -74,7 +74,7 @@ pub const ENTRY_WEIGHT_WANTED: usize = 2 * COMMAND_DELIVERIES_MAX;
 /// Bytes of one message that a peer accepts: far above an entry, so that none can fail to replicate.
 pub const PEER_MESSAGE_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Batches of one node that may be open at a time: bounds the rows that its repeats can find.
-pub const DOOR_BATCHES_OPEN_MAX: u64 = 64;
+pub const SESSION_BATCHES_OPEN_MAX: u64 = 64;
 /// Short texts by name that an event or a destination can have: attributes, labels.
 pub const TEXTS_MAX: usize = 32;
 /// Bytes of the name of one.

@@ -44,7 +44,7 @@ impl Client {
         let begun = Instant::now();
         let until = begun + self.options.deadline;
         let first = self.current.load(Ordering::Relaxed);
-        let mut course = FailedTries::new(repeat);
+        let mut failed_tries = FailedTries::new(repeat);
         let mut pause = PAUSE_FIRST;
         let mut round = 0;
         loop {
@@ -54,7 +54,7 @@ impl Client {
                 let Some(node) = self.nodes.get(at) else { continue };
                 let left = until.saturating_duration_since(Instant::now());
                 if left.is_zero() {
-                    return Err(course.over());
+                    return Err(failed_tries.over());
                 }
                 let nodes_after = match self.full_answer_time {
                     true => 0,
@@ -82,17 +82,17 @@ impl Client {
                 reached |= Outcome::of(&status) != Outcome::NotTaken;
                 needs_change &= outcome::needs_change(&status);
                 let again = outcome::again(repeat, &status);
-                course.add(node, status);
+                failed_tries.add(node, status);
                 if !again {
                     self.current.store(at, Ordering::Relaxed);
-                    return Err(course.over());
+                    return Err(failed_tries.over());
                 }
             }
             round += 1;
             if needs_change || !self.tries_again(round, reached, begun.elapsed()) {
-                return Err(course.over());
+                return Err(failed_tries.over());
             }
-            let wait = course.retry_after().unwrap_or(pause).min(PAUSE_MAX);
+            let wait = failed_tries.retry_after().unwrap_or(pause).min(PAUSE_MAX);
             sleep_until((Instant::now() + wait).min(until)).await;
             pause = (pause * 2).min(PAUSE_MAX);
         }

@@ -131,7 +131,7 @@ async fn without_a_leader_a_command_is_certainly_not_accepted() {
 }
 
 #[tokio::test]
-async fn a_retired_batch_is_given_up_at_once_and_the_node_learns_that_it_is_outrun() {
+async fn a_retired_batch_is_given_up_at_once_and_the_node_learns_that_it_is_superseded() {
     let mut world = World::new();
     let mut leader = world.elect(2, 1).await;
     let proposed = world.propose(LONG);

@@ -137,7 +137,7 @@ fn commands_beyond_their_bounds_are_refused_whole() {
 }
 
 #[test]
-fn destinations_that_no_routes_can_have_chosen_are_sent_back_to_the_door() {
+fn destinations_that_no_routes_can_have_chosen_make_the_node_route_again() {
     let mut world = world();
     let tenant = acme(&world);
     let chosen = samples::event(&world.store, &tenant, &"order.paid".parse().unwrap(), "x", None);

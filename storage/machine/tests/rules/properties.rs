@@ -225,9 +225,9 @@ fn granted(world: &World, applied: &[Applied]) -> Vec<(Command, Response)> {
 fn rows(world: &World) -> Vec<(Table, Vec<u8>, Vec<u8>)> {
     let mut found = Vec::new();
     for table in Table::ALL {
-        let of_doors = [Table::SessionBatches, Table::Sessions].contains(&table);
+        let of_sessions = [Table::SessionBatches, Table::Sessions].contains(&table);
         let mut row = |key: &[u8], value: &[u8]| {
-            if !of_doors && (table != Table::Meta || key.len() > 1) {
+            if !of_sessions && (table != Table::Meta || key.len() > 1) {
                 found.push((table, key.to_vec(), value.to_vec()));
             }
             Ok(ControlFlow::Continue(()))

@@ -141,8 +141,8 @@ fn only_the_clock_moves_where_all_is_rejected(applied: &Applied, changes: &Chang
         let (Change::Put { table, key, .. } | Change::Delete { table, key }) = change else {
             continue;
         };
-        let of_door = [Table::SessionBatches, Table::Sessions].contains(table);
-        let allowed = of_door || (*table == Table::Meta && key.len() == 1);
+        let of_sessions = [Table::SessionBatches, Table::Sessions].contains(table);
+        let allowed = of_sessions || (*table == Table::Meta && key.len() == 1);
         assert!(allowed, "a rejection changed {change:?}");
     }
     assert_eq!(applied.hints, [], "a rejection hints at nothing");

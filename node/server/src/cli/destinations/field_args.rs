@@ -13,7 +13,7 @@ use pushrail_model::limits;
 use pushrail_model::units::show_duration;
 
 use crate::cli::connection_args::{Fresh, Pages, bare, number, text};
-use crate::cli::destinations::health::Ailing;
+use crate::cli::destinations::health::HealthList;
 use crate::cli::destinations::retry::Retry;
 use crate::cli::destinations::show::retries;
 use crate::cli::error::CliError;
@@ -148,7 +148,7 @@ pub(super) async fn list(session: &Session, list: List) -> Result<(), CliError> 
         })
     };
     if request.tenant.is_empty() || !request.health.is_empty() {
-        let page = |page_size, page_token| async move { page(page_size, page_token).await.map(Ailing) };
+        let page = |page_size, page_token| async move { page(page_size, page_token).await.map(HealthList) };
         return session.list(&list.pages, tried, page).await;
     }
     session.list(&list.pages, tried, page).await

@@ -9,21 +9,21 @@ use crate::cli::resource::{ListResponse, Resource, StateInfo};
 use crate::cli::times::Times;
 
 /// A list of destinations by their health.
-pub(super) struct Ailing(pub(super) ListDestinationsResponse);
+pub(super) struct HealthList(pub(super) ListDestinationsResponse);
 
 /// A destination in it.
-pub(super) struct Patient(Destination);
+pub(super) struct HealthRow(Destination);
 
-impl ListResponse for Ailing {
-    type Row = Patient;
+impl ListResponse for HealthList {
+    type Row = HealthRow;
 
-    fn open(self) -> (Vec<Patient>, String, StateInfo) {
+    fn open(self) -> (Vec<HealthRow>, String, StateInfo) {
         let (rows, next, info) = self.0.open();
-        (rows.into_iter().map(Patient).collect(), next, info)
+        (rows.into_iter().map(HealthRow).collect(), next, info)
     }
 }
 
-impl Resource for Patient {
+impl Resource for HealthRow {
     const ONE: &'static str = Destination::ONE;
     const MANY: &'static str = Destination::MANY;
     const HEADS: &'static [&'static str] = &["tenant", "destination", "health", "since", "why"];
