@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use clap::{Parser, Subcommand};
 
 mod attempts;
+mod bench;
 mod certs;
 mod change_args;
 mod changes;
@@ -110,6 +111,8 @@ pub enum Verb {
     Kinds(kinds::Noun),
     /// Manage API keys: who may call what
     Keys(keys::Noun),
+    /// Measure publishing and delivery: of a cluster, or of fresh nodes on this machine
+    Bench(bench::Bench),
     /// Check or print the configuration
     Config(config::Noun),
     /// Make certificates for a start
@@ -178,6 +181,9 @@ pub fn run(verb: Verb, serve: impl FnOnce(Flags) -> ExitCode) -> ExitCode {
             Box::pin(kinds::run(session, noun.verb))
         }),
         Verb::Keys(noun) => run_client(noun.connection, |session| Box::pin(keys::run(session, noun.verb))),
+        Verb::Bench(bench) => run_client(bench.connection, |session| {
+            Box::pin(bench::run(session, bench.options))
+        }),
         Verb::Config(noun) => config::run(noun.verb),
         Verb::Certs(certs) => certs::run(&certs),
         Verb::Completion(completion) => completion::run(&completion),
@@ -316,6 +322,7 @@ mod tests {
             "pushrail config check --config node.toml",
             "pushrail config print --node-id 1 --data-dir d --set log.level=debug -o toml",
             "pushrail certs --out certs --node 1=node-1.example.com,10.0.0.1 --node 2=10.0.0.2",
+            "pushrail bench drain latency --nodes 3 --time 5s --json",
             "pushrail completion zsh",
             "pushrail man target/man",
         ] {

@@ -3,6 +3,7 @@
 
 mod directory;
 mod messages;
+pub(crate) mod ports;
 mod receiver;
 mod requests;
 mod setup;
@@ -21,7 +22,8 @@ use tokio::signal::unix::{SignalKind, signal};
 use crate::config::problem::ConfigError;
 use crate::config::units;
 use crate::config::{Config, LogConfig, LogFormat};
-use crate::sandbox::directory::{Directory, NODES, NodePorts, loopback};
+use crate::sandbox::directory::{Directory, NODES, NodePorts};
+use crate::sandbox::ports::loopback;
 use crate::sandbox::receiver::Receiver;
 use crate::serve::{self, Environment, Running, ServeError, exit, open_files};
 use crate::telemetry::{self, chain, say};

@@ -15,6 +15,8 @@ pub(super) enum Pending {
     },
     /// A change of the cluster's members, which continues.
     Members,
+    /// The tenant of a benchmark, which stays.
+    Tenant(String),
     /// A job, which continues.
     Job {
         /// Its tenant.
@@ -39,6 +41,9 @@ impl Pending {
             Self::Members => error
                 .noting(["the change goes on by itself".to_owned()].into_iter())
                 .helping("pushrail cluster status"),
+            Self::Tenant(tenant) => error
+                .noting([format!("tenant {tenant} may be left behind")].into_iter())
+                .helping(&format!("pushrail tenants delete {tenant} --yes")),
             Self::Job { tenant, job } => error
                 .noting([format!("job {job} goes on by itself")].into_iter())
                 .helping(&format!("pushrail dlq jobs get {job} --tenant {tenant}")),

@@ -4,7 +4,6 @@
 use std::fs;
 use std::io;
 use std::io::Write as _;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
@@ -14,14 +13,12 @@ use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
 use crate::sandbox::SandboxError;
+use crate::sandbox::ports;
 
 /// The number of nodes.
 pub(super) const NODES: usize = 3;
 /// The file with the ports of a kept sandbox.
 const NOTE: &str = "sandbox.json";
-/// Below the ports for outgoing connections, which could take one before it is used.
-const FIRST_PORT: u16 = 10_000;
-const LAST_PORT: u16 = 18_000;
 
 /// A node's ports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -133,36 +130,17 @@ impl Directory {
     }
 }
 
-/// A loopback address.
-pub(super) fn loopback(port: u16) -> SocketAddr {
-    SocketAddr::from((Ipv4Addr::LOCALHOST, port))
-}
-
 fn free() -> Result<Ports, SandboxError> {
-    let mut held: Vec<TcpListener> = Vec::new();
-    let mut next = || -> Result<u16, SandboxError> {
-        let width = LAST_PORT - FIRST_PORT;
-        let start = rand::random_range(0..width);
-        for step in 0..width {
-            let port = FIRST_PORT + (start + step) % width;
-            // Each port stays bound until all are found, so that none is found twice.
-            if let Ok(listener) = TcpListener::bind(loopback(port)) {
-                held.push(listener);
-                return Ok(port);
-            }
-        }
-        Err(SandboxError::NoPort)
-    };
-    let page = next()?;
-    let mut node = || -> Result<NodePorts, SandboxError> {
-        Ok(NodePorts {
-            client: next()?,
-            peer: next()?,
-            http: next()?,
-        })
-    };
-    let nodes = [node()?, node()?, node()?];
-    Ok(Ports { page, nodes })
+    let found = ports::free(3 * NODES + 1)?;
+    let nodes = std::array::from_fn(|node| NodePorts {
+        client: found[3 * node],
+        peer: found[3 * node + 1],
+        http: found[3 * node + 2],
+    });
+    Ok(Ports {
+        page: found[3 * NODES],
+        nodes,
+    })
 }
 
 #[cfg(test)]

@@ -4,7 +4,8 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::sandbox::directory::{Directory, loopback};
+use crate::sandbox::directory::Directory;
+use crate::sandbox::ports::loopback;
 use crate::sandbox::receiver::Receiver;
 use crate::sandbox::setup::{DESTINATION, PATTERN, TENANT};
 

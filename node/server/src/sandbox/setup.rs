@@ -11,7 +11,8 @@ use pushrail_api::{Client, ClientError, ClientOptions, Patience, failure, random
 use serde_json::json;
 use tonic::Code;
 
-use crate::sandbox::directory::{NODES, NodePorts, loopback};
+use crate::sandbox::directory::{NODES, NodePorts};
+use crate::sandbox::ports::loopback;
 use crate::sandbox::{SandboxError, say};
 use crate::services::reasons::REMOVED_SINCE;
 
