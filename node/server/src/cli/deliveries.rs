@@ -101,6 +101,7 @@ impl Resource for Delivery {
         "run",
         "attempts",
     ];
+    const OPTIONAL: &'static [&'static str] = &["run", "accepted", "due or ended", "type"];
 
     fn id(&self) -> String {
         self.delivery.clone()

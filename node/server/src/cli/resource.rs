@@ -14,7 +14,7 @@ use crate::cli::error::CliError;
 use crate::cli::json as to_json;
 use crate::cli::search::Search;
 use crate::cli::session::{Output, Session, Trying as _};
-use crate::cli::table::{pairs, table};
+use crate::cli::table::{fitted, pairs};
 use crate::cli::times::Times;
 
 /// A resource in a list.
@@ -27,6 +27,8 @@ pub(super) trait Resource {
     const HEADS: &'static [&'static str];
     /// The heads of further columns, which a wide table has.
     const WIDE: &'static [&'static str] = &[];
+    /// The columns that a narrow terminal does without, in this order.
+    const OPTIONAL: &'static [&'static str] = &[];
 
     /// Its id, which `-o name` prints.
     fn id(&self) -> String;
@@ -230,6 +232,7 @@ impl Session {
 
     fn show_rows<R: Resource>(&self, found: &[R], reflected: &StateInfo) -> Result<(), CliError> {
         let further = if self.wide { R::WIDE } else { &[] };
+        let optional = if self.wide { &[] } else { R::OPTIONAL };
         let row = |one: &R| {
             let mut row = one.row(&self.times);
             if self.wide {
@@ -238,7 +241,7 @@ impl Session {
             row
         };
         self.show(&Output {
-            text: table(&[R::HEADS, further].concat(), found.iter().map(row)),
+            text: fitted(&[R::HEADS, further].concat(), optional, found.iter().map(row)),
             json: reflected.beside(R::MANY, Value::Array(found.iter().map(Resource::json).collect())),
             names: found.iter().map(Resource::id).collect(),
         })

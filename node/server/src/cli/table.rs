@@ -7,6 +7,38 @@ use crate::cli::format;
 /// Narrower than this, a wrapped column is harder to read than a long line.
 const WRAPPED_WIDTH_MIN: u16 = 20;
 
+/// Prints a table. On a terminal that is too narrow it leaves out `optional` columns; a pipe gets all.
+pub(super) fn fitted(
+    heads: &[&str],
+    optional: &[&str],
+    rows: impl IntoIterator<Item = Vec<String>>,
+) -> String {
+    let (mut heads, mut rows) = (heads.to_vec(), Vec::from_iter(rows));
+    if let Some(width) = Table::new().width() {
+        leave_out(&mut heads, &mut rows, optional, width.into());
+    }
+    table(&heads, rows)
+}
+
+fn leave_out(heads: &mut Vec<&str>, rows: &mut [Vec<String>], optional: &[&str], width: usize) {
+    for name in optional {
+        let widest = |at: usize| {
+            rows.iter()
+                .map(|row| row[at].chars().count())
+                .fold(heads[at].len(), usize::max)
+        };
+        if (0..heads.len()).map(|at| widest(at) + 2).sum::<usize>() - 2 <= width {
+            return;
+        }
+        let at = heads
+            .iter()
+            .position(|head| head == name)
+            .expect("an optional column is a column");
+        heads.remove(at);
+        rows.iter_mut().for_each(|row| drop(row.remove(at)));
+    }
+}
+
 /// Prints a table. On a terminal its last column wraps.
 pub(super) fn table(heads: &[&str], rows: impl IntoIterator<Item = Vec<String>>) -> String {
     let mut table = Table::new();
@@ -90,5 +122,18 @@ mod tests {
             pairs(&[("description", evil.to_owned())]),
             format!("description  {shown}\n")
         );
+    }
+    #[test]
+    fn optional_columns_go_one_by_one_until_the_table_fits() {
+        let within = |width| {
+            let mut heads = vec!["id", "kind", "state"];
+            let mut rows = [["orders", "webhook", "ok"].map(str::to_owned).to_vec()];
+            leave_out(&mut heads, &mut rows, &["kind", "state"], width);
+            format!("{} / {}", heads.join(" "), rows[0].join(" "))
+        };
+
+        assert_eq!(within(22), "id kind state / orders webhook ok");
+        assert_eq!(within(21), "id state / orders ok");
+        assert_eq!(within(5), "id / orders");
     }
 }

@@ -22,6 +22,7 @@ impl Resource for Destination {
         "delivered",
         "target",
     ];
+    const OPTIONAL: &'static [&'static str] = &["target", "kind", "delivered"];
 
     fn id(&self) -> String {
         self.destination.clone()

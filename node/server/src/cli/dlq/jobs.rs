@@ -265,6 +265,7 @@ impl Resource for DeadLetterJob {
         "started",
         "ended",
     ];
+    const OPTIONAL: &'static [&'static str] = &["ended", "cause", "started"];
 
     fn id(&self) -> String {
         self.job.clone()
