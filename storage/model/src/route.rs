@@ -20,27 +20,25 @@ impl Pattern {
 
     /// Whether `event_type` falls under it.
     pub fn matches(&self, event_type: &EventType) -> bool {
-        let pattern: Vec<&str> = self.0.split('.').collect();
-        let segments: Vec<&str> = event_type.as_str().split('.').collect();
-        // `reached[i]`: the pattern up to here can stand for the first i segments.
-        let mut reached = vec![false; segments.len() + 1];
-        reached[0] = true;
-        for part in pattern {
-            let mut next = vec![false; segments.len() + 1];
-            if part == "**" {
-                let mut any = false;
-                for (to, from) in next.iter_mut().zip(&reached) {
-                    any |= *from;
-                    *to = any;
-                }
-            } else {
-                for (at, segment) in segments.iter().enumerate() {
-                    next[at + 1] = reached[at] && (part == "*" || part == *segment);
-                }
-            }
-            reached = next;
+        if !self.0.contains('*') {
+            return self.as_str() == event_type.as_str();
         }
-        reached[segments.len()]
+        const _: () = assert!(limits::EVENT_TYPE_SEGMENTS_MAX < 64);
+        let segments = || event_type.as_str().split('.');
+        // Bit i: the pattern up to here can stand for the first i segments.
+        let mut reached = 1_u64;
+        for part in self.0.split('.') {
+            reached = match part {
+                // Sets all bits above the lowest one.
+                "**" => reached | reached.wrapping_neg(),
+                "*" => reached << 1,
+                name => {
+                    let equal = segments().enumerate().filter(|(_, segment)| *segment == name);
+                    (reached & equal.map(|(at, _)| 1 << at).sum::<u64>()) << 1
+                }
+            };
+        }
+        reached & (1 << segments().count()) != 0
     }
 }
 
