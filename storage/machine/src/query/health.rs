@@ -62,7 +62,7 @@ pub fn recent(
         read,
         scope,
         now.minus(LOOKS_BACK),
-        Timestamp::MAX,
+        now.plus(Span::from_secs(60)),
         |Minute { counted, .. }| {
             recent = recent.plus(counted);
             ControlFlow::Continue(())

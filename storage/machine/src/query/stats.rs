@@ -45,23 +45,9 @@ pub fn minutes(
 ) -> Result<(), StoreError> {
     const MINUTE: u64 = Span::from_secs(60).0;
     let since = Timestamp(since.0 / MINUTE * MINUTE);
-    let mut start = Some(prefix(&[&since.hour()]));
+    let mut next = Some(since.hour());
     let mut ended = false;
-    while let Some(from) = start.take().filter(|_| !ended) {
-        // An hour that nobody was sent anything in has no rows: one look finds the next one that has.
-        let all = KeyRange {
-            start: from,
-            end: None,
-            direction: Direction::Ascending,
-        };
-        let mut hour = None;
-        tables::scan_keys(read, all, |key: MinuteCountsKey| {
-            hour = Some(key.hour);
-            Ok(tables::more(false))
-        })?;
-        let Some(hour) = hour.filter(|hour| *hour <= until.hour()) else {
-            break;
-        };
+    while let Some(hour) = next.take().filter(|hour| *hour <= until.hour()) {
         let of_scope = match (scope.tenant, scope.destination) {
             (Some((partition, tenant)), Some(destination)) => {
                 prefix(&[&hour, &partition, &tenant, &destination])
@@ -87,7 +73,18 @@ pub fn minutes(
                 Ok(tables::more(!ended))
             },
         )?;
-        start = prefix_end(&prefix(&[&hour]));
+        if let Some(start) = prefix_end(&prefix(&[&hour])).filter(|_| !ended && hour < until.hour()) {
+            // An hour without attempts has no rows: one seek finds the next one that has.
+            let later = KeyRange {
+                start,
+                end: None,
+                direction: Direction::Ascending,
+            };
+            tables::scan_keys(read, later, |key: MinuteCountsKey| {
+                next = Some(key.hour);
+                Ok(tables::more(false))
+            })?;
+        }
     }
     Ok(())
 }
