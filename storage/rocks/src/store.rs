@@ -4,12 +4,12 @@
 //! and never in one family alone; they are applied again.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use bytes::Bytes;
 use pushrail_machine::store::{Change, Changes, KeyRange, Read, StoreError, Table, Visit};
 use rocksdb::properties as names;
-use rocksdb::{DB, FlushOptions, Options, WriteBatch, WriteOptions};
+use rocksdb::{DB, FlushOptions, Options, ReadOptions, WriteBatch, WriteOptions};
 
 use crate::checkpoint::Checkpoint;
 use crate::error::store_error;
@@ -27,6 +27,9 @@ pub struct RocksStore {
     shared: Arc<Shared>,
     rewrites: Arc<Rewrites>,
 }
+
+/// Reads what was last committed.
+static LATEST: LazyLock<ReadOptions> = LazyLock::new(read_options);
 
 /// Levels of a family: RocksDB's own number of them.
 const LEVELS: usize = 7;
@@ -169,7 +172,7 @@ impl RocksStore {
 
     /// One of the store's own rows, as last committed.
     pub fn meta(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        view::get_meta(&self.db, key, read_options())
+        view::get_meta(&self.db, key, &LATEST)
     }
 
     /// One consistent sight of everything committed so far.
@@ -271,7 +274,7 @@ impl std::fmt::Debug for RocksStore {
 /// The state as last committed; consistent over several reads only for the one thread that commits.
 impl Read for RocksStore {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        view::get(&self.db, table, key, read_options())
+        view::get(&self.db, table, key, &LATEST)
     }
 
     fn scan(&self, table: Table, range: KeyRange, visit: &mut Visit<'_>) -> Result<(), StoreError> {

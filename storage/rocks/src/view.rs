@@ -24,20 +24,23 @@ self_cell!(
 
 /// The state as it stood when the view was taken.
 pub struct View {
+    // Order: these point to the snapshot, and are dropped before it.
+    options: ReadOptions,
     pinned: Pinned,
 }
 
 impl View {
     pub(crate) fn new(db: Arc<DB>) -> Self {
+        let pinned = Pinned::new(db, |db| db.snapshot());
         Self {
-            pinned: Pinned::new(db, |db| db.snapshot()),
+            options: pinned_options(pinned.borrow_dependent()),
+            pinned,
         }
     }
 
     /// One of the store's own rows, as this view sees it.
     pub fn meta(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        self.pinned
-            .with_dependent(|db, snapshot| get_meta(db, key, pinned_options(snapshot)))
+        get_meta(self.pinned.borrow_owner(), key, &self.options)
     }
 }
 
@@ -52,8 +55,7 @@ impl std::fmt::Debug for View {
 
 impl Read for View {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        self.pinned
-            .with_dependent(|db, snapshot| get(db, table, key, pinned_options(snapshot)))
+        get(self.pinned.borrow_owner(), table, key, &self.options)
     }
 
     fn scan(&self, table: Table, range: KeyRange, visit: &mut Visit<'_>) -> Result<(), StoreError> {
@@ -88,10 +90,10 @@ pub(crate) fn stored_key(first: u8, key: &[u8]) -> Vec<u8> {
     stored
 }
 
-pub(crate) fn get_meta(db: &DB, key: &[u8], options: ReadOptions) -> Result<Option<Bytes>, StoreError> {
+pub(crate) fn get_meta(db: &DB, key: &[u8], options: &ReadOptions) -> Result<Option<Bytes>, StoreError> {
     let found = db
-        .get_pinned_cf_opt(family(db, Family::Config), stored_key(META, key), &options)
-        .map_err(read_error(db.path(), "read a row of the store's own"))?;
+        .get_pinned_cf_opt(family(db, Family::Config), stored_key(META, key), options)
+        .map_err(|error| read_error(db.path(), "read a row of the store's own")(error))?;
     Ok(found.map(|value| Bytes::copy_from_slice(&value)))
 }
 
@@ -99,12 +101,12 @@ pub(crate) fn get(
     db: &DB,
     table: Table,
     key: &[u8],
-    options: ReadOptions,
+    options: &ReadOptions,
 ) -> Result<Option<Bytes>, StoreError> {
     let (lies, first) = place(table);
     let found = db
-        .get_pinned_cf_opt(family(db, lies), stored_key(first, key), &options)
-        .map_err(read_error(db.path(), format!("read a row of {table:?}")))?;
+        .get_pinned_cf_opt(family(db, lies), stored_key(first, key), options)
+        .map_err(|error| read_error(db.path(), format!("read a row of {table:?}"))(error))?;
     Ok(found.map(|value| Bytes::copy_from_slice(&value)))
 }
 
@@ -145,5 +147,5 @@ pub(crate) fn scan(
         }
     }
     rows.status()
-        .map_err(read_error(db.path(), format!("scan {table:?}")))
+        .map_err(|error| read_error(db.path(), format!("scan {table:?}"))(error))
 }
