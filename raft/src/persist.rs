@@ -1,6 +1,8 @@
 //! Brings the state to disk now and then, so that a restart has little to apply again. On a thread of its own: a
 //! flush of the state must hold up neither applying nor Raft's timers.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
@@ -28,36 +30,46 @@ impl Default for FlushPolicy {
 
 /// The way to the thread; it ends when this is dropped.
 pub(crate) struct Persister {
-    applied: Option<Sender<usize>>,
+    wake: Option<Sender<()>>,
+    unflushed: Arc<AtomicUsize>,
+    bytes_max: usize,
     thread: Option<JoinHandle<()>>,
 }
 
 impl Persister {
     pub(crate) fn start(state: State, policy: FlushPolicy) -> std::io::Result<Self> {
-        let (applied, heard) = channel();
+        let (wake, woken) = channel();
+        let unflushed = Arc::new(AtomicUsize::new(0));
+        let bytes = Arc::clone(&unflushed);
         let thread = std::thread::Builder::new()
             .name("state-flush".to_owned())
             .spawn(move || {
-                state.supervise("flushing the state", || serve(&state, policy, &heard));
+                state.supervise("flushing the state", || serve(&state, policy, &bytes, &woken));
             })?;
         Ok(Self {
-            applied: Some(applied),
+            wake: Some(wake),
+            unflushed,
+            bytes_max: policy.bytes,
             thread: Some(thread),
         })
     }
 
     /// So many bytes of entries were applied.
     pub(crate) fn applied(&self, bytes: usize) {
-        if let Some(applied) = &self.applied {
+        let before = self.unflushed.fetch_add(bytes.max(1), Ordering::AcqRel);
+        // Waking the thread for each write would cost more than a small write does.
+        if (before == 0 || before + bytes >= self.bytes_max)
+            && let Some(wake) = &self.wake
+        {
             // The thread ends by itself only where it panicked, and then the process ends.
-            applied.send(bytes).ok();
+            wake.send(()).ok();
         }
     }
 }
 
 impl Drop for Persister {
     fn drop(&mut self) {
-        self.applied = None;
+        self.wake = None;
         if let Some(thread) = self.thread.take() {
             // A panic was reported where it happened.
             thread.join().ok();
@@ -65,17 +77,16 @@ impl Drop for Persister {
     }
 }
 
-fn serve(state: &State, policy: FlushPolicy, applied: &Receiver<usize>) {
-    let mut bytes = 0;
+fn serve(state: &State, policy: FlushPolicy, unflushed: &AtomicUsize, woken: &Receiver<()>) {
     let mut since: Option<Instant> = None;
     loop {
-        let heard = match since {
-            None => applied.recv().map_err(|_| RecvTimeoutError::Disconnected),
-            Some(since) => applied.recv_timeout(policy.age.saturating_sub(since.elapsed())),
+        let received = match since {
+            None => woken.recv().map_err(|_| RecvTimeoutError::Disconnected),
+            Some(since) => woken.recv_timeout(policy.age.saturating_sub(since.elapsed())),
         };
-        match heard {
-            Ok(more) => {
-                bytes += more;
+        match received {
+            Ok(()) => {
+                let bytes = unflushed.load(Ordering::Acquire);
                 let first = *since.get_or_insert_with(Instant::now);
                 if bytes < policy.bytes && first.elapsed() < policy.age {
                     continue;
@@ -84,8 +95,10 @@ fn serve(state: &State, policy: FlushPolicy, applied: &Receiver<usize>) {
             Err(RecvTimeoutError::Timeout) => {}
             Err(RecvTimeoutError::Disconnected) => break,
         }
+        // Order: what is applied during the flush counts for the next one.
+        unflushed.store(0, Ordering::Release);
+        since = None;
         flush(state);
-        (bytes, since) = (0, None);
     }
     if since.is_some() {
         flush(state);
