@@ -11,6 +11,7 @@ use futures::future::join_all;
 use pushrail_api::v1;
 use pushrail_machine::command::Command;
 use pushrail_machine::query;
+use pushrail_machine::store::Read;
 use pushrail_model::event::NewEvent;
 use pushrail_model::ids::{EventId, LogIndex, NodeId, TenantId};
 use pushrail_model::response::{EventAnswer, Response};
@@ -196,16 +197,19 @@ impl<L: Log> Publisher<'_, L> {
         let mut found = HashMap::new();
         for id in tenants {
             if !found.contains_key(id) {
-                let routing = match self.routing.of(&view, id) {
-                    Ok(Some(routing)) if self.are_notices => Ok(routing),
-                    Ok(Some(routing)) => self.quotas.check(&view, id, self.log.now()).map(|()| routing),
-                    Ok(None) => Err(unknown_tenant(id)),
-                    Err(error) => Err(error.into()),
-                };
-                found.insert(id.clone(), routing);
+                found.insert(id.clone(), self.admit(&view, id));
             }
         }
         found
+    }
+
+    /// Returns the routes of a tenant that exists and is within its quota.
+    fn admit(&self, view: &dyn Read, id: &TenantId) -> Result<Arc<Routing>, ApiError> {
+        let tenant = query::config::tenant(view, id)?.ok_or_else(|| unknown_tenant(id))?;
+        if !self.are_notices {
+            self.quotas.check(view, &tenant, self.log.now())?;
+        }
+        Ok(self.routing.of_tenant(view, &tenant)?)
     }
 
     fn route(

@@ -5,10 +5,11 @@ use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use pushrail_machine::query::{config, quota};
+use pushrail_machine::query::quota;
 use pushrail_machine::store::Read;
 use pushrail_model::ids::TenantId;
 use pushrail_model::quota::Quota;
+use pushrail_model::tenant::Tenant;
 use pushrail_model::time::{Span, Timestamp};
 
 use crate::api::error::ApiError;
@@ -28,10 +29,11 @@ pub(crate) struct Quotas {
 
 impl Quotas {
     /// Refuses a tenant that has used up its quota at `now`.
-    pub(crate) fn check(&self, view: &dyn Read, id: &TenantId, now: Timestamp) -> Result<(), ApiError> {
-        let tenant = config::tenant(view, id)?.filter(|tenant| tenant.quota != Quota::default());
-        let Some(tenant) = tenant else { return Ok(()) };
-        let used = quota::used(view, &tenant)?;
+    pub(crate) fn check(&self, view: &dyn Read, tenant: &Tenant, now: Timestamp) -> Result<(), ApiError> {
+        if tenant.quota == Quota::default() {
+            return Ok(());
+        }
+        let used = quota::used(view, tenant)?;
         for (until, limit, what) in [
             (
                 used.events_until,
@@ -48,10 +50,10 @@ impl Quotas {
         }
         let limit = tenant.quota.deliveries_waiting;
         if limit > 0 {
-            let known = self.lock().get(id).copied();
+            let known = self.lock().get(&tenant.id).copied();
             let waiting = match known.filter(|(_, at)| now.since(*at) < WAITING_VALID) {
                 Some((waiting, _)) => waiting,
-                None => self.count(view, &tenant, now)?,
+                None => self.count(view, tenant, now)?,
             };
             if waiting >= limit {
                 return Err(ApiError::OverQuota {
@@ -64,12 +66,7 @@ impl Quotas {
         Ok(())
     }
 
-    fn count(
-        &self,
-        view: &dyn Read,
-        tenant: &pushrail_model::tenant::Tenant,
-        now: Timestamp,
-    ) -> Result<u64, ApiError> {
+    fn count(&self, view: &dyn Read, tenant: &Tenant, now: Timestamp) -> Result<u64, ApiError> {
         let waiting = quota::waiting(view, tenant)?;
         let mut known = self.lock();
         if known.len() >= TENANTS_MAX {

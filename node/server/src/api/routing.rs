@@ -9,6 +9,7 @@ use pushrail_machine::store::{Read, StoreError};
 use pushrail_model::event::EventType;
 use pushrail_model::ids::{DestinationNo, LogIndex, TenantId, TenantNo};
 use pushrail_model::route::{DecisionReason, Route, RoutingDecision};
+use pushrail_model::tenant::Tenant;
 
 /// How the types of notices begin.
 pub(crate) const NOTICES: &str = "pushrail.";
@@ -114,17 +115,22 @@ pub(crate) struct RoutingTables {
 impl RoutingTables {
     /// Returns the tenant's routes in `view`; `None` if there is no such tenant.
     pub(crate) fn of(&self, view: &dyn Read, id: &TenantId) -> Result<Option<Arc<Routing>>, StoreError> {
-        let Some(tenant) = config::tenant(view, id)? else {
-            return Ok(None);
-        };
+        config::tenant(view, id)?
+            .map(|tenant| self.of_tenant(view, &tenant))
+            .transpose()
+    }
+
+    /// The same, for a tenant whose row has been read from `view`.
+    pub(crate) fn of_tenant(&self, view: &dyn Read, tenant: &Tenant) -> Result<Arc<Routing>, StoreError> {
+        let id = &tenant.id;
         let known = self.lock().get(id).map(Arc::clone);
         if let Some(known) = known
             && known.tenant == tenant.number
             && known.revision == tenant.routing_revision
         {
-            return Ok(Some(known));
+            return Ok(known);
         }
-        let routes = config::routes(view, &tenant)?;
+        let routes = config::routes(view, tenant)?;
         let filtered = routes
             .iter()
             .enumerate()
@@ -136,14 +142,14 @@ impl RoutingTables {
                 .map(|(place, route)| (place, route.filter.as_str().into()))
                 .collect(),
             routes,
-            recipients: tenant.recipients,
+            recipients: tenant.recipients.clone(),
         });
         let mut tenants = self.lock();
         if tenants.len() >= TENANTS_MAX && !tenants.contains_key(id) {
             tenants.clear();
         }
         tenants.insert(id.clone(), Arc::clone(&routing));
-        Ok(Some(routing))
+        Ok(routing)
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, HashMap<TenantId, Arc<Routing>>> {
