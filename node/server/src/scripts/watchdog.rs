@@ -1,8 +1,9 @@
 //! Limits the CPU time of the script that runs in this child. Waiting for a busy machine does not count.
 //! The engine polls the deadline between instructions; a thread catches the native loops that never poll.
 
+use std::cell::Cell;
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use rustix::time::{ClockId, clock_gettime};
 
@@ -10,6 +11,8 @@ use super::failure::Failure;
 
 /// The thread looks this often, and gives the engine this long to stop by itself.
 const INTERVAL: Duration = Duration::from_millis(40);
+/// Reading the CPU time takes a system call, which costs more than most filters.
+const PRECISION: Duration = Duration::from_millis(1);
 
 static TIMER: Mutex<Option<Timer>> = Mutex::new(None);
 
@@ -52,11 +55,20 @@ pub(super) fn watch(report: impl FnOnce(Failure)) -> ! {
     }
 }
 
-/// Returns the CPU time that this process has used.
+/// Returns the CPU time that this process had used at most [`PRECISION`] ago.
 pub(super) fn cpu_time() -> Duration {
-    clock_gettime(ClockId::ProcessCPUTime)
+    thread_local!(static LAST: Cell<Option<(Instant, Duration)>> = const { Cell::new(None) });
+    let now = Instant::now();
+    if let Some((read_at, used)) = LAST.get()
+        && now < read_at + PRECISION
+    {
+        return used;
+    }
+    let used = clock_gettime(ClockId::ProcessCPUTime)
         .try_into()
-        .expect("CPU time is not negative")
+        .expect("CPU time is not negative");
+    LAST.set(Some((now, used)));
+    used
 }
 
 fn timer() -> MutexGuard<'static, Option<Timer>> {
