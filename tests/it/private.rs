@@ -1,6 +1,7 @@
 //! Private payloads: the cluster delivers them, and writes them nowhere in plain. `age` itself opens what it shows.
 
 use std::ops::ControlFlow;
+use std::path::Path;
 
 use harness::behaviour::{Answer, Behaviour};
 use harness::cluster::Shape;
@@ -32,12 +33,8 @@ async fn with_hook(behaviour: Behaviour) -> (World, Terminal) {
 }
 
 /// Whether a stopped node's state has these words; its files are compressed.
-fn state_has(world: &mut World, words: &str) -> bool {
-    let store = RocksStore::open(
-        &state_of(&world.cluster.node(1).data_dir()),
-        &RocksOptions::default(),
-    )
-    .unwrap();
+fn state_has(data_dir: &Path, words: &str) -> bool {
+    let store = RocksStore::open(&state_of(data_dir), &RocksOptions::default()).unwrap();
     let mut found = false;
     for table in Table::ALL {
         let mut look = |key: &[u8], value: &[u8]| {
@@ -118,12 +115,19 @@ async fn a_private_payload_is_delivered_retried_and_replayed_and_nowhere_in_plai
     for address in world.cluster.http_addresses() {
         assert!(!http::get(address, "/metrics").await.unwrap().1.contains(MARKER));
     }
-    // Snapshots are links to the files of the state.
+    // A backup is a snapshot as another node would be sent it.
+    terminal.runs("pushrail cluster backup --to snapshot");
+    terminal.runs(
+        "pushrail cluster restore --from snapshot --data-dir copy --without-keys \
+         --member 1=127.0.0.1:1,127.0.0.1:2,127.0.0.1:3",
+    );
     world.cluster.node(1).terminate(SOON).await;
     let files = |words| terminal.runs(&format!("grep -rlsa {words} . || true"));
-    assert!(files(PUBLIC).lines().count() >= 3 && state_has(&mut world, PUBLIC));
+    assert!(files(PUBLIC).lines().count() >= 3);
     assert_eq!(files(MARKER), "");
-    assert!(!state_has(&mut world, MARKER));
+    for data_dir in [world.cluster.node(1).data_dir(), terminal.home.join("copy")] {
+        assert!(state_has(&data_dir, PUBLIC) && !state_has(&data_dir, MARKER));
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
