@@ -6,6 +6,7 @@ mod access;
 mod application;
 mod audit;
 mod backup;
+mod bench;
 mod changes;
 mod cli;
 mod clickhouse;

@@ -1,6 +1,6 @@
 //! The command line as the tenant `acme` uses it, with arguments that hold spaces.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use harness::cluster::Cluster;
@@ -25,6 +25,13 @@ impl Terminal {
         Self {
             home: cluster.directory(),
             servers: cluster.node(node).client_address().to_string(),
+        }
+    }
+
+    pub(crate) fn without_cluster(home: &Path) -> Self {
+        Self {
+            home: home.to_owned(),
+            servers: "127.0.0.1:1".to_owned(),
         }
     }
 

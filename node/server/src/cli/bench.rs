@@ -69,7 +69,7 @@ pub(super) struct Options {
     #[arg(long, value_name = "SIZE", default_value = "1KiB", value_parser = size)]
     size: usize,
     /// Webhooks; each event goes to one of them
-    #[arg(long, value_name = "NUMBER", default_value = "12", value_parser = number(1, 200))]
+    #[arg(long, value_name = "NUMBER", default_value = "1", value_parser = number(1, 200))]
     destinations: u32,
     /// Deliveries that wait before `drain`
     #[arg(long, value_name = "NUMBER", default_value = "60000", value_parser = number(1, 10_000_000))]

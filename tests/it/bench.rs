@@ -1,0 +1,66 @@
+//! `pushrail bench` counts what the cluster did, and leaves nothing behind.
+
+use serde_json::Value;
+
+use crate::terminal::{Terminal, has};
+use crate::world::World;
+
+const BRIEF: &str = "pushrail bench --json --time 300ms --callers 2 --batch 7 --backlog 30 --dir .";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_mode_measures_a_running_cluster_and_removes_its_tenant() {
+    let mut world = World::three().await;
+    let terminal = Terminal::of(&mut world);
+
+    let report = terminal.runs(&format!("{BRIEF} --destinations 2 --filters --idempotency-keys"));
+
+    let report: Value = serde_json::from_str(&report).unwrap();
+    let modes = report["modes"].as_array().unwrap();
+    let counts = |name: &str| Vec::from_iter(modes.iter().map(|mode| mode[name].as_u64().unwrap()));
+    assert!(
+        matches!(counts("delivered")[..], [0, 0, _, _, 30, 15]),
+        "{report}"
+    );
+    assert!(
+        matches!(counts("published")[..], [(1..), (7..), (1..), (7..), 0, 15]),
+        "{report}"
+    );
+    // Each mode first sends one event to each destination, and `drain` its backlog.
+    let all = counts("published").iter().sum::<u64>() + 6 * 2 + 30;
+    let (_, metrics) = harness::http::get(world.cluster.node(1).http_address(), "/metrics")
+        .await
+        .unwrap();
+    let acknowledged = metrics
+        .lines()
+        .filter(|line| line.starts_with("pushrail_publish_acknowledged_total"));
+    let acknowledged = acknowledged.map(|line| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap());
+    assert_eq!(acknowledged.sum::<u64>(), all);
+    assert_eq!(
+        terminal.runs("pushrail tenants list -o name --consistency linearizable"),
+        ""
+    );
+}
+
+#[test]
+fn fresh_nodes_are_measured_with_cpu_and_memory_and_removed() {
+    let home = tempfile::tempdir().unwrap();
+    let terminal = Terminal::without_cluster(home.path());
+
+    let report: Value = serde_json::from_str(&terminal.runs(&format!("{BRIEF} latency --nodes 3"))).unwrap();
+    let failure = terminal.fails(&format!("{BRIEF} --nodes 1 --program false"));
+
+    for figure in [
+        "/modes/0/cpu_ms_per_event",
+        "/modes/0/node_memory_bytes",
+        "/modes/0/received_ms/p99",
+        "/machine/fdatasync_per_second",
+        "/machine/http_requests_per_second",
+    ] {
+        assert!(
+            report.pointer(figure).and_then(Value::as_f64) > Some(0.0),
+            "{figure}: {report}"
+        );
+    }
+    has(&failure, "cannot start node 1");
+    assert_eq!(terminal.runs("ls"), "");
+}
