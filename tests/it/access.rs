@@ -225,3 +225,24 @@ async fn a_cluster_can_be_formed_where_nobody_is_let_in_without_a_key() {
     assert_eq!((refused, formed), (401, 200), "{answer}");
     assert!(key(&cluster, "operator", "").await.starts_with("prk_operator_"));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_without_a_majority_shows_an_operator_its_metrics_and_nothing_else() {
+    let (mut world, _file) = guarded().await;
+    let address = world.cluster.http_addresses()[0];
+    let operator = key(&world.cluster, "operator", "").await;
+    let reader = key(&world.cluster, "reader", "acme").await;
+    let status = async |key: &str, path| call(address, key, "GET", path, &json!({})).await.0;
+
+    world.cluster.kill(2);
+    world.cluster.kill(3);
+
+    eventually("the node refuses calls", SOON, || async {
+        let found = status(&operator, "/v1/tenants").await;
+        (found == 503).then_some(()).ok_or(found.to_string())
+    })
+    .await;
+    for (key, expected) in [(operator.as_str(), 200), (&reader, 403), ("a-guess", 401)] {
+        assert_eq!(status(key, "/metrics").await, expected);
+    }
+}

@@ -113,12 +113,15 @@ impl Guard {
         self.0.denied.flush(&self.0.replica).await;
     }
 
-    /// Whether whoever sends these headers may do this, where it is about no tenant.
-    pub(crate) fn allows(&self, headers: &HeaderMap, access: Access) -> Result<(), ApiError> {
+    /// Checks the key of a request for the metrics. It needs no lease: alerts must see a node that has lost its majority,
+    /// and metrics name no tenant.
+    pub(crate) fn allows_metrics(&self, headers: &HeaderMap) -> Result<(), ApiError> {
         if !self.0.is_on {
             return Ok(());
         }
-        self.caller(headers, None)?.may(access)
+        let now = self.0.replica.lease().state_now();
+        self.identify(bearer(headers)?, |id| self.stored_at(id, now))?
+            .may(Access::Operate)
     }
 
     /// Counts a refused call, and returns its answer.
@@ -142,16 +145,18 @@ impl Guard {
         if let Some(SessionToken(token)) = session {
             return self.session(token).map(|(_, caller)| caller);
         }
-        let given = headers.get(AUTHORIZATION).ok_or(ApiError::KeyRequired)?;
-        let text = given.to_str().unwrap_or_default();
-        let (scheme, text) = text.split_once(' ').unwrap_or_default();
-        if !scheme.eq_ignore_ascii_case("bearer") {
-            return Err(ApiError::KeyRequired);
-        }
-        self.owner_of(text.trim())
+        self.owner_of(bearer(headers)?)
     }
 
     fn owner_of(&self, key: &str) -> Result<Caller, ApiError> {
+        self.identify(key, |id| self.stored(id))
+    }
+
+    fn identify(
+        &self,
+        key: &str,
+        find: impl FnOnce(&ApiKeyId) -> Result<Caller, ApiError>,
+    ) -> Result<Caller, ApiError> {
         if self
             .bootstrap_key()
             .is_some_and(|expected| secret::is_same(&expected, key))
@@ -159,7 +164,7 @@ impl Guard {
             return Ok(Caller::bootstrap(secret::hash(key)));
         }
         let secret = Secret::parse(key).ok_or(ApiError::KeyInvalid)?;
-        let caller = self.stored(secret.id())?;
+        let caller = find(secret.id())?;
         secret
             .fits(caller.key_hash)
             .then_some(caller)
@@ -169,7 +174,11 @@ impl Guard {
     /// Who has the key of this id, if it still counts.
     fn stored(&self, id: &ApiKeyId) -> Result<Caller, ApiError> {
         // Order: the lease comes first. While it is held, this node's state has every revocation that is acknowledged.
-        let now = self.confirmed_now()?;
+        self.stored_at(id, self.confirmed_now()?)
+    }
+
+    /// The same as far as this node knows.
+    fn stored_at(&self, id: &ApiKeyId, now: Timestamp) -> Result<Caller, ApiError> {
         let view = self.0.replica.view();
         let key = api_keys::find(&view, id)?;
         // The answer is the same whether there is such an old key or not.
@@ -263,6 +272,17 @@ impl Caller {
             }),
         }
     }
+}
+
+/// The key in these headers.
+fn bearer(headers: &HeaderMap) -> Result<&str, ApiError> {
+    let given = headers.get(AUTHORIZATION).ok_or(ApiError::KeyRequired)?;
+    let text = given.to_str().unwrap_or_default();
+    let (scheme, text) = text.split_once(' ').unwrap_or_default();
+    if !scheme.eq_ignore_ascii_case("bearer") {
+        return Err(ApiError::KeyRequired);
+    }
+    Ok(text.trim())
 }
 
 /// Why a request goes no further.

@@ -6,7 +6,6 @@ use axum::http::{HeaderMap, HeaderName, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use metrics_exporter_prometheus::PrometheusHandle;
-use pushrail_api::v1::Access;
 
 use crate::auth::Guard;
 use crate::http_api::problem::Problem;
@@ -51,7 +50,7 @@ async fn ready(State(health): State<Health>) -> impl IntoResponse {
 
 /// Where callers need an API key, so does whoever reads these.
 async fn metrics_handle(State(health): State<Health>, headers: HeaderMap) -> Response {
-    if let Err(error) = health.guard.allows(&headers, Access::Operate) {
+    if let Err(error) = health.guard.allows_metrics(&headers) {
         return Problem::of(&status::read(error)).into_response();
     }
     let text = health.metrics_handle.render();
