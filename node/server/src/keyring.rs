@@ -365,11 +365,11 @@ fn bound_to(owner: &[u8], key: &str) -> Vec<u8> {
     [owner, key.as_bytes()].join(&0)
 }
 
-/// Warns if other users can read the keys.
+/// Warns if other users can use the keys. The file's group may read it: Kubernetes hands secrets over so.
 fn warn_if_readable(path: &Path) {
     let mode = std::fs::metadata(path).map(|found| found.permissions().mode());
     if let Ok(mode) = mode
-        && mode & 0o077 != 0
+        && mode & 0o027 != 0
     {
         tracing::warn!(
             path = %path.display(),
