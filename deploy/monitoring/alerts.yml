@@ -19,7 +19,6 @@ groups:
           runbook: runbook.md#check-the-cluster
 
       - alert: PushrailMajorityDown
-        # A node without a leader cannot confirm API keys, and may refuse the scrape.
         expr: avg by (job) (up{job=~"pushrail.*"}) <= 0.5
         for: 1m
         labels: {severity: critical}
