@@ -70,11 +70,11 @@ where
     F: FnMut(Duration) -> Fut,
     Fut: Future<Output = Result<Look<T, S>, String>>,
 {
-    let mut course = Course::new(patience);
+    let mut tracker = Tracker::new(patience);
     let mut saw = String::from("nobody answered");
     let mut last = Instant::now();
     loop {
-        let seen = match tokio::time::timeout(LOOK.min(patience.most), look(course.silent)).await {
+        let seen = match tokio::time::timeout(LOOK.min(patience.most), look(tracker.silent)).await {
             Ok(Ok(Look::Done(value))) => return Ok(value),
             Ok(Ok(Look::Moves { state, missing })) => {
                 saw = missing;
@@ -86,7 +86,7 @@ where
             }
             Err(_) => None,
         };
-        let end = course.add(seen, last.elapsed());
+        let end = tracker.add(seen, last.elapsed());
         last = Instant::now();
         match end {
             None => tokio::time::sleep(PAUSE).await,
@@ -107,7 +107,7 @@ where
 }
 
 /// What the looks showed so far.
-struct Course<S> {
+struct Tracker<S> {
     patience: Patience,
     state: Option<S>,
     /// For how long every look was answered, and all showed the same.
@@ -125,7 +125,7 @@ enum End {
     Late,
 }
 
-impl<S: PartialEq> Course<S> {
+impl<S: PartialEq> Tracker<S> {
     fn new(patience: Patience) -> Self {
         Self {
             patience,
@@ -164,8 +164,8 @@ mod tests {
 
     /// When patience ends, and why, with a look a second that shows this.
     fn ends(look: impl Fn(u64) -> Option<u64>) -> Option<(u64, End)> {
-        let mut course = Course::new(Patience::USUAL);
-        (1..=1_000).find_map(|second| Some((second, course.add(look(second), Duration::from_secs(1))?)))
+        let mut tracker = Tracker::new(Patience::USUAL);
+        (1..=1_000).find_map(|second| Some((second, tracker.add(look(second), Duration::from_secs(1))?)))
     }
 
     #[test]
@@ -188,9 +188,9 @@ mod tests {
 
     #[test]
     fn a_machine_that_stands_still_is_not_the_cluster() {
-        let mut course = Course::new(Patience::USUAL);
+        let mut tracker = Tracker::new(Patience::USUAL);
 
-        assert_eq!(course.add(Some(1), Duration::from_secs(1)), None);
-        assert_eq!(course.add(Some(1), Duration::from_secs(100)), None);
+        assert_eq!(tracker.add(Some(1), Duration::from_secs(1)), None);
+        assert_eq!(tracker.add(Some(1), Duration::from_secs(100)), None);
     }
 }

@@ -34,7 +34,7 @@ const PAUSE_MAX: Duration = Duration::from_millis(500);
 
 const _: () = assert!(BATCHES_IN_FLIGHT as u64 <= limits::SESSION_BATCHES_OPEN_MAX);
 
-/// What waits, what is on its way, and to whom.
+/// What waits, what is in flight, and to whom.
 pub(crate) struct Batcher {
     node: NodeId,
     boot: BootId,
@@ -139,7 +139,7 @@ impl Batcher {
         self.waiting.push_back(waiter);
     }
 
-    /// Sends what has no copy on its way to the present leader, then new batches while there is a place.
+    /// Sends what has no copy in flight to the present leader, then new batches while there is a place.
     fn send_all(&mut self) {
         if self.retry_at > Instant::now() {
             return;
@@ -214,7 +214,7 @@ impl Batcher {
         Some(number)
     }
 
-    /// Sends a copy. `false`: the way takes no more for now.
+    /// Sends a copy. `false`: the link takes no more for now.
     fn send(&mut self, number: BatchNumber, session: u64) -> bool {
         let (Some(open), Some(to)) = (self.open.get_mut(&number), self.sessions.get_mut(&session)) else {
             return false;

@@ -1,4 +1,4 @@
-//! The batcher's ways to the leader: straight to this node's proposer, or over one open call to another node.
+//! The batcher's links to the leader: directly to this node's proposer, or over one open call to another node.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -24,7 +24,7 @@ const OPEN: Duration = Duration::from_secs(1);
 /// How often a call looks whether it still may speak.
 const LOOK: Duration = Duration::from_millis(250);
 
-/// Opens ways to whoever leads.
+/// Opens links to whoever leads.
 pub(crate) struct LeaderTransport {
     peers: Arc<Peers>,
     proposer: ProposerHandle,
@@ -102,7 +102,7 @@ impl Link for Forwarded {
     }
 }
 
-/// One open call to a leader; ends when the batcher lets go of its way, or the connection breaks.
+/// One open call to a leader; ends when the batcher lets go of its link, or the connection breaks.
 struct Call {
     peers: Arc<Peers>,
     leader: LeaderSeen,
@@ -142,7 +142,7 @@ impl Call {
             Ok(()) => "the call to the leader ended".to_owned(),
             Err(status) => format!("node {}: {}", self.leader.node, status.message()),
         };
-        tracing::debug!(node = %self.leader.node, why, "a way to the leader has ended");
+        tracing::debug!(node = %self.leader.node, why, "a link to the leader has ended");
         let left = self.left.close();
         // The batcher may have stopped.
         lost.sender

@@ -70,12 +70,12 @@ impl Replica {
     pub async fn init(&self, members: BTreeMap<NodeId, NodeAddresses>) -> Result<(), InitError> {
         let deadline = Instant::now() + PROPOSE_DEADLINE;
         membership::check(&members)?;
-        self.parts.founder.gather(&members).await?;
+        self.parts.bootstrapper.gather(&members).await?;
         membership::form(self.parts.state.raft(), &members).await?;
         let command = Command::InitCluster(InitCluster {
             cluster: rand::random(),
             hash_key: rand::random(),
-            format: self.parts.founder.common_format(&members).await,
+            format: self.parts.bootstrapper.common_format(&members).await,
         });
         let proposed = self
             .propose_by(command, deadline)
@@ -101,7 +101,7 @@ impl Replica {
 
     /// Whether `node` answers its peers at this address, and can be a member of this cluster, whose data have `format`.
     pub async fn fits(&self, node: NodeId, peer: &str, format: u32) -> Result<(), Unfit> {
-        self.parts.founder.fits(node, peer, format).await
+        self.parts.bootstrapper.fits(node, peer, format).await
     }
 
     /// Has the cluster carry out a command, through whichever node leads. An answer comes within five seconds.

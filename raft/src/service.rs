@@ -48,7 +48,7 @@ pub(crate) struct Service {
     pub(crate) receiver: Receiver,
     pub(crate) proposer: ProposerHandle,
     pub(crate) leader_service: Arc<LeaderService>,
-    pub(crate) founder: Arc<Bootstrapper>,
+    pub(crate) bootstrapper: Arc<Bootstrapper>,
     pub(crate) verifier: Arc<Verifier>,
     pub(crate) stop: CancellationToken,
 }
@@ -119,7 +119,7 @@ impl Peer for Service {
         &self,
         _: Request<proto::IntroduceRequest>,
     ) -> Result<Response<proto::Introduction>, Status> {
-        Ok(Response::new(self.founder.introduction()))
+        Ok(Response::new(self.bootstrapper.introduction()))
     }
 
     async fn found(
@@ -129,7 +129,7 @@ impl Peer for Service {
         self.peers.admit(request.metadata())?;
         let members = request.into_inner().members.into_iter().map(wire::member_from);
         let members = members.map(|(node, addresses)| (NodeId(node), addresses));
-        self.founder
+        self.bootstrapper
             .agree(&members.collect())
             .map_err(Status::failed_precondition)?;
         Ok(Response::new(proto::FoundResponse {}))

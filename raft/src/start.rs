@@ -67,7 +67,7 @@ pub(crate) struct Parts {
     pub(crate) lease_table: Arc<LeaseTable>,
     pub(crate) lease: Arc<LeaseKeeper>,
     pub(crate) questions: Arc<LeaderClient>,
-    pub(crate) founder: Arc<Bootstrapper>,
+    pub(crate) bootstrapper: Arc<Bootstrapper>,
     pub(crate) batcher: BatcherHandle,
     pub(crate) hints: HintSender,
     pub(crate) snapshots: Snapshots,
@@ -200,7 +200,7 @@ impl Parts {
         );
         tasks.spawn_on(supervisor.task("the proposal batcher", opening), &caller);
 
-        let founder = Arc::new(Bootstrapper::new(
+        let bootstrapper = Arc::new(Bootstrapper::new(
             Arc::clone(&peers),
             raft.clone(),
             Arc::clone(&dir),
@@ -222,7 +222,7 @@ impl Parts {
             receiver: receiver.clone(),
             proposer,
             leader_service,
-            founder: Arc::clone(&founder),
+            bootstrapper: Arc::clone(&bootstrapper),
             verifier: Arc::clone(&verifier),
             stop: stop.clone(),
         };
@@ -235,7 +235,7 @@ impl Parts {
         };
         tasks.spawn_on(supervisor.fallible_task("the listener for peers", serving), &core);
         // Order: nothing is said as this node while another process may be it.
-        if let Err(error) = alone(&founder, &members, &config).await {
+        if let Err(error) = alone(&bootstrapper, &members, &config).await {
             stop.cancel();
             return Err(error);
         }
@@ -328,7 +328,7 @@ impl Parts {
             lease_table,
             lease,
             questions,
-            founder,
+            bootstrapper,
             batcher,
             hints,
             snapshots,
@@ -376,14 +376,14 @@ impl Parts {
 
 /// Refuses to start where another process lives at the address that the cluster knows for this node.
 async fn alone(
-    founder: &Bootstrapper,
+    bootstrapper: &Bootstrapper,
     members: &StoredMembership,
     config: &ReplicaConfig,
 ) -> Result<(), StartError> {
     let Some(mine) = members.membership().get_node(&config.node.0) else {
         return Ok(());
     };
-    founder
+    bootstrapper
         .alone_at(&mine.peer)
         .await
         .map_err(|why| StartError::Refused {

@@ -1,4 +1,4 @@
-//! A node's ways to leaders, as the batcher sees them: copies of batches go in, outcomes come back, and an end is told.
+//! A node's links to leaders, as the batcher sees them: copies of batches go in, outcomes come back, and an end is told.
 
 use bytes::Bytes;
 use pushrail_model::ids::{BatchNumber, NodeId};
@@ -17,22 +17,22 @@ pub(crate) struct LeaderSeen {
     pub term: u64,
 }
 
-/// A way for batches to one leader. Copies that it took are answered through its [`ReplyTo`], until it ends.
+/// A link for batches to one leader. Copies that it took are answered through its [`ReplyTo`], until it ends.
 pub(crate) trait Link: Send + 'static {
     /// Takes a copy of a batch, which is so much work; `false`: it was not taken.
     fn send(&mut self, number: BatchNumber, batch: Bytes, weight: usize, pinned: Option<u64>) -> bool;
 }
 
-/// Opens ways to leaders: straight to the proposer for this node itself, over one open call to another.
+/// Opens links to leaders: directly to the proposer for this node itself, over one open call to another.
 pub(crate) trait Transport: Send + 'static {
-    /// A way to `leader`. Its end is told through `lost`, with the numbers that may have left this node.
+    /// A link to `leader`. Its end is told through `lost`, with the numbers that may have left this node.
     fn open(&self, leader: &LeaderSeen, reply: ReplyTo, lost: LostTo) -> Box<dyn Link>;
 
     /// A batch that is still open was not applied, since the cluster knows a later start of this node.
     fn superseded(&self);
 }
 
-/// Where the end of a way is told.
+/// Where the end of a link is told.
 #[derive(Clone, Debug)]
 pub(crate) struct LostTo {
     /// Which conversation.
@@ -41,7 +41,7 @@ pub(crate) struct LostTo {
     pub sender: mpsc::UnboundedSender<Lost>,
 }
 
-/// A way has ended.
+/// A link has ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Lost {
     /// Which conversation.

@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test may fail loudly")]
 
-#[path = "cluster/founding.rs"]
+#[path = "cluster/bootstrap.rs"]
 mod bootstrap;
 #[path = "cluster/faults.rs"]
 mod faults;

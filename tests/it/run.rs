@@ -7,14 +7,14 @@ use std::process::{Command, Output};
 
 /// Runs a copy of the script with stand-ins for all tools; `cargo` and `rustup` do what is given.
 fn judged(cargo: &str, rustup: &str) -> Output {
-    let house = tempfile::tempdir().unwrap();
+    let checkout = tempfile::tempdir().unwrap();
     let from = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
     for file in ["tests/run", "deploy/build-tools.sh", "deploy/rocksdb.sh"] {
-        let to = house.path().join(file);
+        let to = checkout.path().join(file);
         fs::create_dir_all(to.parent().unwrap()).unwrap();
         fs::copy(from.join(file), to).unwrap();
     }
-    let tools = house.path().join("tools");
+    let tools = checkout.path().join("tools");
     fs::create_dir(&tools).unwrap();
     let program = |path: std::path::PathBuf, does: &str| {
         fs::create_dir_all(path.parent().unwrap()).unwrap();
@@ -29,7 +29,7 @@ fn judged(cargo: &str, rustup: &str) -> Output {
         "deploy/lint",
         "deploy/run",
     ] {
-        program(house.path().join("tests").join(script), "");
+        program(checkout.path().join("tests").join(script), "");
     }
     for (tool, does) in [
         ("cargo", cargo),
@@ -45,7 +45,7 @@ fn judged(cargo: &str, rustup: &str) -> Output {
     }
     let path = std::env::var("PATH").unwrap();
     Command::new("bash")
-        .arg(house.path().join("tests/run"))
+        .arg(checkout.path().join("tests/run"))
         .env("PATH", format!("{}:{path}", tools.display()))
         .env("LIBCLANG_PATH", &tools)
         .env("ROCKSDB_LIB_DIR", &tools)

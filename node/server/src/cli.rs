@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn every_verb_of_the_papers_is_understood() {
+    fn every_documented_verb_is_understood() {
         for line in [
             "pushrail serve --node-id 1 --data-dir d --listen 127.0.0.1:7400 --peer-listen 127.0.0.1:7401 \
              --http-listen 127.0.0.1:7402",

@@ -47,8 +47,8 @@ fn a_node_with_a_new_directory_takes_no_part_in_a_clusters_elections_before_it_h
     let (wiped, bootstrap) = (peers(2, None), peers(3, None));
     let asks = |wiped: &Peers| wiped.admit_candidate(ours.request(NodeId(2), ()).metadata());
     assert_eq!(asks(&wiped).unwrap_err().code(), Code::FailedPrecondition);
-    let among_founders = bootstrap.admit_candidate(wiped.request(NodeId(3), ()).metadata());
-    assert!(among_founders.is_ok());
+    let among_first_members = bootstrap.admit_candidate(wiped.request(NodeId(3), ()).metadata());
+    assert!(among_first_members.is_ok());
 
     // The log tells it the name long before it has told everything.
     wiped.name_cluster(7);

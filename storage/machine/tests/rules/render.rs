@@ -139,7 +139,7 @@ fn span(span: Span) -> String {
 pub(crate) fn show(world: &World, words: &[&str]) -> Vec<String> {
     match *words {
         ["clock"] => vec![format!("clock {}", time(world.clock()))],
-        ["doors"] => sessions(world),
+        ["sessions"] => sessions(world),
         ["rows"] => vec![rows(world)],
         ["requests"] => vec![requests(world)],
         ["due", name] => due(world, name),

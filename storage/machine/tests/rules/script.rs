@@ -298,7 +298,7 @@ impl Script {
         let failed = words.plain(2) == "failed";
         let status = failed.then(|| words.plain(3).parse::<u16>().unwrap());
         let window = words.span("window").unwrap_or(Span::DAY);
-        let verdict = match (words.span("retry"), words.named.get("bury")) {
+        let verdict = match (words.span("retry"), words.named.get("dead")) {
             (Some(after), _) => Verdict::Retry {
                 after,
                 window,
