@@ -24,15 +24,17 @@ use crate::transport::{LeaderSeen, Link, Lost, LostTo, Transport};
 
 mod open;
 
-/// Batches on their way at a time: more only buys latency.
-pub(crate) const BATCHES_IN_FLIGHT: usize = 6;
+/// Batches in flight at a time. The fewer there are, the more commands share the cost of one.
+pub(crate) const BATCHES_IN_FLIGHT: usize = 2;
+/// The same while enough waits for a large one: more only buys latency.
+const LARGE_BATCHES_IN_FLIGHT: usize = 6;
 /// How often unanswered batches are looked at.
 const LOOK: Duration = Duration::from_millis(50);
 /// How long a leader is left alone after a refusal: twice as long after each in a row, since all that is open goes again.
 const PAUSE_MIN: Duration = Duration::from_millis(25);
 const PAUSE_MAX: Duration = Duration::from_millis(500);
 
-const _: () = assert!(BATCHES_IN_FLIGHT as u64 <= limits::SESSION_BATCHES_OPEN_MAX);
+const _: () = assert!(LARGE_BATCHES_IN_FLIGHT as u64 <= limits::SESSION_BATCHES_OPEN_MAX);
 
 /// What waits, what is in flight, and to whom.
 pub(crate) struct Batcher {
@@ -156,13 +158,22 @@ impl Batcher {
                 return;
             }
         }
-        while self.open.len() < BATCHES_IN_FLIGHT && !self.waiting.is_empty() {
+        while self.may_open_batch() {
             let Some(number) = self.form() else { break };
             if !self.send(number, session) {
                 return;
             }
         }
         self.close_old_sessions();
+    }
+
+    fn may_open_batch(&self) -> bool {
+        let places = if self.waiting_bytes < limits::ENTRY_BYTES_WANTED / 4 {
+            BATCHES_IN_FLIGHT
+        } else {
+            LARGE_BATCHES_IN_FLIGHT
+        };
+        self.open.len() < places && !self.waiting.is_empty()
     }
 
     /// The session to the present leader, opened if need be.

@@ -1,8 +1,9 @@
 //! The leader's side of the batcher: batches of many nodes that wait together become one entry, stamped and proposed.
 //!
-//! Runs on every node; on one that does not lead the core refuses at once. Nobody waits for a timer: an entry leaves
-//! as soon as one of the few places in flight is free, with whatever has gathered.
+//! Runs on every node; on one that does not lead the core refuses at once. An idle leader proposes at once. While an entry
+//! is in flight the next one fills, because each entry costs every node an fsync and several thread switches.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,7 +25,9 @@ use crate::timekeeper::{NoTime, Timekeeper};
 use crate::types::{LeaderId, Payload, Raft, TypeConfig};
 
 /// Entries proposed and not answered: more only buys latency.
-const ENTRIES_IN_FLIGHT: usize = 8;
+const ENTRIES_IN_FLIGHT: u32 = 8;
+/// How long an entry that is not full waits for those in flight: this bounds the cost of a slow disk or network.
+const FILL_WAIT: Duration = Duration::from_millis(5);
 /// Batches that may wait to be proposed, each of about 1 MiB at most; the open batches of five nodes fit.
 const QUEUE: usize = 64;
 /// How long a new leader may take to hear the clocks of a majority before batches are refused.
@@ -178,11 +181,11 @@ struct Proposer {
 
 impl Proposer {
     async fn run(mut self) {
-        let places = Arc::new(Semaphore::new(ENTRIES_IN_FLIGHT));
+        let places = Arc::new(Semaphore::new(ENTRIES_IN_FLIGHT as usize));
         // Order: first a place, then the batches. While all places are taken, batches gather.
         while let Ok(place) = Arc::clone(&places).acquire_owned().await {
             let Some(first) = self.next().await else { return };
-            let gathered = self.gather(first);
+            let gathered = self.gather(first, &places).await;
             self.propose(gathered, place).await;
         }
     }
@@ -199,13 +202,19 @@ impl Proposer {
         }
     }
 
-    /// What waits and fits into one entry with `first`.
-    fn gather(&mut self, first: Arrival) -> Vec<Arrival> {
+    /// What fits into one entry with `first`, of all that arrives until no other entry is in flight.
+    async fn gather(&mut self, first: Arrival, places: &Semaphore) -> Vec<Arrival> {
+        let others_answered = places.acquire_many(ENTRIES_IN_FLIGHT - 1);
+        let mut waited = pin!(tokio::time::timeout_at(first.at + FILL_WAIT, others_answered));
         let mut load = first.load();
         let pinned = first.pinned;
         let mut gathered = vec![first];
         while load.is_wanted() {
-            let Ok(next) = self.arrivals.try_recv() else { break };
+            let next = tokio::select! {
+                biased;
+                Some(next) = self.arrivals.recv() => next,
+                _ = &mut waited => break,
+            };
             let Some(next) = in_time(next) else { continue };
             let with_next = load.and(next.load());
             if next.pinned != pinned || !with_next.is_wanted() {

@@ -200,7 +200,9 @@ async fn commands_that_are_much_work_share_a_batch_only_as_far_as_an_entry_shoul
     let mut leader = world.elect(2, 1).await;
 
     for expected in [16, 16, 8] {
-        assert_eq!(leader.copy().await.batch.commands.len(), expected);
+        let copy = leader.copy().await;
+        assert_eq!(copy.batch.commands.len(), expected);
+        leader.answer(&copy, 1);
     }
 }
 
