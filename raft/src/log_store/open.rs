@@ -43,9 +43,9 @@ impl LogOptions {
             dir,
             watermark,
             seals,
-            chunk_bytes: 16 * MIB,
+            chunk_bytes: 8 * MIB,
             chunk_records: CHUNK_RECORDS,
-            cache_bytes: 32 * MIB,
+            cache_bytes: 8 * MIB,
             mark_sync_every: MARK_SYNC_INTERVAL,
             after_flush: None,
         }

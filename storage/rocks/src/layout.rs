@@ -29,8 +29,8 @@ pub struct RocksOptions {
 impl Default for RocksOptions {
     fn default() -> Self {
         Self {
-            memtable_bytes: 96 * MIB,
-            cache_bytes: 64 * MIB,
+            memtable_bytes: 48 * MIB,
+            cache_bytes: 24 * MIB,
             // One flushes and one compacts. RocksDB uses the third when compaction falls behind, as during a long rewrite.
             background_jobs: 3,
         }
@@ -187,7 +187,8 @@ fn tuned(family: Family, options: &RocksOptions, shared: &Shared) -> Options {
         Family::Events => {
             let mut events = base(options, shared, 16 * 1024);
             events.set_enable_blob_files(true);
-            events.set_min_blob_size(1024);
+            // A compressed payload of 1 KiB is above this, so compactions do not copy it.
+            events.set_min_blob_size(512);
             events.set_blob_file_size(64 * MIB as u64);
             // Payloads were compressed by the node that took it; trying again only costs.
             events.set_blob_compression_type(DBCompressionType::None);
@@ -196,8 +197,8 @@ fn tuned(family: Family, options: &RocksOptions, shared: &Shared) -> Options {
             events.set_blob_gc_force_threshold(0.5);
             events
         }
-        // Read in long runs, and seldom: large blocks compress best.
-        Family::Attempts => base(options, shared, 64 * 1024),
+        // Larger blocks compress better, but `explain` reads one for each delivery.
+        Family::Attempts => base(options, shared, 16 * 1024),
     }
 }
 
@@ -223,6 +224,9 @@ fn base(options: &RocksOptions, shared: &Shared, block_bytes: usize) -> Options 
     // payloads. A third of the whole, so that one set fills while another is written.
     family.set_write_buffer_size(options.memtable_bytes / 3);
     family.set_max_write_buffer_number(4);
+    // Most rows that `apply` looks for are in no memtable: a filter spares it the search.
+    family.set_memtable_prefix_bloom_ratio(0.01);
+    family.set_memtable_whole_key_filtering(true);
     // Compaction is most of a loaded node's work: wait for more files before starting it.
     family.set_level_zero_file_num_compaction_trigger(8);
     family.set_level_zero_slowdown_writes_trigger(24);
