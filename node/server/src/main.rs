@@ -6,6 +6,9 @@ use pushrail_server::cli;
 use pushrail_server::scripts;
 use pushrail_server::serve;
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn main() -> ExitCode {
     if std::env::args_os()
         .nth(1)
