@@ -1,6 +1,6 @@
 //! What an entry costs the one thread that applies: events accepted and attempts recorded, alone and 64 to an entry, and
 //! with and without the rows by which they are found. The ratios are what joining them in batches is worth, and what
-//! those rows cost; the times are this machine's.
+//! those rows cost; the times are this machine's. With `--budget` it counts instructions instead.
 
 #![allow(
     clippy::print_stdout,
@@ -9,6 +9,8 @@
     clippy::disallowed_types,
     reason = "a bench measures and tells"
 )]
+
+mod budget;
 
 use std::time::{Duration, Instant};
 
@@ -39,7 +41,7 @@ use pushrail_model::tenant::Tenant;
 use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::verdict::{DeathReason, Verdict};
 
-const EVENTS: usize = 16_384;
+const EVENTS: usize = 4096;
 const PAYLOAD_BYTES: usize = 1024;
 /// Measurements with the indexes and without.
 const ROUNDS: usize = 15;
@@ -48,6 +50,13 @@ fn main() {
     if std::env::args().any(|argument| argument == "--list") {
         // A test runner asks every program for its tests: here are none.
         return;
+    }
+    if std::env::args().any(|argument| argument == "--budget") {
+        return budget::check(EVENTS, || {
+            for events_in_entry in [64, 1] {
+                measure(events_in_entry, Sort::Plain, SECOND);
+            }
+        });
     }
     let joined = measure(64, Sort::Plain, SECOND);
     let alone = measure(1, Sort::Plain, SECOND);
@@ -121,10 +130,11 @@ impl Log {
         let payload = encode_entry_payload(time, &[encode_batch(&batch)]);
 
         let start = Instant::now();
-        let entry = decode_entry(1, LogIndex(self.index), &payload).unwrap();
-        let mut txn = Txn::new(&self.store);
-        let applied = apply(&mut txn, &entry).unwrap();
-        let changes = txn.into_changes();
+        let (applied, changes) = budget::counted(|| {
+            let entry = decode_entry(1, LogIndex(self.index), &payload).unwrap();
+            let mut txn = Txn::new(&self.store);
+            (apply(&mut txn, &entry).unwrap(), txn.into_changes())
+        });
         self.spent.push(start.elapsed());
 
         self.store.commit(&changes);
@@ -136,6 +146,7 @@ impl Log {
 
     /// What an entry took since the last time, for each of its events: the median, which other processes hardly disturb.
     fn lap(&mut self, events_in_entry: usize) -> Duration {
+        budget::end_part();
         let mut spent = std::mem::take(&mut self.spent);
         spent.sort();
         spent[spent.len() / 2] / u32::try_from(events_in_entry).unwrap()

@@ -1,0 +1,62 @@
+//! Counts the instructions of `apply` under Callgrind. Unlike times, they do not depend on what else the machine does.
+
+use std::process::Command;
+
+/// The parts of the work by their numbers, with the instructions that each may take for one event: about 15 % more than
+/// an optimised build for x86-64 does. Parts 1 and 4 set the state up.
+const BUDGETS: [(usize, &str, usize); 4] = [
+    (2, "event accepted, among 64", 17_300),
+    (3, "attempt recorded, among 64", 22_900),
+    (5, "event accepted, alone", 59_500),
+    (6, "attempt recorded, alone", 66_300),
+];
+const INSIDE: &str = "--under-callgrind";
+
+/// Runs `work` in a copy of this process, and fails if a part is far from its budget.
+pub(crate) fn check(events: usize, work: impl FnOnce()) {
+    if std::env::args().any(|argument| argument == INSIDE) {
+        return work();
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let status = Command::new("valgrind")
+        .args(["--quiet", "--tool=callgrind", "--callgrind-out-file=part"])
+        .args([
+            "--toggle-collect=*budget::counted*",
+            "--dump-before=*budget::end_part",
+        ])
+        .arg(std::env::current_exe().unwrap())
+        .args(["--budget", INSIDE])
+        .current_dir(&dir)
+        .status();
+    assert!(status.expect("valgrind is installed").success());
+    let mut missed = Vec::new();
+    for (part, what, budget) in BUDGETS {
+        let text = std::fs::read_to_string(dir.path().join(format!("part.{part}"))).unwrap();
+        let total = text
+            .lines()
+            .find_map(|line| line.strip_prefix("totals: "))
+            .unwrap();
+        let used = total.parse::<usize>().unwrap() / events;
+        println!("{what:<28} {used:>6} instructions of {budget:>6}");
+        // Far less means that nothing was counted, or that the budget guards nothing any more.
+        if !(budget / 2..=budget).contains(&used) {
+            missed.push(what);
+        }
+    }
+    assert!(
+        missed.is_empty(),
+        "above the budget, or below half of it: {missed:?}"
+    );
+}
+
+/// Only instructions within this function count.
+#[inline(never)]
+pub(crate) fn counted<T>(work: impl FnOnce() -> T) -> T {
+    std::hint::black_box(work())
+}
+
+/// Callgrind writes its count when this is called, and begins anew.
+#[inline(never)]
+pub(crate) fn end_part() {
+    std::hint::black_box(INSIDE);
+}
