@@ -1,5 +1,5 @@
-//! Measures how fast a follower answers lists and explanations while others publish and webhooks are delivered:
-//! with few stored attempts, and with `ATTEMPTS` (default: 100,000).
+//! Measures how fast a follower answers lists, explanations and pages of the console while others publish and
+//! webhooks are delivered: with few stored attempts, and with `ATTEMPTS` (default: 100,000).
 
 #![allow(
     clippy::print_stdout,
@@ -7,12 +7,14 @@
     reason = "a bench measures and tells"
 )]
 
+use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use harness::api_client::{ApiClient, Webhook, local};
 use harness::behaviour::{Answer, Behaviour};
 use harness::cluster::{Cluster, Shape};
 use harness::eventually::eventually;
+use harness::http;
 use harness::load::{Load, Plan};
 use harness::receiver::Receiver;
 use pushrail_api::v1;
@@ -21,9 +23,13 @@ use tonic::Status;
 
 /// Queries of each type.
 const QUESTIONS: usize = 200;
+/// Requests for each page of the console.
+const PAGES: usize = 20;
 const FEW: usize = 10_000;
 /// Destinations of each event: a webhook, and others that take batches, so that millions of attempts take minutes.
 const DESTINATIONS: usize = 20;
+/// Event types. Each has its own destinations besides the webhook: 210 in all.
+const TYPES: usize = 11;
 /// Attempts that the load and the receiver remember at a time.
 const PART: usize = 250_000;
 const LONG: Duration = Duration::from_secs(3600);
@@ -35,17 +41,19 @@ async fn main() {
         return;
     }
     let many = std::env::var("ATTEMPTS").map_or(100_000, |number| number.parse().unwrap());
-    let cluster = Cluster::start(Shape::three()).await;
+    let mut cluster = Cluster::start(Shape::three()).await;
     let receiver = Receiver::start().await;
-    let follower = cluster.api(cluster.follower().await);
+    let follower = cluster.follower().await;
+    let console = cluster.node(follower).http_address();
+    let follower = cluster.api(follower);
     set_up(&follower, &receiver).await;
     let mut events = fill(&cluster, "few", FEW).await;
-    let few = measure(&cluster, &follower, &events, "few").await;
+    let few = measure(&cluster, &follower, console, &events, "few").await;
     for stored in (FEW..many).step_by(PART) {
         events.extend(fill(&cluster, &format!("many-{stored}"), PART.min(many - stored)).await);
         receiver.forget();
     }
-    let with_many = measure(&cluster, &follower, &events, "many").await;
+    let with_many = measure(&cluster, &follower, console, &events, "many").await;
     println!(
         "{:<36} {FEW:>12} {many:>12} {:>12}",
         "median of a call to a follower", "99 % below"
@@ -71,7 +79,7 @@ async fn set_up(api: &ApiClient, receiver: &Receiver) {
     api.create_tenant("acme").await.unwrap();
     api.create_webhook(&webhook).await.unwrap();
     api.create_route("acme", "orders.*", "orders").await.unwrap();
-    for number in 1..DESTINATIONS {
+    for number in 0..(DESTINATIONS - 1) * TYPES {
         let name = format!("bulk-{number}");
         let settings =
             serde_json::json!({ "url": receiver.url("/bulk"), "mode": "batch", "batch": { "events": 250 } });
@@ -83,15 +91,21 @@ async fn set_up(api: &ApiClient, receiver: &Receiver) {
             ..Default::default()
         };
         api.destinations().create(request).await.unwrap();
-        api.create_route("acme", "orders.*", &name).await.unwrap();
+        api.create_route("acme", &event_type(number % TYPES), &name)
+            .await
+            .unwrap();
     }
     api.create_route("acme", "meanwhile", "orders").await.unwrap();
+}
+
+fn event_type(number: usize) -> String {
+    format!("orders.type{number}")
 }
 
 fn plan(name: &str, events: usize) -> Plan {
     Plan {
         tenants: vec![String::from("acme")],
-        event_types: vec![String::from("orders.made"), String::from("orders.paid")],
+        event_types: (0..TYPES).map(event_type).collect(),
         events,
         batch: 100,
         callers: 6,
@@ -112,7 +126,10 @@ async fn fill(cluster: &Cluster, name: &str, attempts: usize) -> Vec<String> {
     eventually("nothing is scheduled any more", LONG, || async {
         let all = api
             .destinations()
-            .list(v1::ListDestinationsRequest::default())
+            .list(v1::ListDestinationsRequest {
+                page_size: 1000,
+                ..Default::default()
+            })
             .await
             .unwrap()
             .into_inner()
@@ -136,7 +153,13 @@ async fn fill(cluster: &Cluster, name: &str, attempts: usize) -> Vec<String> {
 type Took = Vec<(&'static str, (Duration, Duration))>;
 
 /// Queries the follower, one query at a time, during a light load.
-async fn measure(cluster: &Cluster, api: &ApiClient, events: &[String], name: &str) -> Took {
+async fn measure(
+    cluster: &Cluster,
+    api: &ApiClient,
+    console: SocketAddr,
+    events: &[String],
+    name: &str,
+) -> Took {
     let calm = Plan {
         batch: 10,
         callers: 1,
@@ -160,19 +183,33 @@ async fn measure(cluster: &Cluster, api: &ApiClient, events: &[String], name: &s
         "deliveries list, nothing matches",
         "dlq list",
         "dlq list, by cause",
+        "/live",
+        "/live/rows",
+        "/events",
+        "/events/ID",
+        "/destinations",
+        "/destinations/orders",
+        "/dead-letters",
+        "/replay",
     ];
     let mut took = Took::new();
     for question in questions {
-        let mut times = Vec::with_capacity(QUESTIONS);
-        for number in 0..QUESTIONS {
+        let page = question.starts_with('/');
+        let count = if page { PAGES } else { QUESTIONS };
+        let mut times = Vec::with_capacity(count);
+        for number in 0..count {
+            let event = &events[number * events.len() / count];
             let begun = Instant::now();
-            ask(api, question, &events[number * events.len() / QUESTIONS])
-                .await
-                .unwrap();
+            if page {
+                let path = format!("/console/t/acme{}", question.replace("ID", event));
+                assert_eq!(http::get(console, &path).await.unwrap().0, 200, "{path}");
+            } else {
+                ask(api, question, event).await.unwrap();
+            }
             times.push(begun.elapsed());
         }
         times.sort();
-        took.push((question, (times[QUESTIONS / 2], times[QUESTIONS * 99 / 100])));
+        took.push((question, (times[count / 2], times[count * 99 / 100])));
     }
     load.stop(LONG).await;
     took
