@@ -185,7 +185,7 @@ impl Verifier {
             gauge!(STATE_MISMATCH).set(0);
         }
         match comparison.digest(self.peers.me()).zip(comparison.majority()) {
-            Some((own, agreed)) if own != agreed => self.stop_serving(format!(
+            Some((own, agreed)) if comparison.differs(self.peers.me()) => self.stop_serving(format!(
                 "its state differs from that of a majority: at index {index} its digest is {own}, and theirs is {agreed}"
             )),
             Some(_) => gauge!(STATE_VERIFIED_TIMESTAMP_SECONDS).set(Duration::from_micros(self.clock.wall().0)),
