@@ -30,6 +30,7 @@ class Replay {
     const { histogram, since, until } = this;
     let anchor = 0;
     histogram.addEventListener("pointerdown", (event) => {
+      if (event.button !== 0) return;
       histogram.setPointerCapture(event.pointerId);
       anchor = this.barAt(event);
       this.select(anchor, anchor);
