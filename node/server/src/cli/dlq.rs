@@ -323,6 +323,7 @@ impl Resource for DeadLetter {
         "attempts",
         "detail",
     ];
+    const OPTIONAL: &'static [&'static str] = &["attempts", "reason", "detail", "type"];
 
     fn id(&self) -> String {
         self.delivery.clone()

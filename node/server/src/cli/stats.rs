@@ -11,7 +11,7 @@ use crate::cli::error::CliError;
 use crate::cli::filter_args::{group, moment};
 use crate::cli::resource::StateInfo;
 use crate::cli::session::{Output, Session, Trying as _};
-use crate::cli::table::table;
+use crate::cli::table::fitted;
 use crate::cli::times;
 
 /// Count deliveries
@@ -76,8 +76,13 @@ pub(super) async fn run(session: &Session, what: What) -> Result<(), CliError> {
         session.times.moment(answer.until)
     );
     if !answer.rows.is_empty() {
+        let optional: &[&str] = if session.wide {
+            &[]
+        } else {
+            &["slowest", "average"]
+        };
         let (heads, rows) = columns(session, &answer.rows);
-        shown = format!("{shown}\n{}", table(&heads, rows));
+        shown = format!("{shown}\n{}", fitted(&heads, optional, rows));
     }
     session.show(&Output {
         text: shown,

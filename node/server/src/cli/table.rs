@@ -30,10 +30,9 @@ fn leave_out(heads: &mut Vec<&str>, rows: &mut [Vec<String>], optional: &[&str],
         if (0..heads.len()).map(|at| widest(at) + 2).sum::<usize>() - 2 <= width {
             return;
         }
-        let at = heads
-            .iter()
-            .position(|head| head == name)
-            .expect("an optional column is a column");
+        let Some(at) = heads.iter().position(|head| head == name) else {
+            continue;
+        };
         heads.remove(at);
         rows.iter_mut().for_each(|row| drop(row.remove(at)));
     }
