@@ -229,6 +229,7 @@ impl Wanted {
             let place = (partition, tenant, destination);
             let names = match known.take().filter(|(at, _)| *at == place) {
                 Some((_, names)) => names,
+                None if self.kind.is_empty() && self.by == StatsGroup::Unspecified => Names::default(),
                 None => names(view, place)?,
             };
             let names = &known.insert((place, names)).1;

@@ -98,13 +98,13 @@ impl Destinations {
         let query = move |view: &dyn Read, tenant: &Tenant| {
             // If few destinations match, the page ends after this many reads.
             let reads = limits::LIST_READS_MAX.max(rows + 1);
+            let now = now.max(clock(view)?);
             let read = config::destinations(view, tenant, after.as_ref(), reads)?;
             let end = read.last().filter(|_| read.len() == reads);
             let end = end.map(|last| last.id.as_str().as_bytes().to_vec());
             let mut found = Vec::new();
             for one in read.iter().filter(|one| convert::destination::fits(&filter, one)) {
-                let row = message(view, tenant, one, now)?;
-                if is_as_well(&filter, row.health.as_ref()) {
+                if let Some(row) = listed(view, &filter, tenant, one, now)? {
                     found.push((one.id.as_str().as_bytes().to_vec(), row));
                 }
                 if found.len() > rows {
@@ -127,6 +127,7 @@ impl Destinations {
         let now = self.api.replica().lease().state_now();
         let query = move |view: &dyn Read| {
             let reads = limits::LIST_READS_MAX.max(rows + 1);
+            let now = now.max(clock(view)?);
             let (read, end) = config::all_destinations(view, after.as_deref(), reads)?;
             let mut found = Vec::new();
             let mut owner: Option<(Partition, Tenant)> = None;
@@ -145,9 +146,9 @@ impl Destinations {
                         None => continue,
                     },
                 };
-                let row = message(view, &tenant, one, now)?;
+                let row = listed(view, &filter, &tenant, one, now)?;
                 owner = Some((*partition, tenant));
-                if is_as_well(&filter, row.health.as_ref()) {
+                if let Some(row) = row {
                     found.push((config::place_of(*partition, *number, one), row));
                 }
                 if found.len() > rows {
@@ -160,9 +161,32 @@ impl Destinations {
     }
 }
 
-/// Whether a destination's health is among those that are looked for.
-fn is_as_well(filter: &ListDestinationsRequest, health: Option<&Health>) -> bool {
-    filter.health.is_empty() || health.is_some_and(|health| filter.health.contains(&health.status))
+/// A destination's message, unless the filter asks for another health: most are healthy, and cost only their signs then.
+fn listed(
+    view: &dyn Read,
+    filter: &ListDestinationsRequest,
+    tenant: &Tenant,
+    destination: &destination::Destination,
+    now: Timestamp,
+) -> Result<Option<Destination>, StoreError> {
+    if !filter.health.is_empty()
+        && !filter
+            .health
+            .contains(&health_of(view, tenant, destination, now)?.status)
+    {
+        return Ok(None);
+    }
+    message(view, tenant, destination, now).map(Some)
+}
+
+fn health_of(
+    view: &dyn Read,
+    tenant: &Tenant,
+    destination: &destination::Destination,
+    now: Timestamp,
+) -> Result<Health, StoreError> {
+    let signs = health::signs(view, Partition::of(&tenant.id), tenant.number, destination, now)?;
+    Ok(convert::health::message(&signs, &destination.state))
 }
 
 /// Reads what a destination's row does not have. `now` is the lease's time: the state's own stands still without writes.
@@ -175,9 +199,7 @@ pub(super) fn message(
     let partition = Partition::of(&tenant.id);
     let counts = counts::destination(view, partition, tenant.number, destination.number)?;
     let owner = assignment::of(view, destination.shard)?.map(|ownership| ownership.owner);
-    let now = now.max(clock(view)?);
-    let signs = health::signs(view, partition, tenant.number, destination, now)?;
-    let health = convert::health::message(&signs, &destination.state);
+    let health = health_of(view, tenant, destination, now.max(clock(view)?))?;
     Ok(convert::destination::message(
         &tenant.id,
         destination,
