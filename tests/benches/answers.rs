@@ -10,7 +10,7 @@
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use harness::api_client::{ApiClient, Webhook, local};
+use harness::api_client::{ApiClient, Webhook, event, local};
 use harness::behaviour::{Answer, Behaviour};
 use harness::cluster::{Cluster, Shape};
 use harness::eventually::eventually;
@@ -48,12 +48,12 @@ async fn main() {
     let follower = cluster.api(follower);
     set_up(&follower, &receiver).await;
     let mut events = fill(&cluster, "few", FEW).await;
-    let few = measure(&cluster, &follower, console, &events, "few").await;
+    let few = measure(&cluster, &follower, console, &events).await;
     for stored in (FEW..many).step_by(PART) {
         events.extend(fill(&cluster, &format!("many-{stored}"), PART.min(many - stored)).await);
         receiver.forget();
     }
-    let with_many = measure(&cluster, &follower, console, &events, "many").await;
+    let with_many = measure(&cluster, &follower, console, &events).await;
     println!(
         "{:<36} {FEW:>12} {many:>12} {:>12}",
         "median of a call to a follower", "99 % below"
@@ -152,22 +152,9 @@ async fn fill(cluster: &Cluster, name: &str, attempts: usize) -> Vec<String> {
 
 type Took = Vec<(&'static str, (Duration, Duration))>;
 
-/// Queries the follower, one query at a time, during a light load.
-async fn measure(
-    cluster: &Cluster,
-    api: &ApiClient,
-    console: SocketAddr,
-    events: &[String],
-    name: &str,
-) -> Took {
-    let calm = Plan {
-        batch: 10,
-        callers: 1,
-        event_types: vec![String::from("meanwhile")],
-        ..plan(&format!("{name}-meanwhile"), usize::MAX)
-    };
-    let load = Load::start(cluster.apis(), calm);
-    load.reaches(50, LONG).await;
+/// Queries the follower, one query at a time, while events are published.
+async fn measure(cluster: &Cluster, api: &ApiClient, console: SocketAddr, events: &[String]) -> Took {
+    let load = tokio::spawn(publish_steadily(cluster.api(1)));
     let questions = [
         "destinations list, by health",
         "stats",
@@ -211,8 +198,22 @@ async fn measure(
         times.sort();
         took.push((question, (times[count / 2], times[count * 99 / 100])));
     }
-    load.stop(LONG).await;
+    assert!(!load.is_finished(), "publishing has failed");
+    load.abort();
     took
+}
+
+/// Publishes 200 events a second. A load without pauses would take all cores, and the times would be those of the scheduler.
+async fn publish_steadily(api: ApiClient) {
+    let mut ticks = tokio::time::interval(Duration::from_millis(50));
+    loop {
+        ticks.tick().await;
+        let events = vec![event("acme", "meanwhile", "{}"); 10];
+        api.publisher()
+            .publish_batch(v1::PublishBatchRequest { events })
+            .await
+            .unwrap();
+    }
 }
 
 async fn ask(api: &ApiClient, question: &str, event: &str) -> Result<(), Status> {
