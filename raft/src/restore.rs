@@ -56,7 +56,17 @@ impl Restore {
         for part in survivor.parts() {
             copy_into(&part, &copy).map_err(failed)?;
         }
-        let stores = Stores::open(&copy, survivor.node(), ScrubPolicy::Never, HintSender::default())?;
+        let stores = Stores::open(&copy, survivor.node(), ScrubPolicy::Never, HintSender::default())
+            .map_err(|error| {
+                let StartError::Damaged { why, .. } = error else {
+                    return error;
+                };
+                // The copy is about to be removed.
+                StartError::Damaged {
+                    path: root.to_path_buf(),
+                    why: why.replace(&*copy.to_string_lossy(), &root.to_string_lossy()),
+                }
+            })?;
         let end = stores.log.extent().end;
         loop {
             let next = stores
@@ -81,6 +91,21 @@ impl Restore {
         stores.state.current().store.checkpoint(&self.state_path())?;
         drop(stores);
         fs::remove_dir_all(&copy).map_err(failed)
+    }
+
+    /// Takes only what a stopped node had flushed to its state, because its log is damaged.
+    pub fn load_survivors_state(&self, root: &Path) -> Result<(), StartError> {
+        let survivor = DataDir::open_stopped(root)?;
+        let (source, target) = (state::current_database(&survivor.state())?, self.state_path());
+        let copy = || {
+            fs::create_dir(&target)?;
+            fs::read_dir(source)?.try_for_each(|entry| copy_into(&entry?.path(), &target))?;
+            fs::File::open(&target)?.sync_all()
+        };
+        copy().map_err(|source| StartError::Directory {
+            path: self.dir.root().to_path_buf(),
+            source,
+        })
     }
 
     /// Makes the state of `source` that of a new cluster, whose only member is this node. Returns the new cluster's id.

@@ -149,6 +149,30 @@ async fn the_whole_log_of_a_survivor_counts_and_its_directory_stays_as_it_is() {
     same_state_everywhere(&mut restored).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_survivor_whose_log_is_damaged_gives_its_state_on_request() {
+    let mut world = World::of(Shape::three().nodes(1)).await;
+    let hook = world.webhook("acme", "hook", Behaviour::default()).await;
+    world.api().pause("acme", "hook").await.unwrap();
+    let live = Terminal::of(&mut world);
+    let acknowledged = live.publish("{}");
+    world.cluster.node(1).terminate(SOON).await;
+    live.runs("printf XXXX | dd conv=notrunc bs=1 seek=200 of=$(ls node-1/log/*.wal | head -1)");
+
+    let mut restored = Cluster::unformed(Shape::three().nodes(1)).await;
+    let restore = restore_line(&mut restored, "node-1");
+    let refusal = live.exits(1, &restore);
+    has(&refusal, "node-1/log/");
+    has(&refusal, "--without-log");
+    has(&live.exits(0, &format!("{restore} --without-log")), "is lost");
+    let terminal = start_restored(&mut restored).await;
+    terminal.runs("pushrail cluster resume --yes");
+    restored.ready().await;
+    terminal.runs("pushrail destinations resume hook");
+
+    assert!(world.arrived(&hook, 1).await.contains_key(&acknowledged));
+}
+
 /// Kills all nodes while only the leader's log has an event. Returns the leader and the event's type.
 async fn lose_the_majority_under_a_publish(cluster: &mut Cluster, terminal: &Terminal) -> (u64, String) {
     for round in 0..5 {

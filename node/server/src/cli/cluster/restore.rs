@@ -41,6 +41,9 @@ pub(in crate::cli) struct RestoreArgs {
     /// Restore although credential keys are missing; what they seal cannot be delivered
     #[arg(long)]
     without_keys: bool,
+    /// Take only the state of a node whose log is damaged; what it accepted last is lost
+    #[arg(long)]
+    without_log: bool,
 }
 
 pub(super) async fn run(session: &Session, args: RestoreArgs) -> Result<(), CliError> {
@@ -89,6 +92,12 @@ pub(super) async fn run(session: &Session, args: RestoreArgs) -> Result<(), CliE
             missing.join(", ")
         ));
     }
+    if args.without_log {
+        session.warn(&format!(
+            "warning: what the cluster accepted after {} is lost",
+            state.time
+        ));
+    }
     session.note(&format!(
         "next: start node {node} on {}, with auth.bootstrap_key_file if it asks for API keys; add the other nodes with \
          `pushrail cluster add`; then run `pushrail cluster resume`",
@@ -101,10 +110,19 @@ impl RestoreArgs {
     /// Brings the state into the new directory, and reads all of it there.
     fn load(&self, restore: &Restore, keyring: &Keyring) -> Result<(ClusterRow, Summary), CliError> {
         if !BackupDir::is_at(&self.from) {
-            restore
-                .load_survivor(&self.from)
-                .map_err(|error| self.failed(error))?;
+            let loaded = if self.without_log {
+                restore.load_survivors_state(&self.from)
+            } else {
+                restore.load_survivor(&self.from)
+            };
+            loaded.map_err(|error| self.failed(error))?;
             return self.read(restore);
+        }
+        if self.without_log {
+            return Err(CliError::usage(
+                self.tried(),
+                "--without-log is for a node's directory, and this is a backup",
+            ));
         }
         let failed = |error| backup::failed(self.tried(), &error);
         let (dir, manifest) = BackupDir::open(&self.from).map_err(failed)?;
@@ -145,7 +163,7 @@ impl RestoreArgs {
 
     fn failed(&self, error: StartError) -> CliError {
         // The usual remedy needs the other nodes, which are lost.
-        let wrong = chain(&error).replace(RECOVERY, "restore from another node or from a backup");
+        let wrong = chain(&error).replace(RECOVERY, "restore from another node or from a backup; if only the log is damaged, --without-log takes the state");
         let is_refused = matches!(error, StartError::Refused { .. });
         CliError::failed(self.tried(), wrong).exiting(if is_refused { Exit::Conflict } else { Exit::Failed })
     }

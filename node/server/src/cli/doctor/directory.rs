@@ -103,7 +103,7 @@ fn unusable(report: &mut Report, error: &StartError) {
     let remedy = match error {
         StartError::Damaged { .. } => {
             "put this directory aside, and start the node on an empty one: the others fill it. If they are lost, run \
-             `pushrail cluster restore` on a backup"
+             `pushrail cluster restore` on a backup, or with --without-log on this directory if only its log is damaged"
         }
         StartError::Refused { .. } => {
             "name the directory of a stopped node or a backup; ask a running node with --server"
