@@ -79,7 +79,14 @@ impl BackupDir {
             root: root.to_owned(),
             _lock: Some(lock),
         };
-        if let Some(earlier) = dir.manifest()?.filter(|earlier| earlier.cluster != cluster) {
+        let earlier = dir.manifest();
+        if let Err(BackupError::Damaged(why)) = earlier {
+            // It may be of another cluster, so it is not replaced unasked.
+            return Err(BackupError::Damaged(format!(
+                "{why}; remove {MANIFEST}, or name an empty directory"
+            )));
+        }
+        if let Some(earlier) = earlier?.filter(|earlier| earlier.cluster != cluster) {
             return Err(refused(format!(
                 "a backup of cluster {}, and this is cluster {cluster}",
                 earlier.cluster
@@ -116,7 +123,11 @@ impl BackupDir {
 
     /// Opens these files as a state, and reads all of it.
     pub(crate) fn read_through(&self, files: &[StoredFile]) -> Result<Summary, BackupError> {
-        let links = tempfile::tempdir().map_err(at(&std::env::temp_dir()))?;
+        let links = tempfile::tempdir().map_err(|error| {
+            BackupError::Refused(format!(
+                "TMPDIR must name a directory that can be written: {error}"
+            ))
+        })?;
         for file in files {
             let path = self.path(file);
             let link = |target| symlink(target, links.path().join(&file.name));

@@ -1,5 +1,6 @@
 //! Examines the directory of a stopped node, or a backup: reads every file of the log and every row of the state.
 
+use std::io::ErrorKind;
 use std::path::Path;
 
 use pushrail_machine::query;
@@ -29,10 +30,14 @@ pub(super) fn examine(dir: &Path) -> Report {
         }
         free_space(&mut report, dir);
     } else if let Err(error) = backup(&mut report, dir) {
-        report.error(
-            chain(&error),
-            "take the backup again with `pushrail cluster backup`, or use another one",
-        );
+        let is_unread = matches!(error, BackupError::Refused(_))
+            || matches!(&error, BackupError::Io { source, .. } if source.kind() == ErrorKind::PermissionDenied);
+        let remedy = if is_unread {
+            "mend that, and run this again: the backup may be whole"
+        } else {
+            "take the backup again with `pushrail cluster backup`, or use another one"
+        };
+        report.error(chain(&error), remedy);
     }
     report
 }
