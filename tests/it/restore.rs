@@ -271,9 +271,18 @@ async fn a_restore_asks_for_the_credential_keys_and_old_api_keys_wait_for_the_re
     let restore = restore_line(&mut restored, "backup");
     has(&live.exits(5, &restore), "main.");
     has(&live.exits(5, &format!("{restore} --keys-file {wrong}")), "main.");
-    let keyless =
-        "pushrail cluster restore --from backup --data-dir new --member 1=a:1,a:2,a:3 --without-keys";
-    has(&live.exits(0, keyless), "warning: credential keys are missing");
+    let mut keyless = Cluster::unformed(Shape::three().nodes(1)).await;
+    let line = format!("{} --without-keys", restore_line(&mut keyless, "backup"));
+    has(&live.exits(0, &line), "warning: credential keys are missing");
+    let terminal = start_restored(&mut keyless).await;
+    terminal
+        .says("pushrail doctor || true", "credential key node 1 lacks: 1")
+        .await;
+    let both = format!(
+        "pushrail doctor --server $PUSHRAIL_SERVER,{} || true",
+        world.cluster.node(1).client_address()
+    );
+    has(&terminal.runs(&both), "belongs to another cluster");
     live.runs(&format!("{restore} --keys-file {keys}"));
     let terminal = start_restored(&mut restored).await;
 

@@ -95,6 +95,11 @@ impl Api {
         &self.inner.replica
     }
 
+    /// This node's keys for credentials.
+    pub(crate) fn keyring(&self) -> &Keyring {
+        &self.inner.keyring
+    }
+
     fn net(&self) -> &Net {
         &self.inner.net
     }

@@ -107,6 +107,7 @@ fn count_credentials(view: &dyn Read, keyring: &Keyring) -> Result<u64, StoreErr
     }
     counts[SealState::Retiring as usize] += retiring_event_keys(view, keyring)?;
     keyring.set_conflict(conflict);
+    keyring.set_locked_destinations(counts[SealState::Locked as usize]);
     for seal_state in SealState::ALL {
         gauge!(names::CREDENTIALS, "state" => seal_state.name()).set(counts[seal_state as usize] as f64);
     }

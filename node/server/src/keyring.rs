@@ -5,7 +5,7 @@ use std::fmt;
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use bytes::Bytes;
 use chacha20poly1305::XNonce;
@@ -136,6 +136,7 @@ pub struct Keyring {
     keys: Vec<Key>,
     // Set if credentials use another key with the first key's id: other nodes could not open what this node seals.
     conflict: AtomicBool,
+    locked_destinations: AtomicU64,
 }
 
 impl fmt::Debug for Keyring {
@@ -183,7 +184,7 @@ impl Keyring {
         }
         Ok(Self {
             keys,
-            conflict: AtomicBool::new(false),
+            ..Self::default()
         })
     }
 
@@ -203,6 +204,15 @@ impl Keyring {
             let first = self.keys.first();
             first.is_none_or(|first| id_of(name) == first.id && name != first.name)
         })
+    }
+
+    /// The destinations whose credentials these keys do not open, as last counted.
+    pub(crate) fn locked_destinations(&self) -> u64 {
+        self.locked_destinations.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_locked_destinations(&self, count: u64) {
+        self.locked_destinations.store(count, Ordering::Relaxed);
     }
 
     /// Notes whether any credential conflicts; if so, this node seals nothing.

@@ -94,6 +94,7 @@ pub(super) fn cluster(status: &v1::ClusterStatusResponse) -> Value {
         "age": length(status.age),
         "awaits_resume": status.awaits_resume,
         "disk_reserve_reached": status.disk_reserve_reached,
+        "locked_destinations": status.locked_destinations,
         "log_bytes": status.log_bytes,
         "log_entries": status.log_entries,
         "snapshot_index": (status.snapshot_index > 0).then_some(status.snapshot_index),

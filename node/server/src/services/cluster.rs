@@ -195,6 +195,7 @@ impl Cluster {
             snapshot_index: here.snapshot.map_or(0, |index| index.0),
             awaits_resume: replica.awaits_resume(),
             disk_reserve_reached: replica.disk_reserve_reached(),
+            locked_destinations: self.api.keyring().locked_destinations(),
         };
         let seen = if here.initialised {
             replica.cluster_status().await.ok()

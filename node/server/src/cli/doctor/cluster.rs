@@ -1,10 +1,13 @@
 //! Examines a running cluster by its status and its last comparison of the states.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use futures::future::join_all;
 use pushrail_api::Client;
 use pushrail_api::v1::{
-    ClusterStatusResponse, GetVerificationRequest, GetVerificationResponse, Member, VerificationOutcome,
+    ClusterStatusRequest, ClusterStatusResponse, GetVerificationRequest, GetVerificationResponse, Member,
+    VerificationOutcome,
 };
 
 use crate::cli::cluster::{is_blank, node, status};
@@ -43,6 +46,7 @@ pub(super) async fn examine(client: &Client) -> Result<Report, CliError> {
     report.fact("leader", Some(status.leader_node).filter(|node| *node > 0));
     report.fact("format", status.format);
     whole_cluster(&mut report, &status);
+    each_server(&mut report, client, &status).await;
     for one in &status.members {
         member(&mut report, one);
     }
@@ -54,6 +58,29 @@ pub(super) async fn examine(client: &Client) -> Result<Report, CliError> {
         ),
     }
     Ok(report)
+}
+
+/// Asks each node of `--server` for what only it knows.
+async fn each_server(report: &mut Report, client: &Client, first: &ClusterStatusResponse) {
+    let others = client
+        .others()
+        .map(|other| async move { other.cluster_status(ClusterStatusRequest {}).await });
+    let others = join_all(others).await;
+    // Another node answers in place of a silent one.
+    let mut seen = BTreeSet::new();
+    for status in others.iter().flatten().chain([first]) {
+        let node = status.answering_node;
+        if status.cluster.is_empty() || !seen.insert((&status.cluster, node)) {
+            continue;
+        }
+        if !first.cluster.is_empty() && status.cluster != first.cluster {
+            report.error(format!("node {node} of --server belongs to another cluster, {}", status.cluster),
+              "name the nodes of one cluster. After a restore, stop the old cluster for good before the resume");
+        } else if status.locked_destinations > 0 {
+            report.error(format!("destinations whose credential key node {node} lacks: {}", status.locked_destinations),
+              "add the key to credentials.keys_file, and restart the node; if the key is lost, rotate their credentials");
+        }
+    }
 }
 
 fn whole_cluster(report: &mut Report, status: &ClusterStatusResponse) {
