@@ -11,7 +11,7 @@ groups:
           runbook: runbook.md#monitor
 
       - alert: PushrailNodeDown
-        expr: up{job=~"pushrail.*"} == 0
+        expr: up{job=~"pushrail.*"} == 0 or pushrail_lease_remaining_seconds == 0
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -27,11 +27,12 @@ groups:
           runbook: runbook.md#lost-majority
 
       - alert: PushrailNoLeader
-        expr: max by (job) (pushrail_raft_is_leader) == 0
+        # A leader that has lost its majority keeps its role, but not its lease.
+        expr: max by (job) (pushrail_raft_is_leader * pushrail_lease_remaining_seconds) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "No node of {{ $labels.job }} leads."
+          summary: "No node of {{ $labels.job }} leads a majority."
           runbook: runbook.md#check-the-cluster
 
       - alert: PushrailLeaderChangesOften

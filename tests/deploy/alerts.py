@@ -14,6 +14,7 @@ ZERO, ONE = "0x2880", "1x2880"
 SOUND = {
     "up": ONE,
     "pushrail_raft_is_leader": ONE,
+    "pushrail_lease_remaining_seconds": ONE,
     "pushrail_raft_leader_changes_total": "1x2870 4x9",
     "pushrail_raft_applied_lag_entries": "20x2880",
     'pushrail_clock_offset_seconds{node="1"}': "-0.1x2880",
@@ -38,7 +39,7 @@ TROUBLE = {
     "NotScraped": {"up": "1x2000"},
     "NodeDown": {"up": ZERO},
     "MajorityDown": {"up": ZERO},
-    "NoLeader": {"pushrail_raft_is_leader": ZERO},
+    "NoLeader": {"pushrail_lease_remaining_seconds": ZERO},
     "LeaderChangesOften": {"pushrail_raft_leader_changes_total": "0+1x2880"},
     "NodeBehind": {"pushrail_raft_applied_lag_entries": "5000x2880"},
     "ClockWrong": {'pushrail_clock_offset_seconds{node="1"}': "-7x2880"},
