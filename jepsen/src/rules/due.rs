@@ -29,14 +29,17 @@ impl Rule for NotBeforeDue {
             let arrivals: Vec<_> = arrivals
                 .filter(|arrival| !arrival.is_refused_together())
                 .collect();
+            // Only where each request has its record can it be said which one is which. Equal counts are not enough: one
+            // attempt may have sent twice over a broken connection, and another have missed its refusal.
+            let sizes = arrivals.iter().map(|arrival| arrival.together.max(1));
+            let are_paired = sizes.eq(attempts.iter().map(|attempt| attempt.together.max(1)));
             for (place, pair) in attempts.windows(2).enumerate() {
                 let [before, after] = pair else { continue };
                 if before.run != after.run || !before.effective {
                     continue;
                 }
                 retries += 1;
-                // Only where each request has its record can it be said which one is which.
-                let seen = (arrivals.len() == attempts.len())
+                let seen = are_paired
                     .then(|| arrivals.get(place).copied().zip(arrivals.get(place + 1).copied()))
                     .flatten();
                 let seen = seen.filter(|(first, next)| !has_new_leader(evidence, first.at, next.at));
@@ -128,6 +131,17 @@ mod tests {
         });
 
         assert!(found[0].contains("after 200 ms"), "{found:?}");
+    }
+
+    #[test]
+    fn a_request_of_another_size_is_not_taken_for_the_retry() {
+        let found = breaks(&super::NotBeforeDue, |history| {
+            retried(history);
+            history.arrivals.last_mut().unwrap().at -= 900_000;
+            history.attempts.last_mut().unwrap().together = 7;
+        });
+
+        assert_eq!(found, [""; 0]);
     }
 
     #[test]
