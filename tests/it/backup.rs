@@ -3,6 +3,7 @@
 use harness::api_client::{event, incompressible};
 use harness::behaviour::Behaviour;
 use harness::cluster::{Cluster, Shape};
+use harness::http::post_json;
 use harness::process::pushrail;
 use harness::released::program;
 
@@ -47,6 +48,20 @@ async fn a_repeated_backup_fetches_what_has_changed_or_is_damaged_and_a_restore_
     terminal.runs(BACKUP);
     terminal.runs("pushrail doctor --data-dir backup");
     terminal.runs(restore);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_fifth_backup_at_a_time_is_refused_with_the_limit() {
+    let mut cluster = Cluster::start(Shape::three().nodes(1)).await;
+    let address = cluster.node(1).http_address();
+    for _ in 0..4 {
+        assert_eq!(post_json(address, "/v1/backups", "{}").await.unwrap().0, 200);
+    }
+
+    let (status, problem) = post_json(address, "/v1/backups", "{}").await.unwrap();
+
+    assert_eq!(status, 429, "{problem}");
+    has(&problem, "the limit of 4 backups at a time is reached");
 }
 
 #[tokio::test(flavor = "multi_thread")]

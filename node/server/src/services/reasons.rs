@@ -84,8 +84,8 @@ reasons! {
         "Give each event a key of its own; the metadata names the event that holds this one.";
     /// A bound of the state is reached.
     LIMIT_REACHED, ResourceExhausted,
-        "A bound of the state is reached; the metadata says which.",
-        "Remove what is no longer needed, or spread it over several tenants; earlier credentials end by a rotation without overlap.";
+        "A limit of the state, or that of backups at a time, is reached; the metadata says which.",
+        "Remove what is no longer needed, or spread it over several tenants; earlier credentials end by a rotation without overlap. A backup that nobody reads ends after a minute.";
     /// The object has changed in between.
     VERSION_MOVED, Aborted,
         "The object has changed since the version that was given.",
@@ -152,7 +152,7 @@ reasons! {
         "Repeat the request with the same request id: it waits again.";
     /// Too much waits here.
     NODE_BUSY, Unavailable,
-        "This node has no room for more: of events that wait to be accepted (256 MiB of payloads), of tests of destinations (16 at a time), of backups (4), or of calls that wait for events (256). Nothing was done.",
+        "This node has no room for more: of events that wait to be accepted (256 MiB of payloads), of tests of destinations (16 at a time), or of calls that wait for events (256). Nothing was done.",
         "Try again a little later, or ask another node.";
     /// The tenant publishes more than its quota allows.
     QUOTA_EXCEEDED, ResourceExhausted,

@@ -49,7 +49,11 @@ impl Backups {
     pub(super) async fn start(&self, api: &Api) -> Result<v1::StartBackupResponse, ApiError> {
         let place = Arc::clone(&self.places)
             .try_acquire_owned()
-            .map_err(|_| ApiError::Busy { with: "backups" })?;
+            // Not `Busy`: a client would ask the next node, whose files are all new to its directory.
+            .map_err(|_| ApiError::LimitReached {
+                what: "backups at a time".to_owned(),
+                limit: BACKUPS_MAX as u64,
+            })?;
         let replica = api.replica().clone();
         // Order: the node catches up first, so that the files hold all that was acknowledged.
         let source = api.query(Freshness::Linearizable, move |_| replica.backup_source());
