@@ -140,7 +140,7 @@ impl Watcher {
                     return;
                 }
             }
-            self.take_figures(&core);
+            self.record_metrics(&core);
         }
     }
 
@@ -195,7 +195,7 @@ impl Watcher {
         Ok(true)
     }
 
-    fn take_figures(&self, core: &RaftMetrics<TypeConfig>) {
+    fn record_metrics(&self, core: &RaftMetrics<TypeConfig>) {
         let applied = self.state.applied();
         let committed = core.local_committed.map_or(0, |id| id.index);
         gauge(

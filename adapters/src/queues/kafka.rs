@@ -176,7 +176,7 @@ impl Adapter for Kafka {
             brokers: brokers.map_err(|why| vec![Invalid::new("settings.brokers", why)])?,
             topic: settings.text("topic").to_owned(),
             key: settings.text("key").to_owned(),
-            way: Way {
+            dialer: Dialer {
                 tls: if settings.flag("tls") {
                     Tls::Verified
                 } else {
@@ -198,7 +198,7 @@ impl Adapter for Kafka {
 }
 
 /// How brokers are reached.
-pub(crate) struct Way {
+pub(crate) struct Dialer {
     tls: Tls,
     login: Option<Login>,
     streams: Streams,
@@ -217,7 +217,7 @@ struct Cluster {
     brokers: Vec<Broker>,
     topic: String,
     key: String,
-    way: Way,
+    dialer: Dialer,
     is_enveloped: bool,
     batch: Batch,
     known: Mutex<Option<Known>>,
@@ -300,7 +300,7 @@ impl Cluster {
                 let asked = async {
                     let mut connection = match self.kept(broker).filter(|_| !is_second) {
                         Some(kept) => kept,
-                        None => Connection::open(&self.way, broker, until).await?,
+                        None => Connection::open(&self.dialer, broker, until).await?,
                     };
                     let known = connection.metadata(topics).await?;
                     self.idle.put(connection);
@@ -335,13 +335,13 @@ impl Cluster {
     }
 
     async fn exchange(&self, messages: &[Message]) -> Reply {
-        let until = tokio::time::Instant::now() + self.way.streams.total_timeout;
+        let until = tokio::time::Instant::now() + self.dialer.streams.total_timeout;
         let mut topics: Vec<&str> = messages.iter().map(|message| message.topic.as_str()).collect();
         topics.sort_unstable();
         topics.dedup();
         let late = || Failed {
             fault: Fault::Timeout,
-            detail: format!("no answer within {:?}", self.way.streams.total_timeout),
+            detail: format!("no answer within {:?}", self.dialer.streams.total_timeout),
         };
         let known = timeout_at(until, self.known(&topics, until)).await;
         let known = match known.unwrap_or_else(|_| Err(late())) {
@@ -433,7 +433,7 @@ impl Cluster {
                 Err(failed) => return Err(failed),
             }
         }
-        let mut connection = Connection::open(&self.way, broker, until).await?;
+        let mut connection = Connection::open(&self.dialer, broker, until).await?;
         let errors = connection.produce(&shares).await?;
         self.idle.put(connection);
         Ok(errors)
@@ -498,7 +498,7 @@ impl Link for Cluster {
     }
 
     async fn probe(&self) -> Reply {
-        let until = tokio::time::Instant::now() + self.way.streams.total_timeout;
+        let until = tokio::time::Instant::now() + self.dialer.streams.total_timeout;
         match self.known(&[], until).await {
             Ok(_) => Reply::default(),
             Err(Failed { fault, detail }) => Reply::failed(fault, &detail),

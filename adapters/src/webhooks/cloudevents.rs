@@ -27,7 +27,7 @@ use crate::sign::standard_webhooks::Secret;
 use crate::spec::{Batch, Family, Field, Presence, Spec};
 use crate::values::Given;
 use crate::webhooks::GONE;
-use crate::webhooks::headers::{self, Shown};
+use crate::webhooks::headers::{self, Visibility};
 use crate::webhooks::signatures::Signatures;
 use crate::webhooks::webhook::HEADERS;
 use crate::{batch, envelope, template, tokens, trust};
@@ -98,7 +98,7 @@ static SPEC: Spec = Spec {
             name: "headers",
             form: Form::Map(Members {
                 words: HEADERS,
-                check: |members| headers::read(members, Shown::ToReaders).map(drop),
+                check: |members| headers::read(members, Visibility::Public).map(drop),
             }),
             presence: Presence::Default("{}"),
             docs: "Sent with every request. Those that prove something belong into the credential.",
@@ -115,7 +115,7 @@ static SPEC: Spec = Spec {
             name: "headers",
             form: Form::Map(Members {
                 words: HEADERS,
-                check: |members| headers::read(members, Shown::ToNobody).map(drop),
+                check: |members| headers::read(members, Visibility::Secret).map(drop),
             }),
             presence: Presence::Default("{}"),
             docs: "Sent with every request, and shown to nobody.",
@@ -156,8 +156,11 @@ impl Adapter for CloudEvents {
 
     fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {
         let settings = &given.settings;
-        let mut headers = headers::read(&settings.map("headers"), Shown::ToReaders)?;
-        headers.extend(headers::read(&given.credential.map("headers"), Shown::ToNobody)?);
+        let mut headers = headers::read(&settings.map("headers"), Visibility::Public)?;
+        headers.extend(headers::read(
+            &given.credential.map("headers"),
+            Visibility::Secret,
+        )?);
         headers.entry(ACCEPT).or_insert(HeaderValue::from_static("*/*"));
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
         let url = settings.url("url");

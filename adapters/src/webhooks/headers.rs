@@ -42,20 +42,20 @@ const SECRET: &[&str] = &["authorization", "cookie"];
 
 /// Where a list of headers stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Shown {
+pub(crate) enum Visibility {
     /// In the settings: to everybody who may see the destination.
-    ToReaders,
+    Public,
     /// In the credential: to nobody.
-    ToNobody,
+    Secret,
 }
 
 /// Reads a list; each complaint names its header.
-pub(crate) fn read(members: &Map<String, Value>, shown: Shown) -> Result<HeaderMap, Vec<Invalid>> {
+pub(crate) fn read(members: &Map<String, Value>, visibility: Visibility) -> Result<HeaderMap, Vec<Invalid>> {
     let mut headers = HeaderMap::new();
     let mut wrong = Vec::new();
     let mut bytes = 0;
     for (given, value) in members {
-        match header(given, value, shown, &headers) {
+        match header(given, value, visibility, &headers) {
             Ok((name, value)) => {
                 bytes += name.as_str().len() + value.len();
                 headers.insert(name, value);
@@ -86,7 +86,7 @@ pub(crate) fn read(members: &Map<String, Value>, shown: Shown) -> Result<HeaderM
 fn header(
     given: &str,
     value: &Value,
-    shown: Shown,
+    visibility: Visibility,
     before: &HeaderMap,
 ) -> Result<(HeaderName, HeaderValue), String> {
     if given.is_empty() || given.len() > NAME_BYTES_MAX {
@@ -104,7 +104,7 @@ fn header(
     if let Some((_, why)) = reserved.or(by_prefix) {
         return Err(format!("this header is not yours to set: {why}"));
     }
-    if shown == Shown::ToReaders && SECRET.contains(&name.as_str()) {
+    if visibility == Visibility::Public && SECRET.contains(&name.as_str()) {
         return Err(
             "everybody who may see the destination would read it; set it in credential.headers".to_owned(),
         );
@@ -126,7 +126,7 @@ fn header(
         return Err("a header's value is visible ASCII and spaces, none of them at its ends".to_owned());
     }
     let mut value = HeaderValue::from_str(text).map_err(|_| "not a header's value".to_owned())?;
-    value.set_sensitive(shown == Shown::ToNobody);
+    value.set_sensitive(visibility == Visibility::Secret);
     Ok((name, value))
 }
 
@@ -147,8 +147,8 @@ mod tests {
             .collect()
     }
 
-    fn refused(pairs: &[(&str, &str)], shown: Shown) -> Vec<(String, String)> {
-        let wrong = read(&list(pairs), shown).unwrap_err();
+    fn refused(pairs: &[(&str, &str)], visibility: Visibility) -> Vec<(String, String)> {
+        let wrong = read(&list(pairs), visibility).unwrap_err();
         wrong.into_iter().map(|one| (one.field, one.why)).collect()
     }
 
@@ -160,7 +160,7 @@ mod tests {
                 ("x-empty", ""),
                 ("accept", "application/json"),
             ]),
-            Shown::ToReaders,
+            Visibility::Public,
         )
         .unwrap();
 
@@ -193,8 +193,8 @@ mod tests {
             "Proxy-Authorization",
             "proxy-connection",
         ] {
-            for shown in [Shown::ToReaders, Shown::ToNobody] {
-                let refused = refused(&[(name, "x")], shown);
+            for visibility in [Visibility::Public, Visibility::Secret] {
+                let refused = refused(&[(name, "x")], visibility);
 
                 assert_eq!(refused.len(), 1);
                 assert_eq!(refused[0].0, format!(".{name}"));
@@ -207,18 +207,18 @@ mod tests {
     fn what_proves_something_belongs_into_the_credential() {
         for name in ["Authorization", "cookie"] {
             assert!(
-                refused(&[(name, "Bearer x")], Shown::ToReaders)[0]
+                refused(&[(name, "Bearer x")], Visibility::Public)[0]
                     .1
                     .contains("credential.headers")
             );
-            assert!(read(&list(&[(name, "Bearer x")]), Shown::ToNobody).unwrap()[name].is_sensitive());
+            assert!(read(&list(&[(name, "Bearer x")]), Visibility::Secret).unwrap()[name].is_sensitive());
         }
     }
 
     #[test]
     fn names_and_values_that_no_request_can_carry_are_refused() {
         for name in ["", "x y", "x:y", "x\r\ny", "ä", &"x".repeat(129)] {
-            assert_eq!(refused(&[(name, "x")], Shown::ToReaders).len(), 1, "{name:?}");
+            assert_eq!(refused(&[(name, "x")], Visibility::Public).len(), 1, "{name:?}");
         }
         for value in [
             " x",
@@ -231,7 +231,7 @@ mod tests {
             "ä",
             &"x".repeat(4097),
         ] {
-            let refused = refused(&[("x-one", value)], Shown::ToReaders);
+            let refused = refused(&[("x-one", value)], Visibility::Public);
             assert_eq!(refused.len(), 1, "{value:?}");
             assert_eq!(refused[0].0, ".x-one");
             assert!(!refused[0].1.contains("evil"), "a value is never repeated");
@@ -239,12 +239,12 @@ mod tests {
         let mut numbers = Map::new();
         numbers.insert("x-one".to_owned(), Value::from(7));
         assert!(
-            read(&numbers, Shown::ToReaders).unwrap_err()[0]
+            read(&numbers, Visibility::Public).unwrap_err()[0]
                 .why
                 .contains("text")
         );
         assert!(
-            refused(&[("X-One", "a"), ("x-one", "b")], Shown::ToReaders)[0]
+            refused(&[("X-One", "a"), ("x-one", "b")], Visibility::Public)[0]
                 .1
                 .contains("twice")
         );
@@ -256,10 +256,10 @@ mod tests {
         let many: Vec<(&str, &str)> = many.iter().map(|name| (name.as_str(), "")).collect();
         let long = "x".repeat(4000);
 
-        assert!(read(&list(&many[..32]), Shown::ToReaders).is_ok());
-        assert!(refused(&many, Shown::ToReaders)[0].1.contains("32"));
+        assert!(read(&list(&many[..32]), Visibility::Public).is_ok());
+        assert!(refused(&many, Visibility::Public)[0].1.contains("32"));
         assert!(
-            refused(&[("x-a", &long), ("x-b", &long)], Shown::ToReaders)[0]
+            refused(&[("x-a", &long), ("x-b", &long)], Visibility::Public)[0]
                 .1
                 .contains("6144")
         );

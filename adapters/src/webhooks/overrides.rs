@@ -8,7 +8,7 @@ use serde_json::Value;
 use url::Url;
 
 use crate::endpoint;
-use crate::webhooks::headers::{self, Shown};
+use crate::webhooks::headers::{self, Visibility};
 
 /// URL, method and headers of one request; what is absent stays as the destination has it.
 #[derive(Clone, Debug)]
@@ -32,7 +32,7 @@ impl Overrides {
         let members = given
             .iter()
             .map(|(name, value)| (name.clone(), Value::from(value.as_str())));
-        let mut headers = headers::read(&members.collect(), Shown::ToNobody).map_err(|wrong| {
+        let mut headers = headers::read(&members.collect(), Visibility::Secret).map_err(|wrong| {
             let first = wrong
                 .first()
                 .map(|first| format!("headers{}: {}", first.field, first.why));

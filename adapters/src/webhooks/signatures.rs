@@ -14,7 +14,7 @@ use crate::settings::Invalid;
 use crate::sign::standard_webhooks::Secret;
 use crate::spec::{Field, Presence};
 use crate::values::Given;
-use crate::webhooks::headers::{self, Shown};
+use crate::webhooks::headers::{self, Visibility};
 
 /// What the three begin with.
 const PREFIX: &str = "webhook-";
@@ -118,7 +118,7 @@ impl Signatures {
 }
 
 fn others(members: &Map<String, Value>) -> Result<HeaderMap, Vec<Invalid>> {
-    let headers = headers::read(members, Shown::ToReaders)?;
+    let headers = headers::read(members, Visibility::Public)?;
     let has_none = |value: &HeaderValue| {
         let form = value.to_str().unwrap_or_default();
         !form.contains("{hex}") && !form.contains("{base64}")

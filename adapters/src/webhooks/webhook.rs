@@ -18,7 +18,7 @@ use crate::sign::standard_webhooks::Secret;
 use crate::spec::{Batch, Family, Field, Presence, Spec};
 use crate::values::Given;
 use crate::webhooks::GONE;
-use crate::webhooks::headers::{self, Shown};
+use crate::webhooks::headers::{self, Visibility};
 use crate::webhooks::signatures::{self, Signatures};
 use crate::{tokens, trust};
 
@@ -51,7 +51,7 @@ static SPEC: Spec = Spec {
             name: "headers",
             form: Form::Map(Members {
                 words: HEADERS,
-                check: |members| headers::read(members, Shown::ToReaders).map(drop),
+                check: |members| headers::read(members, Visibility::Public).map(drop),
             }),
             presence: Presence::Default("{}"),
             docs: "Sent with every request. Names that Pushrail or the connection sets are refused; those that prove \
@@ -62,7 +62,7 @@ static SPEC: Spec = Spec {
             name: "attribute_headers",
             form: Form::Map(Members {
                 words: "an object of at most 32 header names, each with the name of an attribute",
-                check: |members| headers::read(members, Shown::ToReaders).map(drop),
+                check: |members| headers::read(members, Visibility::Public).map(drop),
             }),
             presence: Presence::Default("{}"),
             docs: "Sends attributes of the event as headers; one that it lacks is left out. Letters beyond ASCII are \
@@ -89,7 +89,7 @@ static SPEC: Spec = Spec {
             name: "headers",
             form: Form::Map(Members {
                 words: HEADERS,
-                check: |members| headers::read(members, Shown::ToNobody).map(drop),
+                check: |members| headers::read(members, Visibility::Secret).map(drop),
             }),
             presence: Presence::Default("{}"),
             docs: "Sent with every request like those of the settings, before which they stand; shown to nobody.",
@@ -112,8 +112,11 @@ impl Adapter for Webhook {
     fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {
         // Of what else the credentials before held, nothing is sent: it was for the requests of its own time.
         let signatures = Signatures::of(given)?;
-        let mut headers = headers::read(&given.settings.map("headers"), Shown::ToReaders)?;
-        headers.extend(headers::read(&given.credential.map("headers"), Shown::ToNobody)?);
+        let mut headers = headers::read(&given.settings.map("headers"), Visibility::Public)?;
+        headers.extend(headers::read(
+            &given.credential.map("headers"),
+            Visibility::Secret,
+        )?);
         // Some receivers turn away whoever does not say what answers it takes.
         headers.entry(ACCEPT).or_insert(HeaderValue::from_static("*/*"));
         let url = given.settings.url("url");
@@ -129,7 +132,7 @@ impl Adapter for Webhook {
                 signatures,
                 client: Client::of(given, net)?,
                 headers,
-                attributes: headers::read(&given.settings.map("attribute_headers"), Shown::ToReaders)?,
+                attributes: headers::read(&given.settings.map("attribute_headers"), Visibility::Public)?,
             },
             connections: net.connections(),
         }))

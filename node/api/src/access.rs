@@ -34,7 +34,7 @@ static METHODS: LazyLock<HashMap<String, Method>> = LazyLock::new(|| {
         };
         let described = Method {
             access,
-            tenant: way_to_tenant(&method.input()),
+            tenant: path_to_tenant(&method.input()),
         };
         (path, described)
     };
@@ -44,7 +44,7 @@ static METHODS: LazyLock<HashMap<String, Method>> = LazyLock::new(|| {
         .collect()
 });
 
-fn way_to_tenant(input: &MessageDescriptor) -> Option<Vec<u32>> {
+fn path_to_tenant(input: &MessageDescriptor) -> Option<Vec<u32>> {
     if let Some(field) = input.get_field_by_name("tenant") {
         return Some(vec![field.number()]);
     }

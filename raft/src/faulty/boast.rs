@@ -11,9 +11,9 @@ use openraft::raft::AppendEntriesRequest;
 use crate::append_responses::Appended;
 use crate::types::TypeConfig;
 
-/// What was said of the requests.
+/// What was answered so far.
 #[derive(Default)]
-struct Said {
+struct Answered {
     /// The node has answered once: it and the leader agree on the log so far.
     agreed: bool,
     /// An answer was given before it came. It speaks for all requests before it, too.
@@ -31,13 +31,13 @@ where
     S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
 {
     let (early, answers) = unbounded();
-    let said = Arc::new(Mutex::new(Said::default()));
+    let answered = Arc::new(Mutex::new(Answered::default()));
     let sent = {
-        let said = Arc::clone(&said);
+        let answered = Arc::clone(&answered);
         input.map(move |request| {
-            let mut said = lock(&said);
-            if said.agreed {
-                said.boasted = true;
+            let mut answered = lock(&answered);
+            if answered.agreed {
+                answered.boasted = true;
                 let last = request
                     .entries
                     .last()
@@ -49,23 +49,23 @@ where
             request
         })
     };
-    (sent, move |honest| merge(said, answers, honest))
+    (sent, move |honest| merge(answered, answers, honest))
 }
 
 fn merge<'s>(
-    said: Arc<Mutex<Said>>,
+    answered: Arc<Mutex<Answered>>,
     early: UnboundedReceiver<Appended>,
     honest: BoxStream<'s, Appended>,
 ) -> BoxStream<'s, Appended> {
     let late = honest.filter(move |appended| {
-        let mut said = lock(&said);
+        let mut answered = lock(&answered);
         let well = matches!(appended, Ok(Ok(_)));
-        said.agreed |= well;
-        ready(!(said.boasted && well))
+        answered.agreed |= well;
+        ready(!(answered.boasted && well))
     });
     Box::pin(stream::select(early, late))
 }
 
-fn lock(said: &Mutex<Said>) -> MutexGuard<'_, Said> {
-    said.lock().unwrap_or_else(PoisonError::into_inner)
+fn lock(answered: &Mutex<Answered>) -> MutexGuard<'_, Answered> {
+    answered.lock().unwrap_or_else(PoisonError::into_inner)
 }

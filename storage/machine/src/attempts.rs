@@ -24,7 +24,7 @@ pub(crate) fn on_record(read: &dyn Read, delivery: &Delivery, attempt: &Attempt)
     if delivery.marks.len() < limits::ATTEMPT_MARKS_MAX {
         return Ok(false);
     }
-    tables::stands(read, &AttemptKey::of(attempt))
+    tables::exists(read, &AttemptKey::of(attempt))
 }
 
 /// Puts an attempt on record, and lets its delivery remember it.

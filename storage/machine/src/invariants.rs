@@ -208,9 +208,9 @@ impl Check {
                 number: mark.number,
                 epoch: mark.epoch,
             };
-            let stands = tables::stands(read, &row)?;
+            let exists = tables::exists(read, &row)?;
             let may_be_gone = retention::attempt_may_be_gone(mark.start, now);
-            self.expect(stands || may_be_gone, || {
+            self.expect(exists || may_be_gone, || {
                 format!("{key:?} remembers {mark:?}, the log does not")
             });
         }
@@ -276,8 +276,8 @@ impl Check {
                 });
             }
             for delivery in crate::query::event::delivery_keys(&event) {
-                let stands = tables::stands(read, &delivery)?;
-                self.expect(stands, || format!("{id} has no delivery {delivery:?}"));
+                let exists = tables::exists(read, &delivery)?;
+                self.expect(exists, || format!("{id} has no delivery {delivery:?}"));
             }
         }
         Ok(())

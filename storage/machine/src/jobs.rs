@@ -115,7 +115,7 @@ fn object(job: &Job) -> ObjectState {
 }
 
 /// A job as an answer names it.
-pub(crate) fn stands(job: &Job) -> Response {
+pub(crate) fn response(job: &Job) -> Response {
     Response::Job {
         number: job.number,
         state: job.state,

@@ -31,7 +31,7 @@ pub(crate) fn leave(
     group: u64,
 ) -> Result<Option<(DeliveryKey, Delivery)>, StoreError> {
     let row = OrderedKey::of(key, group);
-    if !tables::stands(context.txn, &row)? {
+    if !tables::exists(context.txn, &row)? {
         return Ok(None);
     }
     tables::delete(context.txn, &row);
@@ -53,7 +53,7 @@ pub(crate) fn leave(
 
 /// Whether a delivery is in its group.
 pub(crate) fn is_in(read: &dyn Read, key: &DeliveryKey, group: u64) -> Result<bool, StoreError> {
-    tables::stands(read, &OrderedKey::of(key, group))
+    tables::exists(read, &OrderedKey::of(key, group))
 }
 
 /// The event whose turn it is, if it is found among the first of its group.

@@ -77,7 +77,7 @@ pub(crate) fn answer(
         return Ok(Some(reject::already_exists("request", asked.id)));
     }
     // A removal is done with for good; all else is done with once its object has gone.
-    if asked.act != Act::Remove && !stands(read, asked, &known.led)? {
+    if asked.act != Act::Remove && !exists(read, asked, &known.led)? {
         let (kind, id) = asked.object.words(asked.tenant);
         return Ok(Some(Response::Rejected(Rejection::RemovedSince {
             kind: kind.to_owned(),
@@ -121,7 +121,7 @@ pub(crate) fn known(read: &dyn Read, asked: &Asked<'_>) -> Result<Option<KnownRe
 }
 
 /// Whether the very object that a request led to is still there: its name may be borne by another.
-pub(crate) fn stands(read: &dyn Read, asked: &Asked<'_>, led: &Led) -> Result<bool, StoreError> {
+pub(crate) fn exists(read: &dyn Read, asked: &Asked<'_>, led: &Led) -> Result<bool, StoreError> {
     let tenant = names::tenant(read, asked.tenant)?;
     let Some(tenant) = tenant.filter(|tenant| tenant.number == led.tenant) else {
         return Ok(false);

@@ -94,7 +94,7 @@ pub(crate) fn get<K: Row>(read: &dyn Read, key: &K) -> Result<Option<K::Value>, 
 }
 
 /// Whether there is a row at `key`.
-pub(crate) fn stands<K: Key>(read: &dyn Read, key: &K) -> Result<bool, StoreError> {
+pub(crate) fn exists<K: Key>(read: &dyn Read, key: &K) -> Result<bool, StoreError> {
     Ok(read.get(K::TABLE, &key.encode())?.is_some())
 }
 

@@ -17,7 +17,7 @@ use crate::txn::Txn;
 
 /// How an attempt ended its delivery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Ending {
+pub(crate) enum FinalState {
     /// It arrived.
     Delivered,
     /// It is a dead letter.
@@ -68,11 +68,11 @@ impl Tally {
     }
 
     /// An attempt has been made, and its delivery has come to its end by it, or not.
-    pub(crate) fn attempted(&mut self, attempt: &Attempt, ended: Option<Ending>, now: Timestamp) {
+    pub(crate) fn attempted(&mut self, attempt: &Attempt, ended: Option<FinalState>, now: Timestamp) {
         let latest = &mut self.deltas(&attempt.delivery).latest;
         let mut counted = Counted {
-            delivered: u64::from(ended == Some(Ending::Delivered)),
-            dead: u64::from(ended == Some(Ending::Dead)),
+            delivered: u64::from(ended == Some(FinalState::Delivered)),
+            dead: u64::from(ended == Some(FinalState::Dead)),
             took: attempt.took,
             slowest: attempt.took,
             ..Counted::default()

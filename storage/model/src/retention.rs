@@ -21,7 +21,7 @@ pub struct Retention {
 
 /// A retention outside its bounds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{} is not within {} to {}", Said(*found), Said(*least), Said(*most))]
+#[error("{} is not within {} to {}", InWords(*found), InWords(*least), InWords(*most))]
 pub struct RetentionOutOfBounds {
     /// Of what.
     pub field: &'static str,
@@ -90,9 +90,9 @@ impl Retention {
 }
 
 /// Whole days or hours, as people say them.
-struct Said(Span);
+struct InWords(Span);
 
-impl fmt::Display for Said {
+impl fmt::Display for InWords {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self(span) = self;
         match (span.0 % Span::DAY.0, span.0 % Span::HOUR.0) {

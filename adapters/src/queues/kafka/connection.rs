@@ -11,7 +11,7 @@ use crate::net::Failed;
 use crate::queues::kafka::records::{self, Record};
 use crate::queues::kafka::scram::Scram;
 use crate::queues::kafka::wire::{Reader, Writer};
-use crate::queues::kafka::{Way, rules};
+use crate::queues::kafka::{Dialer, rules};
 use crate::stream::Io;
 
 /// Bytes of an answer: metadata of a large cluster has some.
@@ -59,15 +59,15 @@ pub(super) struct Connection {
 
 impl Connection {
     /// Connects and signs in.
-    pub(super) async fn open(way: &Way, broker: &Broker, until: Instant) -> Result<Self, Failed> {
+    pub(super) async fn open(dialer: &Dialer, broker: &Broker, until: Instant) -> Result<Self, Failed> {
         let Broker { host, port } = broker;
-        let (io, _) = way.streams.open_as(way.tls, host, *port, until).await?;
+        let (io, _) = dialer.streams.open_as(dialer.tls, host, *port, until).await?;
         let mut connection = Self {
             broker: broker.clone(),
             io,
             count: 0,
         };
-        if let Some(login) = &way.login {
+        if let Some(login) = &dialer.login {
             let signing = connection.sign_in(login);
             timeout_at(until, signing).await.unwrap_or_else(|_| {
                 Err(Failed {

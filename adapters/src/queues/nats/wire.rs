@@ -109,7 +109,7 @@ struct Info {
 }
 
 /// What a server says.
-enum Said {
+enum ServerOp {
     Message {
         subject: String,
         status: u16,
@@ -187,14 +187,14 @@ impl Connection {
         connection.write(begin.as_bytes()).await.map_err(broken)?;
         loop {
             match connection.next().await.map_err(broken)? {
-                Said::Pong => return Ok(connection),
-                Said::Error(words) => {
+                ServerOp::Pong => return Ok(connection),
+                ServerOp::Error(words) => {
                     return Err(Failed {
                         fault: refusal(&words).map_or(Fault::Broken, |code| Fault::Code(code.to_owned())),
                         detail: format!("{host}:{port}: {words}"),
                     });
                 }
-                Said::Message { .. } | Said::Ping | Said::Other => {}
+                ServerOp::Message { .. } | ServerOp::Ping | ServerOp::Other => {}
             }
         }
     }
@@ -234,7 +234,7 @@ impl Connection {
         self.write(&out).await?;
         while answers.len() < messages.len() {
             match self.next().await? {
-                Said::Message {
+                ServerOp::Message {
                     subject,
                     status,
                     body,
@@ -250,8 +250,8 @@ impl Connection {
                     };
                     answers.insert(place, read(status, &body));
                 }
-                Said::Error(words) => self.refused(&words, messages, &mut answers)?,
-                Said::Ping | Said::Pong | Said::Other => {}
+                ServerOp::Error(words) => self.refused(&words, messages, &mut answers)?,
+                ServerOp::Ping | ServerOp::Pong | ServerOp::Other => {}
             }
         }
         self.look_for_streams(messages, &mut answers).await?;
@@ -318,17 +318,17 @@ impl Connection {
         self.write(ask.as_bytes()).await?;
         loop {
             match self.next().await? {
-                Said::Message {
+                ServerOp::Message {
                     subject,
                     status,
                     body,
                 } if subject.ends_with(&format!(".{number}")) => return Ok(read_names(status, &body)),
-                Said::Error(words) => {
+                ServerOp::Error(words) => {
                     self.open = false;
                     let words = format!("nobody took the message, and no stream can be asked for: {words}");
                     return Ok(Answer::refused(NOBODY, words));
                 }
-                Said::Message { .. } | Said::Ping | Said::Pong | Said::Other => {}
+                ServerOp::Message { .. } | ServerOp::Ping | ServerOp::Pong | ServerOp::Other => {}
             }
         }
     }
@@ -340,7 +340,7 @@ impl Connection {
     }
 
     /// The next thing that the server says; it is answered where it asks for a sign of life.
-    async fn next(&mut self) -> io::Result<Said> {
+    async fn next(&mut self) -> io::Result<ServerOp> {
         let mut line = Vec::new();
         let read = (&mut self.io)
             .take(LINE_BYTES_MAX)
@@ -351,7 +351,7 @@ impl Connection {
         }
         let line = String::from_utf8_lossy(&line);
         let words: Vec<&str> = line.split_whitespace().collect();
-        let said = match words.as_slice() {
+        let op = match words.as_slice() {
             ["MSG", subject, _, .., bytes] => self.message(subject, 0, bytes).await?,
             ["HMSG", subject, _, .., head, bytes] => {
                 let head = head.parse().map_err(io::Error::other)?;
@@ -359,16 +359,16 @@ impl Connection {
             }
             ["PING"] => {
                 self.write(b"PONG\r\n").await?;
-                Said::Ping
+                ServerOp::Ping
             }
-            ["PONG"] => Said::Pong,
-            ["-ERR", ..] => Said::Error(line.trim().trim_start_matches("-ERR").trim().replace('\'', "")),
-            _ => Said::Other,
+            ["PONG"] => ServerOp::Pong,
+            ["-ERR", ..] => ServerOp::Error(line.trim().trim_start_matches("-ERR").trim().replace('\'', "")),
+            _ => ServerOp::Other,
         };
-        Ok(said)
+        Ok(op)
     }
 
-    async fn message(&mut self, subject: &str, head: usize, bytes: &str) -> io::Result<Said> {
+    async fn message(&mut self, subject: &str, head: usize, bytes: &str) -> io::Result<ServerOp> {
         let bytes: usize = bytes.parse().map_err(io::Error::other)?;
         if bytes > MESSAGE_BYTES_MAX || head > bytes {
             return Err(io::Error::other(
@@ -385,7 +385,7 @@ impl Connection {
             .split_whitespace()
             .nth(1)
             .and_then(|status| status.parse().ok());
-        Ok(Said::Message {
+        Ok(ServerOp::Message {
             subject: subject.to_owned(),
             status: status.unwrap_or_default(),
             body,

@@ -35,7 +35,7 @@ fn requests_are_those_of_the_golden_file() {
 /// The caller's own: `headers` in the settings, `hidden` in the credential.
 fn given_headers(given: &str) -> HeaderMap {
     let mut all = HeaderMap::new();
-    for (name, shown) in [("headers ", Shown::ToReaders), ("hidden ", Shown::ToNobody)] {
+    for (name, shown) in [("headers ", Visibility::Public), ("hidden ", Visibility::Secret)] {
         if let Some(json) = given.lines().find_map(|line| line.strip_prefix(name)) {
             let members = serde_json::from_str(json).unwrap();
             all.extend(headers::read(&members, shown).unwrap());

@@ -87,7 +87,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &AdvanceJob) -> Res
         return Ok(reject::not_found("job", JobId(command.job)));
     };
     if job.state != JobState::Running || job.cursor != command.from {
-        return Ok(jobs::stands(&job));
+        return Ok(jobs::response(&job));
     }
     if job.destination != DestinationNo(0)
         && context
@@ -99,7 +99,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &AdvanceJob) -> Res
         let remover = remover(context, &key, &job)?;
         jobs::record(context, &key, &job, remover.as_ref(), "")?;
         jobs::put(context, &key, &job);
-        return Ok(jobs::stands(&job));
+        return Ok(jobs::response(&job));
     }
 
     if let Some(PassedBy { to, deliveries }) = command.passed_by
@@ -129,7 +129,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &AdvanceJob) -> Res
         jobs::record(context, &key, &job, job.on_record.as_ref(), &job.request_id)?;
     }
     jobs::put(context, &key, &job);
-    Ok(jobs::stands(&job))
+    Ok(jobs::response(&job))
 }
 
 /// Who removed the destination of a job whose beginning is on record: from where is told by that removal's own change.

@@ -52,7 +52,7 @@ message!(
 );
 
 pub(super) fn handle(context: &mut Context<'_, '_>, command: &AssignShards) -> Result<Response, StoreError> {
-    if tables::stands(context.txn, &RestoredKey {})? {
+    if tables::exists(context.txn, &RestoredKey {})? {
         return Ok(Response::Shards(0));
     }
     let mut changed = 0;

@@ -58,5 +58,5 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &CancelJob) -> Resu
         jobs::record(context, &key, &job, command.actor.as_ref(), &command.request_id)?;
         jobs::put(context, &key, &job);
     }
-    Ok(jobs::stands(&job))
+    Ok(jobs::response(&job))
 }

@@ -30,7 +30,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &PutApiKey) -> Resu
     let key = ApiKeyKey {
         id: command.key.id.clone(),
     };
-    if tables::stands(context.txn, &key)? {
+    if tables::exists(context.txn, &key)? {
         return Ok(reject::already_exists("API key", &key.id));
     }
     if let Some(tenant) = &command.key.tenant

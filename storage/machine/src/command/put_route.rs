@@ -72,7 +72,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &PutRoute) -> Resul
         tenant: tenant.number,
         id: command.id.clone(),
     };
-    if tables::stands(context.txn, &key)? {
+    if tables::exists(context.txn, &key)? {
         return Ok(reject::already_exists("route", &command.id));
     }
     let named = names::destination(context.txn, partition, tenant.number, &command.destination)?;

@@ -24,7 +24,7 @@ use crate::lifecycle;
 use crate::reject;
 use crate::store::StoreError;
 use crate::tables::{self, damaged};
-use crate::tally::Ending;
+use crate::tally::FinalState;
 
 /// Attempts of one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -98,8 +98,8 @@ fn record(
     // Nodes of the first release count nothing by the minute, and all copies are alike.
     if context.format >= format::SECOND {
         let ended = match step {
-            Step::Settle => Some(Ending::Delivered),
-            Step::DeadLetter(_) => Some(Ending::Dead),
+            Step::Settle => Some(FinalState::Delivered),
+            Step::DeadLetter(_) => Some(FinalState::Dead),
             Step::Retry { .. } | Step::Nothing | Step::Cancel => None,
         };
         context.tally.attempted(attempt, ended, context.now);

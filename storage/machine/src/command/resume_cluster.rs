@@ -21,7 +21,7 @@ pub struct ResumeCluster {
 message!(ResumeCluster = ResumeCluster { actor });
 
 pub(super) fn handle(context: &mut Context<'_, '_>, command: &ResumeCluster) -> Result<Response, StoreError> {
-    if !tables::stands(context.txn, &RestoredKey {})? {
+    if !tables::exists(context.txn, &RestoredKey {})? {
         return Ok(Response::Done);
     }
     tables::delete(context.txn, &RestoredKey {});

@@ -100,7 +100,7 @@ pub(super) fn handle(
     let before = changes::destination(&destination);
     (destination.held, destination.held_since) = match command.wanted {
         // Its windows stand still until the cluster is resumed, too.
-        WantedState::Active if tables::stands(context.txn, &RestoredKey {})? => {
+        WantedState::Active if tables::exists(context.txn, &RestoredKey {})? => {
             (destination.held, destination.held_since)
         }
         WantedState::Active => (destination.held_until(context.now), None),

@@ -63,5 +63,5 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &SetJobState) -> Re
         jobs::record_turn(context, &key, (&before, &job), actor, request_id)?;
         jobs::put(context, &key, &job);
     }
-    Ok(jobs::stands(&job))
+    Ok(jobs::response(&job))
 }

@@ -99,7 +99,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &StartJob) -> Resul
         let place = of(partition, tenant.number, job.destination);
         let same = command.asks_for(job) && was_named(context, &place, command.destination.as_ref())?;
         return Ok(if same {
-            jobs::stands(job)
+            jobs::response(job)
         } else {
             reject::already_exists("request", &command.request_id)
         });
@@ -162,7 +162,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &StartJob) -> Resul
         context.hint_again(target.queue);
     }
     jobs::put(context, &key, &job);
-    Ok(jobs::stands(&job))
+    Ok(jobs::response(&job))
 }
 
 /// How many deliveries it is for: dead letters have counters.

@@ -80,7 +80,7 @@ impl Filter {
 }
 
 /// What becomes of an event that was looked at.
-enum Shown<T> {
+enum Candidate<T> {
     /// It is on the page.
     Row(T),
     /// It is none of those that are wanted.
@@ -103,8 +103,8 @@ pub fn list<T>(
     let mut look = Look::new(budget);
     let range = behind(range(read, of, filter, direction, from, &mut look)?, from);
     let mut show = |event: Event| match filter.takes(&event) {
-        true => show(event).map_or(Shown::NoRoom, Shown::Row),
-        false => Shown::Unwanted,
+        true => show(event).map_or(Candidate::NoRoom, Candidate::Row),
+        false => Candidate::Unwanted,
     };
     let hashes = filter.hashes();
     if hashes.is_empty() {
@@ -132,7 +132,7 @@ fn scan<T>(
     read: &dyn Read,
     range: KeyRange,
     look: &mut Look<'_, T>,
-    show: &mut impl FnMut(Event) -> Shown<T>,
+    show: &mut impl FnMut(Event) -> Candidate<T>,
 ) -> Result<bool, StoreError> {
     let mut ended = false;
     if range.is_empty() {
@@ -144,9 +144,9 @@ fn scan<T>(
             return Ok(look.stop());
         }
         let row = match show(events::of_row(&tables::key_of(key)?, value)?) {
-            Shown::Row(row) => Some(row),
-            Shown::Unwanted => None,
-            Shown::NoRoom => {
+            Candidate::Row(row) => Some(row),
+            Candidate::Unwanted => None,
+            Candidate::NoRoom => {
                 ended = true;
                 return Ok(look.stop());
             }

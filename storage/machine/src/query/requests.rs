@@ -26,7 +26,7 @@ pub fn remembered(read: &dyn Read, asked: &Asked<'_>) -> Result<Option<Remembere
     };
     Ok(Some(Remembered {
         content_hash: known.content_hash,
-        stands: requests::stands(read, asked, &known.led)?,
+        stands: requests::exists(read, asked, &known.led)?,
     }))
 }
 

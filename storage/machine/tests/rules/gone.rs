@@ -19,7 +19,7 @@ use pushrail_model::time::Span;
 use pushrail_model::verdict::{DeathReason, Verdict};
 
 use crate::samples;
-use crate::upkeep::keep_house;
+use crate::upkeep::run_upkeep;
 use crate::world::World;
 
 /// A tenant that keeps events for a day and attempts for ten, with two destinations that get every event.
@@ -89,7 +89,7 @@ fn attempts_are_found_by_the_type_of_an_event_that_has_gone() {
         publish(&mut world, name, &Outcome::Delivered);
     }
     world.time = world.time.plus(Span(3 * Span::DAY.0));
-    keep_house(&mut world);
+    run_upkeep(&mut world);
 
     let (tenant, first) = world.events[0];
     assert_eq!(event::event(&world.store, tenant, first).unwrap(), None);
@@ -127,7 +127,7 @@ fn the_attempts_of_an_event_are_the_same_when_it_has_gone_and_pages_go_on_from_b
     let there = event::event(&world.store, tenant, id).unwrap().unwrap();
     let before = world.store.clone();
     world.time = world.time.plus(Span(3 * Span::DAY.0));
-    keep_house(&mut world);
+    run_upkeep(&mut world);
     let of = acme(&world);
     let filter = attempts::Filter {
         event: Some(id.seq),
@@ -166,7 +166,7 @@ fn an_event_that_never_was_has_not_gone() {
     assert!(!gone(&world, first));
 
     world.time = world.time.plus(Span(3 * Span::DAY.0));
-    keep_house(&mut world);
+    run_upkeep(&mut world);
 
     let mut later = first;
     later.seq.index += 1;

@@ -13,7 +13,7 @@ use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::verdict::{DeathReason, Verdict};
 
 use crate::samples;
-use crate::upkeep::keep_house;
+use crate::upkeep::run_upkeep;
 use crate::world::World;
 
 const RETRY: Verdict = Verdict::Retry {
@@ -158,7 +158,7 @@ fn minutes_go_after_a_month_and_the_first_format_has_none() {
     world.time = world.time.plus(limits::MINUTES_KEPT.plus(Span::HOUR));
     assert_eq!(counted(&world, Timestamp::ZERO).delivered, 1);
     world.time = world.time.plus(Span::HOUR);
-    keep_house(&mut world);
+    run_upkeep(&mut world);
     assert_eq!(counted(&world, Timestamp::ZERO), Counted::default());
 
     let mut old = self::world(format::FIRST);

@@ -14,7 +14,7 @@ use pushrail_model::time::Span;
 use pushrail_model::verdict::{DeathReason, Verdict};
 
 use crate::samples;
-use crate::upkeep::keep_house;
+use crate::upkeep::run_upkeep;
 use crate::world::World;
 
 /// So many events with payloads of so many bytes, each dead at so many destinations.
@@ -60,7 +60,7 @@ fn world(events: usize, payload_bytes: usize, destinations: usize) -> World {
 /// The events that each command of a whole upkeep drops, carries or strips, after so many days.
 fn named_after(world: &mut World, days: u64) -> Vec<(Command, Vec<EventSeq>)> {
     world.time = world.time.plus(Span(days * Span::DAY.0));
-    let done = keep_house(world).into_iter().map(|(command, _)| command);
+    let done = run_upkeep(world).into_iter().map(|(command, _)| command);
     done.filter_map(|command| {
         let events = if let Command::DropEvents(drop) = &command {
             drop.events.clone()

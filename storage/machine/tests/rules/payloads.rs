@@ -19,7 +19,7 @@ use pushrail_model::verdict::{DeathReason, Verdict};
 
 use crate::health::{attempt, publish, tenant, world};
 use crate::samples;
-use crate::upkeep::keep_house;
+use crate::upkeep::run_upkeep;
 use crate::world::World;
 
 fn working_key() -> WorkingKey {
@@ -166,7 +166,7 @@ fn the_key_to_a_private_event_goes_with_its_last_open_delivery() {
     let late: Vec<SealedKey> = working_keys::list(&world.store, None, 9).unwrap();
 
     world.time = world.time.plus(Span(20 * Span::DAY.0));
-    keep_house(&mut world);
+    run_upkeep(&mut world);
     world.run(Command::RewrapKeys(RewrapKeys { keys: late }));
 
     assert_eq!(rows_with(&world, "THE-KEY"), []);
@@ -231,7 +231,7 @@ fn a_tenants_erasure_takes_answers_that_outlived_their_events_and_leaves_what_ca
     replay(&mut world, old, false, None);
     attempt(&mut world, old, Outcome::Delivered, Verdict::Settle);
     world.time = world.time.plus(Span(40 * Span::DAY.0));
-    keep_house(&mut world);
+    run_upkeep(&mut world);
     assert_eq!(rows_with(&world, "SECRET"), [Table::Attempts]);
     let dead = publish_private(&mut world)[0];
     refuse(&mut world, dead, "SECRET");

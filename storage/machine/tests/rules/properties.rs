@@ -25,7 +25,7 @@ use pushrail_rocks::{RocksOptions, RocksStore};
 
 use crate::properties::chance::{Op, play};
 use crate::samples;
-use crate::upkeep::keep_house;
+use crate::upkeep::run_upkeep;
 use crate::world::World;
 
 const APPLIED: &[u8] = b"applied";
@@ -144,7 +144,7 @@ proptest! {
         // What is dead expires, and is on record for as long as attempts are kept; then that goes too.
         for _ in 0..2 {
             world.time = world.clock().plus(Span(100 * Span::DAY.0));
-            keep_house(&mut world);
+            run_upkeep(&mut world);
         }
 
         prop_assert_eq!(&scheduled(&world), &owed);

@@ -17,7 +17,7 @@ use pushrail_model::time::Span;
 use pushrail_model::verdict::{DeathReason, Verdict};
 
 use crate::samples;
-use crate::upkeep::{keep_house, proposals};
+use crate::upkeep::{proposals, run_upkeep};
 use crate::world::World;
 
 const NOTHING: Response = Response::Swept {
@@ -114,7 +114,7 @@ fn nothing_of_what_is_over_stays_and_a_second_look_finds_nothing() {
     deliver(&mut world, &keys);
     world.time = world.time.plus(days(3));
 
-    let done = keep_house(&mut world);
+    let done = run_upkeep(&mut world);
 
     assert!(done.iter().all(|(_, response)| *response != NOTHING));
     for table in [
@@ -147,7 +147,7 @@ fn every_command_of_upkeep_may_come_twice() {
     dead_letter(&mut world, &keys[20..]);
     world.time = world.time.plus(days(3));
 
-    for (command, _) in keep_house(&mut world) {
+    for (command, _) in run_upkeep(&mut world) {
         assert_eq!(world.run(command), NOTHING);
     }
 }
@@ -257,7 +257,7 @@ fn steps_are_bounded_and_go_on() {
     }
     world.time = world.time.plus(days(3));
 
-    let done = keep_house(&mut world);
+    let done = run_upkeep(&mut world);
 
     let answers = |wanted: fn(&Command) -> bool| {
         let of: Vec<_> = done
@@ -312,7 +312,7 @@ fn neighbours_days_go_in_one_range_and_leave_whom_they_do_not_concern() {
     }
     world.time = world.time.plus(days(3));
 
-    keep_house(&mut world);
+    run_upkeep(&mut world);
 
     assert_eq!(rows(&world, Table::Attempts), 6);
     assert_eq!(rows(&world, Table::AttemptsByTenant), 6);
@@ -344,7 +344,7 @@ fn owed_events_are_carried_through_many_runs_and_gone_when_they_are_not() {
     dead_letter(&mut world, &every(1));
     world.time = world.time.plus(days(10));
 
-    keep_house(&mut world);
+    run_upkeep(&mut world);
 
     assert_eq!(rows(&world, Table::Events), 100);
     assert_eq!(rows(&world, Table::RetainedEvents), 100);
@@ -352,10 +352,10 @@ fn owed_events_are_carried_through_many_runs_and_gone_when_they_are_not() {
 
     // The scheduled ones are delivered at last, and go at the next look; the dead ones expire and stay on record.
     deliver(&mut world, &every(2));
-    keep_house(&mut world);
+    run_upkeep(&mut world);
     assert_eq!(rows(&world, Table::Events), 50);
     world.time = world.time.plus(days(81));
-    keep_house(&mut world);
+    run_upkeep(&mut world);
     let event = query::event::event(&world.store, keys[1].tenant, id_of(&keys[1]));
     let event = event.unwrap().unwrap();
     assert_eq!(
@@ -369,7 +369,7 @@ fn owed_events_are_carried_through_many_runs_and_gone_when_they_are_not() {
 
     // For as long as attempts are kept.
     world.time = world.time.plus(days(1));
-    keep_house(&mut world);
+    run_upkeep(&mut world);
     assert_eq!(rows(&world, Table::Events), 0);
     assert_eq!(rows(&world, Table::Deliveries), 0);
 }
@@ -395,7 +395,7 @@ fn a_delivery_tells_its_story_when_its_first_attempts_are_gone() {
     world.time = world.time.plus(days(2));
     end(&mut world, &keys, &outcome, retry);
 
-    keep_house(&mut world);
+    run_upkeep(&mut world);
 
     let explained = query::event::explain(&world.store, keys[0].tenant, id_of(&keys[0]), usize::MAX);
     let explained = explained.unwrap().unwrap();

@@ -34,7 +34,7 @@ use pushrail_model::verdict::{DeathReason, Verdict};
 
 use crate::render;
 use crate::samples;
-use crate::upkeep::keep_house_by;
+use crate::upkeep::run_upkeep_by;
 use crate::world::World;
 
 /// A scenario on its way.
@@ -140,7 +140,7 @@ impl Script {
             "show" => render::show(&self.world, &words.plain[1..]),
             "upkeep" => {
                 let by = words.named.get("by").copied();
-                let done = keep_house_by(&mut self.world, by);
+                let done = run_upkeep_by(&mut self.world, by);
                 done.iter()
                     .map(|done| render::upkeep(&self.world, done))
                     .collect()

@@ -39,17 +39,17 @@ pub(crate) fn proposals(world: &World) -> Vec<Command> {
 }
 
 /// Proposes until nothing is over any more; gives each command with its answer.
-pub(crate) fn keep_house(world: &mut World) -> Vec<(Command, Response)> {
-    keep_house_of(world, None, |_| true)
+pub(crate) fn run_upkeep(world: &mut World) -> Vec<(Command, Response)> {
+    run_upkeep_of(world, None, |_| true)
 }
 
 /// The same, in somebody's name.
-pub(crate) fn keep_house_by(world: &mut World, by: Option<&str>) -> Vec<(Command, Response)> {
-    keep_house_of(world, by, |_| true)
+pub(crate) fn run_upkeep_by(world: &mut World, by: Option<&str>) -> Vec<(Command, Response)> {
+    run_upkeep_of(world, by, |_| true)
 }
 
 /// The same with these commands only.
-pub(crate) fn keep_house_of(
+pub(crate) fn run_upkeep_of(
     world: &mut World,
     by: Option<&str>,
     wanted: impl Fn(&Command) -> bool,

@@ -6,7 +6,7 @@ use pushrail_model::ids::{EventId, EventSeq, TenantNo};
 use pushrail_model::shard::Partition;
 
 use crate::keys::{EventIndexKey, EventKey, Key, prefix};
-use crate::query::events::Shown;
+use crate::query::events::Candidate;
 use crate::query::page::{Look, behind, just_after, under};
 use crate::store::{Direction, KeyRange, Read, StoreError};
 use crate::tables::{self, events, more};
@@ -19,7 +19,7 @@ pub(super) fn search<T>(
     hashes: &[u64],
     mut range: KeyRange,
     look: &mut Look<'_, T>,
-    show: &mut impl FnMut(Event) -> Shown<T>,
+    show: &mut impl FnMut(Event) -> Candidate<T>,
 ) -> Result<bool, StoreError> {
     let key_of = |seq| {
         let (partition, tenant) = of;
@@ -47,10 +47,10 @@ pub(super) fn search<T>(
         };
         let event = events::get(read, of.1, id)?;
         let bytes = event.as_ref().map_or(0, |event| event.new.payload.bytes.len());
-        let row = match event.map_or(Shown::Unwanted, &mut *show) {
-            Shown::Row(row) => Some(row),
-            Shown::Unwanted => None,
-            Shown::NoRoom => {
+        let row = match event.map_or(Candidate::Unwanted, &mut *show) {
+            Candidate::Row(row) => Some(row),
+            Candidate::Unwanted => None,
+            Candidate::NoRoom => {
                 look.cut();
                 return Ok(true);
             }

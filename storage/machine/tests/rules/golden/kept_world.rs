@@ -10,7 +10,7 @@ use pushrail_model::time::Span;
 use pushrail_model::verdict::{DeathReason, Verdict};
 
 use crate::samples;
-use crate::upkeep::keep_house_of;
+use crate::upkeep::run_upkeep_of;
 use crate::world::World;
 
 /// An expired delivery with its stripped event, one that is retained because it is still scheduled, and one that is gone.
@@ -35,23 +35,23 @@ pub(crate) fn kept_world() -> World {
     }
     record(&mut world, keys[2], Verdict::Settle);
     world.time = world.time.plus(Span(2 * Span::DAY.0));
-    keep_house(&mut world);
+    run_upkeep(&mut world);
     world.time = world.time.plus(Span(Span::DAY.0));
     publish(&mut world, 4);
-    keep_house(&mut world);
+    run_upkeep(&mut world);
     record(&mut world, keys[3], Verdict::Settle);
-    keep_house(&mut world);
+    run_upkeep(&mut world);
     // The day of the first attempts; the record of what expired goes with the next days.
     world.time = world.time.plus(Span(3 * Span::DAY.0));
-    keep_house(&mut world);
+    run_upkeep(&mut world);
     let last = publish(&mut world, 5);
     record(&mut world, last, Verdict::DeadLetter(DeathReason::Permanent));
     world
 }
 
 /// All but requests, which are remembered since later: the places of all that follows stay as they were.
-fn keep_house(world: &mut World) {
-    keep_house_of(
+fn run_upkeep(world: &mut World) {
+    run_upkeep_of(
         world,
         None,
         |command| !matches!(command, Command::DropBuckets(drop) if drop.rows == Bucketed::Requests),

@@ -7,7 +7,7 @@ use pushrail_model::time::Span;
 use crate::golden::asking_world::{acme, dead, world_of};
 use crate::golden::{batch_of, golden, name_of};
 use crate::samples;
-use crate::upkeep::keep_house_by;
+use crate::upkeep::run_upkeep_by;
 use crate::world::World;
 
 /// A world of dead letters with every command in somebody's name, so that all of it is in the change log; then one is replayed by
@@ -37,7 +37,7 @@ pub(crate) fn recorded_world() -> World {
     });
     world.run(route);
     world.time = world.time.plus(Span(31 * Span::DAY.0));
-    keep_house_by(&mut world, Some("retention"));
+    run_upkeep_by(&mut world, Some("retention"));
     world
 }
 

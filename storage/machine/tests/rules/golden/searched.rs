@@ -12,7 +12,7 @@ use pushrail_model::verdict::{DeathReason, Verdict};
 
 use crate::golden::{batch_of, golden, name_of, rows_of};
 use crate::samples;
-use crate::upkeep::keep_house;
+use crate::upkeep::run_upkeep;
 use crate::world::World;
 
 /// The tables that are written from the second format on.
@@ -66,7 +66,7 @@ fn what_is_searched_is_written_as_it_was_and_goes_with_its_event() {
 
     for _ in 0..2 {
         world.time = world.time.plus(Span(100 * Span::DAY.0));
-        keep_house(&mut world);
+        run_upkeep(&mut world);
     }
 
     for table in TABLES {

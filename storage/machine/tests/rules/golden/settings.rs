@@ -27,7 +27,7 @@ use pushrail_model::verdict::{DeathReason, Verdict};
 
 use crate::golden::{batch_of, golden, name_of};
 use crate::samples;
-use crate::upkeep::keep_house;
+use crate::upkeep::run_upkeep;
 use crate::world::World;
 
 /// The tables that only these commands write.
@@ -137,7 +137,7 @@ fn settings_world() -> World {
     remove(&mut world, run);
     // What was asked in the first hour is forgotten.
     world.time = world.time.plus(Span::DAY);
-    keep_house(&mut world);
+    run_upkeep(&mut world);
     world
 }
 

@@ -154,7 +154,7 @@ impl Game {
             24..=26 => self.move_shard(op),
             27 => self.put(op),
             28 | 29 => self.tick(op),
-            30 if op.d.is_multiple_of(2) => self.keep_house(op),
+            30 if op.d.is_multiple_of(2) => self.run_upkeep(op),
             30 => self.repeat_batch(op),
             31 => self.boot(op),
             32 | 33 => self.discard(op),
@@ -491,7 +491,7 @@ impl Game {
 
     /// Some of what a leader's upkeep would propose now; now and then what an earlier look had found, or something
     /// that is not over.
-    fn keep_house(&mut self, op: Op) {
+    fn run_upkeep(&mut self, op: Op) {
         self.send();
         let found = upkeep::proposals(&self.world);
         let wanted = 1 + usize::from(op.a % 8);
