@@ -23,6 +23,7 @@ use pushrail_raft::replica::{Proposed, Replica};
 use pushrail_raft::supervisor::joined;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep_until};
 use tracing::{debug, warn};
 
 use crate::metrics::{DELIVERIES_TOTAL, RETRIES_SCHEDULED_TOTAL};
@@ -34,6 +35,10 @@ const COMMAND_BYTES_WANTED: usize = ENTRY_BYTES_WANTED / 2;
 /// First and longest pause before a failed proposal is repeated.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
+/// After a proposal, later attempts gather this long for each attempt in it, because an entry costs as much as many of them.
+/// The longest wait bounds what a crash repeats beyond the requests in flight.
+const GATHER_EACH: Duration = Duration::from_micros(500);
+const GATHER_MAX: Duration = Duration::from_millis(20);
 /// How long one wait for the local state takes; it is repeated.
 const APPLY_WAIT: Duration = Duration::from_secs(5);
 
@@ -74,6 +79,7 @@ pub(crate) fn new(
         recorded,
         waiting: BTreeMap::new(),
         proposing: BTreeSet::new(),
+        gather_until: None,
         tasks: JoinSet::new(),
     };
     (RecorderHandle { attempts }, recorder.run(inbox))
@@ -85,6 +91,7 @@ struct Recorder<F> {
     waiting: BTreeMap<Partition, VecDeque<CompletedAttempt>>,
     // One command of a partition at a time; attempts that arrive meanwhile join the next.
     proposing: BTreeSet<Partition>,
+    gather_until: Option<Instant>,
     tasks: JoinSet<()>,
 }
 
@@ -95,12 +102,7 @@ impl<F: Fn(Recorded) + Clone + Send + 'static> Recorder<F> {
         while open || !self.waiting.is_empty() || !self.tasks.is_empty() {
             tokio::select! {
                 completed = inbox.recv(), if open => match completed {
-                    Some(completed) => {
-                        self.enqueue(completed);
-                        while let Ok(completed) = inbox.try_recv() {
-                            self.enqueue(completed);
-                        }
-                    }
+                    Some(completed) => self.enqueue(completed),
                     None => open = false,
                 },
                 Some(partition) = answers.recv() => {
@@ -110,6 +112,15 @@ impl<F: Fn(Recorded) + Clone + Send + 'static> Recorder<F> {
                     // Passes a panic on: without it the partition would never be recorded again.
                     joined(task);
                 }
+            }
+            if let Some(until) = self.gather_until.take().filter(|until| *until > Instant::now()) {
+                sleep_until(until).await;
+            }
+            while let Ok(completed) = inbox.try_recv() {
+                self.enqueue(completed);
+            }
+            while let Ok(partition) = answers.try_recv() {
+                self.proposing.remove(&partition);
             }
             self.send(&answered);
         }
@@ -131,13 +142,17 @@ impl<F: Fn(Recorded) + Clone + Send + 'static> Recorder<F> {
             .filter(|partition| !self.proposing.contains(partition))
             .copied()
             .collect();
+        let (mut attempts, mut is_behind) = (0, false);
         for partition in free {
             let Some(waiting) = self.waiting.get_mut(&partition) else {
                 continue;
             };
             let batch = next_batch(waiting);
+            attempts += batch.len();
             if waiting.is_empty() {
                 self.waiting.remove(&partition);
+            } else {
+                is_behind = true;
             }
             self.proposing.insert(partition);
             let replica = self.replica.clone();
@@ -157,7 +172,14 @@ impl<F: Fn(Recorded) + Clone + Send + 'static> Recorder<F> {
                 }
             });
         }
+        self.gather_until = (!is_behind).then(|| Instant::now() + gather_time(attempts));
     }
+}
+
+/// How long attempts gather after so many were proposed. A lone one, as behind an ordering key, is hardly delayed.
+fn gather_time(attempts: usize) -> Duration {
+    let attempts = u32::try_from(attempts).unwrap_or(u32::MAX);
+    GATHER_EACH.saturating_mul(attempts).min(GATHER_MAX)
 }
 
 /// Takes as many attempts as one command holds.
