@@ -33,14 +33,18 @@ const MINUTE: Span = Span::from_secs(60);
 impl MinuteCountsKey {
     /// Where a delivery's attempt counts that is recorded at this time.
     pub(crate) fn of(delivery: &DeliveryKey, now: Timestamp) -> Self {
-        let minutes = now.0 / MINUTE.0 % 60;
         Self {
             hour: now.hour(),
             partition: delivery.partition,
             tenant: delivery.tenant,
             destination: delivery.destination,
-            minute: u8::try_from(minutes).unwrap_or_default(),
+            minute: Self::minute_of(now),
         }
+    }
+
+    /// The minute of a time within its hour.
+    pub(crate) fn minute_of(time: Timestamp) -> u8 {
+        u8::try_from(time.0 / MINUTE.0 % 60).unwrap_or_default()
     }
 
     /// When the minute begins.

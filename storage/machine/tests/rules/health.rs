@@ -127,6 +127,23 @@ fn attempts_count_in_the_minute_in_which_they_are_recorded() {
 }
 
 #[test]
+fn health_counts_a_quarter_of_an_hour_at_every_minute_of_an_hour() {
+    let mut world = world(format::SECOND);
+    let partition = Partition::of(&tenant(&world).id);
+
+    for minutes in 1..=80 {
+        world.time = world.time.plus(Span::from_secs(60));
+        let key = publish(&mut world);
+        attempt(&mut world, key, Outcome::Delivered, Verdict::Settle);
+
+        let recent =
+            query::health::recent(&world.store, (partition, key.tenant), key.destination, world.time);
+        // Fifteen whole minutes, and the present one.
+        assert_eq!(recent.unwrap().delivered, minutes.min(16));
+    }
+}
+
+#[test]
 fn health_follows_the_attempts() {
     let mut world = world(format::SECOND);
     assert_eq!(judged(&world).0, Health::Healthy);
