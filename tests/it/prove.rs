@@ -10,6 +10,9 @@ use harness::process::{beside, pushrail};
 /// Backups find none of the deliberate bugs, and would slow their search.
 const WITHOUT_BACKUPS: &str = "--workload=publish,settings,letters,reads";
 
+/// Nodes that were built without optimisation keep this pace. Beyond it, working off the backlog takes longer than the run.
+const RATE: &str = "--rate=100";
+
 /// Runs `pushrail-jepsen run` on this binary; its history stays where it failed.
 fn run(binary: &Path, args: &[&str], environment: &[(&str, &str)]) -> (Output, tempfile::TempDir) {
     let out = tempfile::tempdir().unwrap();
@@ -21,12 +24,11 @@ fn run(binary: &Path, args: &[&str], environment: &[(&str, &str)]) -> (Output, t
     (output, out)
 }
 
-/// At a pace that nodes keep which were built without optimisation, beside another test.
 #[test]
 fn a_minute_of_faults_breaks_no_promise() {
     // A rolling restart would take the time of three others.
     let faults = "--fault=kill,stop,partition,delay,clock,disk,power,damage,members,receivers,restart";
-    is_valid(&[faults, "--time=60s", "--rate=100", "--seed=8526"]);
+    is_valid(&[faults, "--time=60s", RATE, "--seed=8526"]);
 }
 
 #[test]
@@ -83,7 +85,15 @@ fn finds(bug: &str, faults: &str, time: &str, said: &[&str]) {
     let (output, _out) = run(
         &faulty,
         // This seed cuts off each of the nodes, and leaders.
-        &["--fault", faults, "--time", time, "--seed=2", WITHOUT_BACKUPS],
+        &[
+            "--fault",
+            faults,
+            "--time",
+            time,
+            "--seed=2",
+            RATE,
+            WITHOUT_BACKUPS,
+        ],
         &[("FAULTY", bug)],
     );
 
