@@ -327,6 +327,15 @@ impl Read for Watched {
     fn scan(&self, table: Table, range: KeyRange, visit: &mut Visit<'_>) -> Result<(), StoreError> {
         self.state.watch(self.rows.scan(table, range, visit))
     }
+
+    fn scan_ranges(
+        &self,
+        table: Table,
+        ranges: &[KeyRange],
+        visit: &mut Visit<'_>,
+    ) -> Result<(), StoreError> {
+        self.state.watch(self.rows.scan_ranges(table, ranges, visit))
+    }
 }
 
 /// The store's own rows for a commit that ends at `applied`.

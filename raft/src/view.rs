@@ -56,6 +56,15 @@ impl Read for View {
     fn scan(&self, table: Table, range: KeyRange, visit: &mut Visit<'_>) -> Result<(), StoreError> {
         self.rows.scan(table, range, visit)
     }
+
+    fn scan_ranges(
+        &self,
+        table: Table,
+        ranges: &[KeyRange],
+        visit: &mut Visit<'_>,
+    ) -> Result<(), StoreError> {
+        self.rows.scan_ranges(table, ranges, visit)
+    }
 }
 
 /// What a query found, and how fresh that is.

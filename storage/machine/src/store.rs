@@ -206,6 +206,27 @@ pub trait Read {
 
     /// Shows the rows of `range` to `visit`, one by one, in the range's direction.
     fn scan(&self, table: Table, range: KeyRange, visit: &mut Visit<'_>) -> Result<(), StoreError>;
+
+    /// Shows the rows of ascending ranges, each of which lies behind the one before. RocksDB does this much faster than a
+    /// scan of each. It may walk over what was deleted between them, so this is not for queues.
+    fn scan_ranges(
+        &self,
+        table: Table,
+        ranges: &[KeyRange],
+        visit: &mut Visit<'_>,
+    ) -> Result<(), StoreError> {
+        let mut flow = ControlFlow::Continue(());
+        for range in ranges {
+            self.scan(table, range.clone(), &mut |key, value| {
+                flow = visit(key, value)?;
+                Ok(flow)
+            })?;
+            if flow.is_break() {
+                break;
+            }
+        }
+        Ok(())
+    }
 }
 
 /// One pending write.

@@ -62,6 +62,16 @@ impl Read for View {
         self.pinned
             .with_dependent(|db, snapshot| scan(db, table, range, pinned_options(snapshot), visit))
     }
+
+    fn scan_ranges(
+        &self,
+        table: Table,
+        ranges: &[KeyRange],
+        visit: &mut Visit<'_>,
+    ) -> Result<(), StoreError> {
+        self.pinned
+            .with_dependent(|db, snapshot| scan_ranges(db, table, ranges, pinned_options(snapshot), visit))
+    }
 }
 
 fn pinned_options(snapshot: &Snapshot<'_>) -> ReadOptions {
@@ -88,6 +98,15 @@ pub(crate) fn stored_key(first: u8, key: &[u8]) -> Vec<u8> {
     stored.push(first);
     stored.extend_from_slice(key);
     stored
+}
+
+/// A range's first key and the first beyond it, as they lie in their family.
+fn stored_bounds(first: u8, range: &KeyRange) -> (Vec<u8>, Vec<u8>) {
+    let end = match &range.end {
+        Some(end) => stored_key(first, end),
+        None => vec![first + 1],
+    };
+    (stored_key(first, &range.start), end)
 }
 
 pub(crate) fn get_meta(db: &DB, key: &[u8], options: &ReadOptions) -> Result<Option<Bytes>, StoreError> {
@@ -118,11 +137,7 @@ pub(crate) fn scan(
     visit: &mut Visit<'_>,
 ) -> Result<(), StoreError> {
     let (lies, first) = place(table);
-    let start = stored_key(first, &range.start);
-    let end = match &range.end {
-        Some(end) => stored_key(first, end),
-        None => vec![first + 1],
-    };
+    let (start, end) = stored_bounds(first, &range);
     if start >= end {
         return Ok(());
     }
@@ -144,6 +159,41 @@ pub(crate) fn scan(
         match range.direction {
             Direction::Ascending => rows.next(),
             Direction::Descending => rows.prev(),
+        }
+    }
+    rows.status()
+        .map_err(|error| read_error(db.path(), format!("scan {table:?}"))(error))
+}
+
+/// Uses one iterator for all ranges, since making one costs more than reading a dozen rows.
+fn scan_ranges(
+    db: &DB,
+    table: Table,
+    ranges: &[KeyRange],
+    mut options: ReadOptions,
+    visit: &mut Visit<'_>,
+) -> Result<(), StoreError> {
+    debug_assert!(ranges.iter().all(|range| range.direction == Direction::Ascending));
+    let (lies, first) = place(table);
+    let bounds = ranges.iter().map(|range| stored_bounds(first, range));
+    let bounds: Vec<_> = bounds.filter(|(start, end)| start < end).collect();
+    debug_assert!(bounds.windows(2).all(|pair| pair[0].1 <= pair[1].0));
+    let (Some((lowest, _)), Some((_, highest))) = (bounds.first(), bounds.last()) else {
+        return Ok(());
+    };
+    options.set_iterate_lower_bound(lowest.clone());
+    options.set_iterate_upper_bound(highest.clone());
+    let mut rows = db.raw_iterator_cf_opt(family(db, lies), options);
+    rows.seek_to_first();
+    for (start, end) in &bounds {
+        if rows.key().is_some_and(|key| key < start.as_slice()) {
+            rows.seek(start);
+        }
+        while let Some((key, value)) = rows.item().filter(|(key, _)| *key < end.as_slice()) {
+            if visit(&key[1..], value)?.is_break() {
+                return Ok(());
+            }
+            rows.next();
         }
     }
     rows.status()

@@ -42,6 +42,19 @@ fn rows(read: &dyn Read, table: Table, range: KeyRange) -> Vec<Row> {
     found
 }
 
+fn rows_of_ranges(read: &dyn Read, table: Table, ranges: &[KeyRange], limit: usize) -> Vec<Row> {
+    let mut found = Vec::new();
+    read.scan_ranges(table, ranges, &mut |key, value| {
+        found.push((key.to_vec(), value.to_vec()));
+        Ok(match found.len() < limit {
+            true => ControlFlow::Continue(()),
+            false => ControlFlow::Break(()),
+        })
+    })
+    .unwrap();
+    found
+}
+
 fn all(read: &dyn Read, table: Table) -> Vec<Row> {
     rows(read, table, KeyRange::prefix(&[]))
 }
@@ -79,6 +92,17 @@ impl Dice {
                 end: self.key(),
             },
         }
+    }
+
+    /// One behind the other; some are empty, some touch, and the last may have no end.
+    fn ranges(&mut self) -> Vec<KeyRange> {
+        let mut bounds: Vec<_> = (0..self.below(10)).map(|_| self.key()).collect();
+        bounds.sort();
+        let range = |pair: &[Vec<u8>]| KeyRange {
+            end: pair.get(1).cloned(),
+            ..KeyRange::prefix(&pair[0])
+        };
+        bounds.chunks(2).map(range).collect()
     }
 
     fn range(&mut self) -> KeyRange {
@@ -170,6 +194,12 @@ fn it_shows_what_a_map_shows_whatever_is_done_to_both() {
                 "round {round}"
             );
             assert_eq!(view.get(table, &key).unwrap(), map.get(table, &key).unwrap());
+            let (ranges, limit) = (dice.ranges(), 1 + dice.below(30));
+            assert_eq!(
+                rows_of_ranges(&view, table, &ranges, limit),
+                rows_of_ranges(&map, table, &ranges, limit),
+                "round {round}: {ranges:?}"
+            );
         }
     }
     drop(dir);
