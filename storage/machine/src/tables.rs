@@ -128,6 +128,18 @@ pub(crate) fn scan<K: Row>(
     })
 }
 
+/// Shows every row of `ranges`; see [`Read::scan_ranges`].
+pub(crate) fn scan_ranges<K: Row>(
+    read: &dyn Read,
+    ranges: &[KeyRange],
+    mut visit: impl FnMut(K, K::Value),
+) -> Result<(), StoreError> {
+    read.scan_ranges(K::TABLE, ranges, &mut |key, value| {
+        visit(key_of(key)?, value_of::<K>(key, Bytes::copy_from_slice(value))?);
+        Ok(more(true))
+    })
+}
+
 /// Shows every key of `range`, until told to stop.
 pub(crate) fn scan_keys<K: Key>(
     read: &dyn Read,

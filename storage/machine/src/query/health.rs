@@ -1,6 +1,6 @@
 //! What a destination's health is judged by: some rows, whatever lies in its queue.
 
-use std::ops::ControlFlow;
+use std::collections::BTreeMap;
 
 use pushrail_model::delivery::NEVER;
 use pushrail_model::destination::{Destination, DestinationState};
@@ -10,11 +10,13 @@ use pushrail_model::ids::{DestinationNo, TenantNo};
 use pushrail_model::shard::Partition;
 use pushrail_model::time::{Span, Timestamp};
 
-use crate::keys::{DueKey, prefix};
-use crate::query::stats::{self, Scope};
-use crate::query::{counts, stats::Minute};
+use crate::keys::{DestinationCountsKey, DueKey, MinuteCountsKey, prefix};
+use crate::query::counts::DestinationCounts;
 use crate::store::{KeyRange, Read, StoreError};
 use crate::tables;
+
+/// Where a destination's counters lie.
+type Place = (Partition, TenantNo, DestinationNo);
 
 /// The signs of a destination at `now`.
 pub fn signs(
@@ -24,26 +26,51 @@ pub fn signs(
     destination: &Destination,
     now: Timestamp,
 ) -> Result<Signs, StoreError> {
-    let counts = counts::destination(read, partition, tenant, destination.number)?;
-    let queue = QueueKey {
-        shard: destination.shard,
-        tenant,
-        destination: destination.number,
+    let signs = signs_of_all(read, &[(partition, tenant, destination)], now)?;
+    Ok(signs[0])
+}
+
+/// The signs of each destination at `now`, in their order. This is much faster than asking for one after the other.
+pub fn signs_of_all(
+    read: &dyn Read,
+    destinations: &[(Partition, TenantNo, &Destination)],
+    now: Timestamp,
+) -> Result<Vec<Signs>, StoreError> {
+    let places = || {
+        destinations
+            .iter()
+            .map(|(partition, tenant, one)| (*partition, *tenant, one.number))
     };
-    Ok(Signs {
-        latest: counts.latest,
-        recent: recent(read, (partition, tenant), destination.number, now)?,
-        overdue: match destination.state {
-            // A scan of an empty queue would walk over all that was deleted from it.
-            DestinationState::Active if counts.scheduled > 0 => overdue(read, queue, now)?,
-            DestinationState::Active
-            | DestinationState::Paused
-            | DestinationState::Disabled { .. }
-            | DestinationState::Removed { .. } => Span::ZERO,
-        },
-        disabled: matches!(destination.state, DestinationState::Disabled { .. }),
-        blocked: destination.spec.hold_behind_dead && counts.dead > 0 && any_waits(read, queue)?,
-    })
+    let (counts, recent) = (
+        counts_of_all(read, places())?,
+        recent_of_all(read, places(), now)?,
+    );
+    let signs = destinations
+        .iter()
+        .zip(places())
+        .map(|((_, tenant, destination), place)| {
+            let counts = counts.get(&place).copied().unwrap_or_default();
+            let queue = QueueKey {
+                shard: destination.shard,
+                tenant: *tenant,
+                destination: destination.number,
+            };
+            Ok(Signs {
+                latest: counts.latest,
+                recent: recent.get(&place).copied().unwrap_or_default(),
+                overdue: match destination.state {
+                    // A scan of an empty queue would walk over all that was deleted from it.
+                    DestinationState::Active if counts.scheduled > 0 => overdue(read, queue, now)?,
+                    DestinationState::Active
+                    | DestinationState::Paused
+                    | DestinationState::Disabled { .. }
+                    | DestinationState::Removed { .. } => Span::ZERO,
+                },
+                disabled: matches!(destination.state, DestinationState::Disabled { .. }),
+                blocked: destination.spec.hold_behind_dead && counts.dead > 0 && any_waits(read, queue)?,
+            })
+        });
+    signs.collect()
 }
 
 /// What came of a destination's attempts in the last quarter of an hour.
@@ -53,22 +80,56 @@ pub fn recent(
     destination: DestinationNo,
     now: Timestamp,
 ) -> Result<Counted, StoreError> {
-    let scope = Scope {
-        tenant: Some((partition, tenant)),
-        destination: Some(destination),
-    };
-    let mut recent = Counted::default();
-    stats::minutes(
-        read,
-        scope,
-        now.minus(LOOKS_BACK),
-        now.plus(Span::from_secs(60)),
-        |Minute { counted, .. }| {
-            recent = recent.plus(counted);
-            ControlFlow::Continue(())
-        },
-    )?;
-    Ok(recent)
+    let recent = recent_of_all(read, [(partition, tenant, destination)].into_iter(), now)?;
+    Ok(recent.into_values().next().unwrap_or_default())
+}
+
+fn counts_of_all(
+    read: &dyn Read,
+    places: impl Iterator<Item = Place>,
+) -> Result<BTreeMap<Place, DestinationCounts>, StoreError> {
+    let ranges =
+        places.map(|(partition, tenant, number)| KeyRange::prefix(&prefix(&[&partition, &tenant, &number])));
+    let mut found = BTreeMap::new();
+    tables::scan_ranges(read, &in_order(ranges), |key: DestinationCountsKey, counts| {
+        found.insert((key.partition, key.tenant, key.destination), counts);
+    })?;
+    Ok(found)
+}
+
+/// Reads only the minutes that count: the hour's earlier rows would be most of the work.
+fn recent_of_all(
+    read: &dyn Read,
+    places: impl Iterator<Item = Place>,
+    now: Timestamp,
+) -> Result<BTreeMap<Place, Counted>, StoreError> {
+    let (since, until) = (now.minus(LOOKS_BACK), now.plus(Span::from_secs(60)));
+    let ranges = places.flat_map(|(partition, tenant, number)| {
+        (since.hour()..=until.hour()).map(move |hour| {
+            let mut range = KeyRange::prefix(&prefix(&[&hour, &partition, &tenant, &number]));
+            if hour == since.hour() {
+                range.start.push(MinuteCountsKey::minute_of(since));
+            }
+            range
+        })
+    });
+    let mut found = BTreeMap::<Place, Counted>::new();
+    tables::scan_ranges(read, &in_order(ranges), |key: MinuteCountsKey, counted| {
+        if key.begins() < until {
+            let sum = found
+                .entry((key.partition, key.tenant, key.destination))
+                .or_default();
+            *sum = sum.plus(counted);
+        }
+    })?;
+    Ok(found)
+}
+
+fn in_order(ranges: impl Iterator<Item = KeyRange>) -> Vec<KeyRange> {
+    let mut ranges: Vec<_> = ranges.collect();
+    ranges.sort_unstable_by(|a, b| a.start.cmp(&b.start));
+    ranges.dedup();
+    ranges
 }
 
 /// How long the first row of a queue has been due.

@@ -55,25 +55,24 @@ pub fn minutes(
             (Some((partition, tenant)), None) => prefix(&[&hour, &partition, &tenant]),
             (None, _) => prefix(&[&hour]),
         };
-        let mut range = KeyRange::prefix(&of_scope);
-        if hour == since.hour() && scope.tenant.is_some() && scope.destination.is_some() {
-            // Health asks for a quarter of an hour of every destination: the hour's earlier rows would be most of the work.
-            range.start.push(MinuteCountsKey::minute_of(since));
-        }
-        tables::scan(read, range, |key: MinuteCountsKey, counted| {
-            let begins = key.begins();
-            if begins >= since && begins < until {
-                let minute = Minute {
-                    partition: key.partition,
-                    tenant: key.tenant,
-                    destination: key.destination,
-                    begins,
-                    counted,
-                };
-                ended = show(minute).is_break();
-            }
-            Ok(tables::more(!ended))
-        })?;
+        tables::scan(
+            read,
+            KeyRange::prefix(&of_scope),
+            |key: MinuteCountsKey, counted| {
+                let begins = key.begins();
+                if begins >= since && begins < until {
+                    let minute = Minute {
+                        partition: key.partition,
+                        tenant: key.tenant,
+                        destination: key.destination,
+                        begins,
+                        counted,
+                    };
+                    ended = show(minute).is_break();
+                }
+                Ok(tables::more(!ended))
+            },
+        )?;
         if let Some(start) = prefix_end(&prefix(&[&hour])).filter(|_| !ended && hour < until.hour()) {
             // An hour without attempts has no rows: one seek finds the next one that has.
             let later = KeyRange {

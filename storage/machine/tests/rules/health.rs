@@ -4,7 +4,7 @@ use pushrail_machine::command::{Command, RaiseFormat};
 use pushrail_machine::query::{self, stats};
 use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::format;
-use pushrail_model::health::{Counted, Health, Latest, Reason};
+use pushrail_model::health::{Counted, Health, Latest, Reason, Signs};
 use pushrail_model::limits;
 use pushrail_model::outcome::{Cause, FailureClass, Outcome};
 use pushrail_model::shard::Partition;
@@ -140,6 +140,38 @@ fn health_counts_a_quarter_of_an_hour_at_every_minute_of_an_hour() {
             query::health::recent(&world.store, (partition, key.tenant), key.destination, world.time);
         // Fifteen whole minutes, and the present one.
         assert_eq!(recent.unwrap().delivered, minutes.min(16));
+    }
+}
+
+#[test]
+fn destinations_that_are_judged_together_keep_their_own_signs() {
+    let mut world = world(format::SECOND);
+    world.run(samples::destination("acme", "idle", "r4"));
+    world.run(samples::destination("acme", "second", "r5"));
+    world.run(samples::route("acme", "more", "**", "second", "r6"));
+    let tenant = tenant(&world);
+    let [second, idle, hook] = ["second", "idle", "hook"].map(|id| {
+        let found = query::config::destination(&world.store, &tenant, &id.parse().unwrap());
+        found.unwrap().unwrap()
+    });
+    // Not in the order of their keys.
+    let asked = [&second, &idle, &hook].map(|one| (Partition::of(&tenant.id), tenant.number, one));
+
+    for minutes in 1..=80 {
+        world.time = world.time.plus(Span::from_secs(60));
+        let key = publish(&mut world);
+        let to = |destination| DeliveryKey { destination, ..key };
+        attempt(&mut world, to(hook.number), Outcome::Delivered, Verdict::Settle);
+        let failed = samples::failed(FailureClass::Transient, Cause::Server);
+        attempt(&mut world, to(second.number), failed, RETRY);
+
+        let signs = query::health::signs_of_all(&world.store, &asked, world.time).unwrap();
+        let counted = |signs: &Signs| (signs.recent.delivered, signs.recent.failed, signs.latest.failures);
+        let recent = minutes.min(16);
+        assert_eq!(
+            signs.iter().map(counted).collect::<Vec<_>>(),
+            [(0, recent, minutes), (0, 0, 0), (recent, 0, 0)]
+        );
     }
 }
 

@@ -1,13 +1,13 @@
 //! Finds and lists destinations, with counters, owner and health.
 
 use pushrail_api::v1::{
-    Destination, GetDestinationRequest, GetDestinationResponse, Health, ListDestinationsRequest,
+    Destination, GetDestinationRequest, GetDestinationResponse, ListDestinationsRequest,
     ListDestinationsResponse,
 };
 use pushrail_machine::query::{assignment, attempts, clock, config, counts, health};
 use pushrail_machine::store::{Read, StoreError};
 use pushrail_model::destination;
-use pushrail_model::ids::{DestinationId, TenantId};
+use pushrail_model::ids::{DestinationId, TenantId, TenantNo};
 use pushrail_model::limits;
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
@@ -22,6 +22,9 @@ use crate::services::page::{PageRequest, fit_page};
 
 /// Destinations that fit, and the place of the last one that was looked at, where there may be more.
 type Found = (Vec<(Vec<u8>, Destination)>, Option<Vec<u8>>);
+
+/// A destination with its tenant's place.
+type OfTenant<'d> = (Partition, TenantNo, &'d destination::Destination);
 
 impl Destinations {
     pub(super) async fn find(
@@ -102,14 +105,12 @@ impl Destinations {
             let read = config::destinations(view, tenant, after.as_ref(), reads)?;
             let end = read.last().filter(|_| read.len() == reads);
             let end = end.map(|last| last.id.as_str().as_bytes().to_vec());
+            let partition = Partition::of(&tenant.id);
+            let read = read.iter().map(|one| (partition, tenant.number, one));
             let mut found = Vec::new();
-            for one in read.iter().filter(|one| convert::destination::fits(&filter, one)) {
-                if let Some(row) = listed(view, &filter, tenant, one, now)? {
-                    found.push((one.id.as_str().as_bytes().to_vec(), row));
-                }
-                if found.len() > rows {
-                    break;
-                }
+            for (_, _, one) in wanted(view, &filter, read, now)?.into_iter().take(rows + 1) {
+                let row = message(view, tenant, one, now)?;
+                found.push((one.id.as_str().as_bytes().to_vec(), row));
             }
             Ok((found, end))
         };
@@ -131,26 +132,24 @@ impl Destinations {
             let (read, end) = config::all_destinations(view, after.as_deref(), reads)?;
             let mut found = Vec::new();
             let mut owner: Option<(Partition, Tenant)> = None;
-            for (partition, number, one) in &read {
-                if !convert::destination::fits(&filter, one) {
-                    continue;
-                }
+            let read = read
+                .iter()
+                .map(|(partition, number, one)| (*partition, *number, one));
+            for (partition, number, one) in wanted(view, &filter, read, now)? {
                 // They stand tenant by tenant.
                 let same = owner
                     .take()
-                    .filter(|(at, tenant)| (at, &tenant.number) == (partition, number));
+                    .filter(|(at, tenant)| (*at, tenant.number) == (partition, number));
                 let tenant = match same {
                     Some((_, tenant)) => tenant,
-                    None => match config::tenant_by_number(view, *partition, *number)? {
+                    None => match config::tenant_by_number(view, partition, number)? {
                         Some(tenant) => tenant,
                         None => continue,
                     },
                 };
-                let row = listed(view, &filter, &tenant, one, now)?;
-                owner = Some((*partition, tenant));
-                if let Some(row) = row {
-                    found.push((config::place_of(*partition, *number, one), row));
-                }
+                let row = message(view, &tenant, one, now)?;
+                owner = Some((partition, tenant));
+                found.push((config::place_of(partition, number, one), row));
                 if found.len() > rows {
                     break;
                 }
@@ -161,32 +160,24 @@ impl Destinations {
     }
 }
 
-/// A destination's message, unless the filter asks for another health: most are healthy, and cost only their signs then.
-fn listed(
+/// Keeps the destinations that the filter asks for. Most are healthy, and cost only their signs if it asks for others.
+fn wanted<'d>(
     view: &dyn Read,
     filter: &ListDestinationsRequest,
-    tenant: &Tenant,
-    destination: &destination::Destination,
+    destinations: impl Iterator<Item = OfTenant<'d>>,
     now: Timestamp,
-) -> Result<Option<Destination>, StoreError> {
-    if !filter.health.is_empty()
-        && !filter
-            .health
-            .contains(&health_of(view, tenant, destination, now)?.status)
-    {
-        return Ok(None);
+) -> Result<Vec<OfTenant<'d>>, StoreError> {
+    let fitting = destinations.filter(|(_, _, one)| convert::destination::fits(filter, one));
+    let fitting: Vec<_> = fitting.collect();
+    if filter.health.is_empty() {
+        return Ok(fitting);
     }
-    message(view, tenant, destination, now).map(Some)
-}
-
-fn health_of(
-    view: &dyn Read,
-    tenant: &Tenant,
-    destination: &destination::Destination,
-    now: Timestamp,
-) -> Result<Health, StoreError> {
-    let signs = health::signs(view, Partition::of(&tenant.id), tenant.number, destination, now)?;
-    Ok(convert::health::message(&signs, &destination.state))
+    let signs = health::signs_of_all(view, &fitting, now)?;
+    let wanted = fitting.into_iter().zip(signs).filter(|((_, _, one), signs)| {
+        let health = convert::health::message(signs, &one.state);
+        filter.health.contains(&health.status)
+    });
+    Ok(wanted.map(|(one, _)| one).collect())
 }
 
 /// Reads what a destination's row does not have. `now` is the lease's time: the state's own stands still without writes.
@@ -199,12 +190,12 @@ pub(super) fn message(
     let partition = Partition::of(&tenant.id);
     let counts = counts::destination(view, partition, tenant.number, destination.number)?;
     let owner = assignment::of(view, destination.shard)?.map(|ownership| ownership.owner);
-    let health = health_of(view, tenant, destination, now.max(clock(view)?))?;
+    let signs = health::signs(view, partition, tenant.number, destination, now.max(clock(view)?))?;
     Ok(convert::destination::message(
         &tenant.id,
         destination,
         counts,
         owner,
-        Some(health),
+        Some(convert::health::message(&signs, &destination.state)),
     ))
 }
