@@ -85,9 +85,8 @@ async fn dispatch(program: PathBuf, mut calls: mpsc::UnboundedReceiver<Queue>) {
     loop {
         if turns.is_empty() {
             let Some(call) = calls.recv().await else { return };
+            // It leaves at once: waiting for more calls costs publishers more than the larger batch saves.
             turns.push_back(call);
-            // Callers that are ready to run join this batch.
-            tokio::task::yield_now().await;
         }
         while let Ok(mut call) = calls.try_recv() {
             match turns.iter_mut().find(|queue| queue.tenant == call.tenant) {
