@@ -48,12 +48,13 @@ async fn main() {
     let follower = cluster.api(follower);
     set_up(&follower, &receiver).await;
     let mut events = fill(&cluster, "few", FEW).await;
-    let few = measure(&cluster, &follower, console, &events).await;
+    let few = measure(cluster.api(1), &follower, console, &events).await;
     for stored in (FEW..many).step_by(PART) {
         events.extend(fill(&cluster, &format!("many-{stored}"), PART.min(many - stored)).await);
         receiver.forget();
     }
-    let with_many = measure(&cluster, &follower, console, &events).await;
+    await_compactions(&cluster).await;
+    let with_many = measure(cluster.api(1), &follower, console, &events).await;
     println!(
         "{:<36} {FEW:>12} {many:>12} {:>12}",
         "median of a call to a follower", "99 % below"
@@ -150,11 +151,29 @@ async fn fill(cluster: &Cluster, name: &str, attempts: usize) -> Vec<String> {
         .collect()
 }
 
+/// Filling at full speed leaves compactions behind. Those of three nodes take all cores, and the times would be those of
+/// the scheduler.
+async fn await_compactions(cluster: &Cluster) {
+    eventually("no node compacts", LONG, || async {
+        for address in cluster.http_addresses() {
+            let (_, metrics) = http::get(address, "/metrics").await.unwrap();
+            let jobs = metrics
+                .lines()
+                .find_map(|line| line.strip_prefix("pushrail_rocksdb_background_jobs "));
+            if jobs.unwrap() != "0" {
+                return Err(format!("{address}: {jobs:?}"));
+            }
+        }
+        Ok(())
+    })
+    .await;
+}
+
 type Took = Vec<(&'static str, (Duration, Duration))>;
 
 /// Queries the follower, one query at a time, while events are published.
-async fn measure(cluster: &Cluster, api: &ApiClient, console: SocketAddr, events: &[String]) -> Took {
-    let load = tokio::spawn(publish_steadily(cluster.api(1)));
+async fn measure(publisher: ApiClient, api: &ApiClient, console: SocketAddr, events: &[String]) -> Took {
+    let load = tokio::spawn(publish_steadily(publisher));
     let questions = [
         "destinations list, by health",
         "stats",

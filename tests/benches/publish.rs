@@ -1,5 +1,6 @@
 //! Measures publishing one by one: plain, with a filter, with a transform, with private payloads, and plain on another binary
-//! (`OTHER`: its path). They take turns with `EVENTS` (default: 2,000) in every round, so that a busy machine slows all.
+//! (`OTHER`: its path). They take turns with `EVENTS` (default: 2,000) in each of `ROUNDS` (default: 31), so that a busy
+//! machine slows all. `WAYS=plain,filter` measures only those; the first is the one to compare with.
 //! Destinations are paused, unless `DELIVER` is set: then the time counts until all events are delivered.
 
 #![allow(
@@ -18,7 +19,7 @@ use harness::process::pushrail;
 use harness::receiver::Receiver;
 use pushrail_api::v1;
 
-const ROUNDS: usize = 31;
+const WAYS: [&str; 4] = ["plain", "filter", "transform", "private"];
 const DESTINATIONS: usize = 12;
 const KEYS: &str = "credentials.keys=bench:MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=";
 const RECIPIENT: &str = "age1ejvh2sgun7844d4lsxtm9htcqlwmpank5g2fvhv8adlvsg7xm9wswflkkn";
@@ -40,13 +41,18 @@ async fn main() {
             ("its-format", upgraded(start().await).await),
         ];
     }
-    let mut ways = Vec::from(["plain", "filter", "transform", "private"].map(|way| (way, &cluster)));
+    let chosen = std::env::var("WAYS").unwrap_or_else(|_| WAYS.join(","));
+    let mut ways: Vec<_> = chosen.split(',').map(|way| (way, &cluster)).collect();
+    assert!(
+        ways.iter().all(|(way, _)| WAYS.contains(way)),
+        "WAYS is {chosen}; there are {WAYS:?}"
+    );
     ways.extend(others.iter().map(|(way, other)| (*way, other)));
     for (tenant, cluster) in &ways {
         set_up(cluster, tenant, &receiver).await;
     }
     let mut rates = vec![Vec::new(); ways.len()];
-    for round in 0..ROUNDS {
+    for round in 0..setting("ROUNDS", 31) {
         for turn in 0..ways.len() {
             let way = (round + turn) % ways.len();
             let (tenant, cluster) = ways[way];
@@ -113,7 +119,7 @@ async fn set_up(cluster: &Cluster, tenant: &str, receiver: &Receiver) {
 
 /// Returns events per second.
 async fn rate(cluster: &Cluster, tenant: &str, round: usize) -> f64 {
-    let events = std::env::var("EVENTS").map_or(2_000, |number| number.parse().unwrap());
+    let events = setting("EVENTS", 2_000);
     let names: Vec<String> = (0..DESTINATIONS).map(|number| format!("hook-{number}")).collect();
     let plan = Plan {
         tenants: vec![tenant.to_owned()],
@@ -136,6 +142,10 @@ async fn rate(cluster: &Cluster, tenant: &str, round: usize) -> f64 {
         .await;
     }
     events as f64 / began.elapsed().as_secs_f64()
+}
+
+fn setting(name: &str, default: usize) -> usize {
+    std::env::var(name).map_or(default, |number| number.parse().unwrap())
 }
 
 fn delivers() -> bool {
