@@ -64,6 +64,8 @@ pub struct Latest {
     pub failing: Option<Timestamp>,
     /// When something last arrived at a destination that counted as failing.
     pub recovered: Option<Timestamp>,
+    /// When an attempt last failed before something last arrived.
+    pub failed_earlier: Option<Timestamp>,
 }
 
 impl Latest {
@@ -72,6 +74,7 @@ impl Latest {
         *self = Self {
             delivered: Some(now),
             recovered: self.failing.map(|_| now).or(self.recovered),
+            failed_earlier: self.last_failed(),
             ..Self::default()
         };
     }
@@ -91,6 +94,7 @@ impl Latest {
             let recovered = self.failing.map(|_| delivered).or(self.recovered);
             return Self {
                 recovered: later.recovered.or(recovered),
+                failed_earlier: later.failed_earlier.or(self.last_failed()),
                 ..later
             };
         }
@@ -103,6 +107,11 @@ impl Latest {
         };
         both.look();
         both
+    }
+
+    /// When an attempt last failed, whether or not something has arrived since.
+    pub fn last_failed(&self) -> Option<Timestamp> {
+        self.last_failure.map(|last| last.at).or(self.failed_earlier)
     }
 
     /// Whether no event can arrive: the credential was refused, or the target is not there.
@@ -288,6 +297,19 @@ mod tests {
         let after = both.followed_by(second);
         assert_eq!((after.failures, after.delivered), (0, Some(Timestamp(9))));
         assert_eq!(after.failing_since, None);
+    }
+
+    #[test]
+    fn the_last_failure_is_remembered_past_any_successes() {
+        let mut arrived = Latest::default();
+        arrived.succeed(Timestamp(20));
+        let mut both = failed(Cause::Server, 7);
+        both.succeed(Timestamp(20));
+
+        let in_parts = failed(Cause::Server, 3).followed_by(arrived).followed_by(arrived);
+        assert_eq!(arrived.last_failed(), None);
+        assert_eq!(in_parts.last_failed(), Some(Timestamp(3)));
+        assert_eq!(in_parts.followed_by(both).last_failed(), Some(Timestamp(7)));
     }
 
     #[test]

@@ -10,13 +10,8 @@ use crate::convert::{moment, span};
 /// Converts the signs and the word that follows from them.
 pub(crate) fn message(signs: &Signs, state: &DestinationState) -> v1::Health {
     let (health, reason) = signs.judge();
-    let status = match health {
-        Health::Healthy => HealthStatus::Healthy,
-        Health::Degraded => HealthStatus::Degraded,
-        Health::Failing => HealthStatus::Failing,
-    };
     v1::Health {
-        status: status.into(),
+        status: status(health).into(),
         why: why(signs, reason, state),
         failures: signs.latest.failures,
         failing_since: signs.latest.failing_since.and_then(moment),
@@ -24,6 +19,15 @@ pub(crate) fn message(signs: &Signs, state: &DestinationState) -> v1::Health {
         recent_delivered: signs.recent.delivered,
         recent_failed: signs.recent.failed,
         overdue: span(signs.overdue).filter(|_| signs.overdue.0 > 0),
+    }
+}
+
+/// Converts the word alone.
+pub(crate) fn status(health: Health) -> HealthStatus {
+    match health {
+        Health::Healthy => HealthStatus::Healthy,
+        Health::Degraded => HealthStatus::Degraded,
+        Health::Failing => HealthStatus::Failing,
     }
 }
 

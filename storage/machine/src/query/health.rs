@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use pushrail_model::delivery::NEVER;
 use pushrail_model::destination::{Destination, DestinationState};
-use pushrail_model::health::{Counted, LOOKS_BACK, Signs};
+use pushrail_model::health::{Counted, Health, LOOKS_BACK, Latest, Signs};
 use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::{DestinationNo, TenantNo};
 use pushrail_model::shard::Partition;
@@ -14,6 +14,8 @@ use crate::keys::{DestinationCountsKey, DueKey, MinuteCountsKey, prefix};
 use crate::query::counts::DestinationCounts;
 use crate::store::{KeyRange, Read, StoreError};
 use crate::tables;
+
+const MINUTE: Span = Span::from_secs(60);
 
 /// Where a destination's counters lie.
 type Place = (Partition, TenantNo, DestinationNo);
@@ -26,25 +28,38 @@ pub fn signs(
     destination: &Destination,
     now: Timestamp,
 ) -> Result<Signs, StoreError> {
-    let signs = signs_of_all(read, &[(partition, tenant, destination)], now)?;
+    let signs = signs_of_all(read, &[(partition, tenant, destination)], now, |_| true)?;
     Ok(signs[0])
 }
 
-/// The signs of each destination at `now`, in their order. This is much faster than asking for one after the other.
-pub fn signs_of_all(
+/// The health of each destination at `now`, in their order. This is much faster than asking for the signs of each.
+pub fn of_all(
     read: &dyn Read,
     destinations: &[(Partition, TenantNo, &Destination)],
     now: Timestamp,
+) -> Result<Vec<Health>, StoreError> {
+    // Minutes without a failure change no judgement. The oldest minute counts whole.
+    let since = now.minus(LOOKS_BACK.plus(MINUTE));
+    let failed_lately = |latest: &Latest| latest.last_failed().is_some_and(|at| at >= since);
+    let signs = signs_of_all(read, destinations, now, failed_lately)?;
+    Ok(signs.iter().map(|signs| signs.judge().0).collect())
+}
+
+/// Leaves the recent attempts of a destination uncounted unless `needs_recent` says so.
+fn signs_of_all(
+    read: &dyn Read,
+    destinations: &[(Partition, TenantNo, &Destination)],
+    now: Timestamp,
+    needs_recent: impl Fn(&Latest) -> bool,
 ) -> Result<Vec<Signs>, StoreError> {
     let places = || {
         destinations
             .iter()
             .map(|(partition, tenant, one)| (*partition, *tenant, one.number))
     };
-    let (counts, recent) = (
-        counts_of_all(read, places())?,
-        recent_of_all(read, places(), now)?,
-    );
+    let counts = counts_of_all(read, places())?;
+    let needed = counts.iter().filter(|(_, counts)| needs_recent(&counts.latest));
+    let recent = recent_of_all(read, needed.map(|(place, _)| *place), now)?;
     let signs = destinations
         .iter()
         .zip(places())
@@ -103,7 +118,7 @@ fn recent_of_all(
     places: impl Iterator<Item = Place>,
     now: Timestamp,
 ) -> Result<BTreeMap<Place, Counted>, StoreError> {
-    let (since, until) = (now.minus(LOOKS_BACK), now.plus(Span::from_secs(60)));
+    let (since, until) = (now.minus(LOOKS_BACK), now.plus(MINUTE));
     let ranges = places.flat_map(|(partition, tenant, number)| {
         (since.hour()..=until.hour()).map(move |hour| {
             let mut range = KeyRange::prefix(&prefix(&[&hour, &partition, &tenant, &number]));

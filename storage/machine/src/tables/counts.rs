@@ -91,6 +91,7 @@ impl Field<Option<proto::Latest>> for Latest {
             last_failure: self.last_failure.to_field(),
             failing: self.failing.to_field(),
             recovered: self.recovered.to_field(),
+            failed_earlier: self.failed_earlier.to_field(),
         })
     }
 
@@ -103,6 +104,7 @@ impl Field<Option<proto::Latest>> for Latest {
             last_failure: Field::from_field(found.last_failure, name)?,
             failing: found.failing.map(Timestamp),
             recovered: found.recovered.map(Timestamp),
+            failed_earlier: found.failed_earlier.map(Timestamp),
         })
     }
 }

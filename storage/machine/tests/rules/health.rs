@@ -4,7 +4,7 @@ use pushrail_machine::command::{Command, RaiseFormat};
 use pushrail_machine::query::{self, stats};
 use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::format;
-use pushrail_model::health::{Counted, Health, Latest, Reason, Signs};
+use pushrail_model::health::{Counted, Health, Latest, Reason};
 use pushrail_model::limits;
 use pushrail_model::outcome::{Cause, FailureClass, Outcome};
 use pushrail_model::shard::Partition;
@@ -144,35 +144,43 @@ fn health_counts_a_quarter_of_an_hour_at_every_minute_of_an_hour() {
 }
 
 #[test]
-fn destinations_that_are_judged_together_keep_their_own_signs() {
+fn destinations_are_judged_together_as_each_is_alone() {
     let mut world = world(format::SECOND);
     world.run(samples::destination("acme", "idle", "r4"));
-    world.run(samples::destination("acme", "second", "r5"));
-    world.run(samples::route("acme", "more", "**", "second", "r6"));
+    world.run(samples::destination("acme", "flaky", "r5"));
+    world.run(samples::route("acme", "more", "**", "flaky", "r6"));
     let tenant = tenant(&world);
-    let [second, idle, hook] = ["second", "idle", "hook"].map(|id| {
+    let [flaky, idle, hook] = ["flaky", "idle", "hook"].map(|id| {
         let found = query::config::destination(&world.store, &tenant, &id.parse().unwrap());
         found.unwrap().unwrap()
     });
     // Not in the order of their keys.
-    let asked = [&second, &idle, &hook].map(|one| (Partition::of(&tenant.id), tenant.number, one));
+    let asked = [&flaky, &idle, &hook].map(|one| (Partition::of(&tenant.id), tenant.number, one));
 
-    for minutes in 1..=80 {
-        world.time = world.time.plus(Span::from_secs(60));
+    let mut degraded = 0;
+    for step in 0..240 {
+        world.time = world.time.plus(Span::from_secs(20));
         let key = publish(&mut world);
         let to = |destination| DeliveryKey { destination, ..key };
+        // Three times, each at another second of its minute. A success follows, so only the rate tells of it.
+        for _ in 0..if step % 70 == 30 { 5 } else { 0 } {
+            let failed = samples::failed(FailureClass::Transient, Cause::Server);
+            attempt(&mut world, to(flaky.number), failed, RETRY);
+        }
+        attempt(&mut world, to(flaky.number), Outcome::Delivered, Verdict::Settle);
         attempt(&mut world, to(hook.number), Outcome::Delivered, Verdict::Settle);
-        let failed = samples::failed(FailureClass::Transient, Cause::Server);
-        attempt(&mut world, to(second.number), failed, RETRY);
 
-        let signs = query::health::signs_of_all(&world.store, &asked, world.time).unwrap();
-        let counted = |signs: &Signs| (signs.recent.delivered, signs.recent.failed, signs.latest.failures);
-        let recent = minutes.min(16);
-        assert_eq!(
-            signs.iter().map(counted).collect::<Vec<_>>(),
-            [(0, recent, minutes), (0, 0, 0), (recent, 0, 0)]
-        );
+        let alone = asked.map(|(partition, tenant, one)| {
+            let signs = query::health::signs(&world.store, partition, tenant, one, world.time);
+            signs.unwrap().judge().0
+        });
+        let together = query::health::of_all(&world.store, &asked, world.time).unwrap();
+        assert_eq!(together, alone, "step {step}");
+        assert_eq!(together[1..], [Health::Healthy; 2]);
+        degraded += usize::from(together[0] == Health::Degraded);
     }
+    // Each time for 15 to 16 minutes.
+    assert!((3 * 45..=3 * 48).contains(&degraded), "{degraded}");
 }
 
 #[test]

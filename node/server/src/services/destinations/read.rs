@@ -160,7 +160,7 @@ impl Destinations {
     }
 }
 
-/// Keeps the destinations that the filter asks for. Most are healthy, and cost only their signs if it asks for others.
+/// Keeps the destinations that the filter asks for. Most are healthy, and cost only their counters if it asks for others.
 fn wanted<'d>(
     view: &dyn Read,
     filter: &ListDestinationsRequest,
@@ -172,11 +172,11 @@ fn wanted<'d>(
     if filter.health.is_empty() {
         return Ok(fitting);
     }
-    let signs = health::signs_of_all(view, &fitting, now)?;
-    let wanted = fitting.into_iter().zip(signs).filter(|((_, _, one), signs)| {
-        let health = convert::health::message(signs, &one.state);
-        filter.health.contains(&health.status)
-    });
+    let health = health::of_all(view, &fitting, now)?;
+    let wanted = fitting
+        .into_iter()
+        .zip(health)
+        .filter(|(_, health)| filter.health.contains(&convert::health::status(*health).into()));
     Ok(wanted.map(|(one, _)| one).collect())
 }
 
