@@ -15,6 +15,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use crate::announcements::Announcements;
 use crate::batcher::open::Open;
 use crate::error::ProposeError;
 use crate::metrics;
@@ -34,6 +35,7 @@ const LOOK: Duration = Duration::from_millis(50);
 const PAUSE_MIN: Duration = Duration::from_millis(25);
 const PAUSE_MAX: Duration = Duration::from_millis(500);
 
+const _: () = assert!(BATCHES_IN_FLIGHT > 1, "an announcement keeps one place");
 const _: () = assert!(LARGE_BATCHES_IN_FLIGHT as u64 <= limits::SESSION_BATCHES_OPEN_MAX);
 
 /// What waits, what is in flight, and to whom.
@@ -43,6 +45,7 @@ pub(crate) struct Batcher {
     next_number: u64,
     waiting: VecDeque<Waiter>,
     waiting_bytes: usize,
+    announcements: Announcements,
     open: BTreeMap<BatchNumber, Open>,
     sessions: BTreeMap<u64, Session>,
     // The session that batches go to now.
@@ -68,6 +71,7 @@ impl Batcher {
         boot: BootId,
         leader: watch::Receiver<Option<LeaderSeen>>,
         transport: Box<dyn Transport>,
+        announcements: Announcements,
     ) -> Self {
         Self {
             node,
@@ -75,6 +79,7 @@ impl Batcher {
             next_number: 1,
             waiting: VecDeque::new(),
             waiting_bytes: 0,
+            announcements,
             open: BTreeMap::new(),
             sessions: BTreeMap::new(),
             current: None,
@@ -168,10 +173,13 @@ impl Batcher {
     }
 
     fn may_open_batch(&self) -> bool {
-        let places = if self.waiting_bytes < limits::ENTRY_BYTES_WANTED / 4 {
-            BATCHES_IN_FLIGHT
-        } else {
+        let places = if self.waiting_bytes >= limits::ENTRY_BYTES_WANTED / 4 {
             LARGE_BATCHES_IN_FLIGHT
+        } else if self.announcements.any() {
+            // If a small batch took the last place now, those that are about to come would wait a whole round trip.
+            BATCHES_IN_FLIGHT - 1
+        } else {
+            BATCHES_IN_FLIGHT
         };
         self.open.len() < places && !self.waiting.is_empty()
     }

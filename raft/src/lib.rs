@@ -2,6 +2,7 @@
 
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test may fail loudly"))]
 
+pub mod announcements;
 pub mod backup;
 pub mod clock;
 pub mod config;

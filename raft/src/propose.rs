@@ -15,6 +15,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 
+use crate::announcements::{Announcement, Announcements};
 use crate::batcher::Batcher;
 use crate::error::ProposeError;
 use crate::load::Load;
@@ -36,6 +37,7 @@ const GRACE: Duration = Duration::from_millis(100);
 pub(crate) struct BatcherHandle {
     events: Queue,
     others: Queue,
+    announcements: Announcements,
 }
 
 /// Where commands of a sort wait until the batcher takes them.
@@ -113,6 +115,11 @@ impl Waiter {
 }
 
 impl BatcherHandle {
+    /// Says that a command is about to come.
+    pub(crate) fn announce(&self) -> Announcement {
+        self.announcements.add()
+    }
+
     /// Has a command carried out, in term `pinned` alone if one is given. An answer comes by `deadline`.
     pub(crate) async fn propose(&self, command: Command, pinned: Option<u64>, deadline: Instant) -> Answer {
         let begun = Instant::now();
@@ -201,9 +208,10 @@ pub(crate) fn spawn(
     let handle = BatcherHandle {
         events: for_events,
         others: for_others,
+        announcements: Announcements::default(),
     };
     let arrivals = Arrivals { events, others };
-    let batcher = Batcher::new(node, boot, leader, transport);
+    let batcher = Batcher::new(node, boot, leader, transport, handle.announcements.clone());
     (handle, batcher.run(arrivals, stop))
 }
 

@@ -17,6 +17,7 @@ use pushrail_model::token::Token;
 pub use pushrail_rocks::Properties;
 use tokio::time::Instant;
 
+use crate::announcements::Announcement;
 use crate::backup::BackupSource;
 use crate::clock::Clock;
 use crate::config::{PROPOSE_DEADLINE, ReplicaConfig};
@@ -102,6 +103,12 @@ impl Replica {
     /// Whether `node` answers its peers at this address, and can be a member of this cluster, whose data have `format`.
     pub async fn fits(&self, node: NodeId, peer: &str, format: u32) -> Result<(), Unfit> {
         self.parts.bootstrapper.fits(node, peer, format).await
+    }
+
+    /// Says that a command will be proposed in a moment, right after the result is dropped. Until then others wait to
+    /// share its batch, but no longer than for the batch that is on its way.
+    pub fn announce(&self) -> Announcement {
+        self.parts.batcher.announce()
     }
 
     /// Has the cluster carry out a command, through whichever node leads. An answer comes within five seconds.

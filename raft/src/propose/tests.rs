@@ -178,6 +178,46 @@ async fn commands_gather_while_earlier_batches_are_on_their_way() {
 }
 
 #[tokio::test]
+async fn the_last_place_is_kept_for_a_command_that_is_announced() {
+    let mut world = World::new();
+    let mut leader = world.elect(2, 1).await;
+    let announcement = world.batcher.announce();
+    world.propose(LONG);
+    let first = leader.copy().await;
+    world.propose(LONG);
+    world.all_wait(2).await;
+
+    drop(announcement);
+    let announced = world.batcher.propose(command(), None, Instant::now() + LONG);
+    let second = tokio::select! {
+        biased;
+        answer = announced => panic!("nothing was answered: {answer:?}"),
+        copy = leader.copy() => copy,
+    };
+
+    assert_eq!((first.batch.commands.len(), second.batch.commands.len()), (1, 2));
+    assert_eq!(second.batch.lowest_open, first.batch.number);
+}
+
+#[tokio::test]
+async fn a_command_that_is_announced_and_never_comes_stops_no_other() {
+    let mut world = World::new();
+    let mut leader = world.elect(2, 1).await;
+    let _announcement = world.batcher.announce();
+    let first = world.propose(LONG);
+    let copy = leader.copy().await;
+    let second = world.propose(LONG);
+    world.all_wait(2).await;
+
+    leader.answer(&copy, 1);
+    let copy = leader.copy().await;
+    leader.answer(&copy, 2);
+
+    assert_eq!(first.await.unwrap().unwrap().index, LogIndex(1));
+    assert_eq!(second.await.unwrap().unwrap().index, LogIndex(2));
+}
+
+#[tokio::test]
 async fn commands_that_are_much_work_share_a_batch_only_as_far_as_an_entry_should_go() {
     let mut world = World::new();
     let step = || {

@@ -8,6 +8,7 @@ use pushrail_model::time::Timestamp;
 use tokio::time::{Instant, timeout_at};
 
 use crate::api::error::ApiError;
+use crate::api::log::Log;
 use crate::api::prepare::Prepared;
 use crate::api::routing::{Filtered, Routing};
 use crate::convert;
@@ -19,11 +20,12 @@ type Group = (Vec<usize>, Vec<(ScriptEvent, Vec<Arc<str>>)>);
 /// Returns what the filters of each event gave, in order. An error says that this node could not run them.
 pub(super) async fn evaluate(
     scripts: &Scripts,
+    log: &impl Log,
     events: &[(&Prepared, &Routing)],
     are_notices: bool,
-    now: Timestamp,
     until: Instant,
 ) -> Vec<Result<Filtered, ApiError>> {
+    let now = log.now();
     let mut results = vec![Ok(Filtered::new()); events.len()];
     let mut groups: HashMap<&str, Group> = HashMap::new();
     for (place, (prepared, routing)) in events.iter().enumerate() {
@@ -38,6 +40,8 @@ pub(super) async fn evaluate(
         }
     }
     let calls = groups.into_iter().map(|(tenant, (places, group))| async move {
+        // Events come back from the child a few at a time, and would otherwise travel in many small batches.
+        let _announcement = log.announce();
         let answers = timeout_at(until, scripts.filter(tenant, group)).await;
         places.into_iter().zip(answers.unwrap_or_default())
     });

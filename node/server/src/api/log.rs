@@ -22,6 +22,9 @@ pub(crate) trait Log: Sync {
     /// The state's time, as far as this node knows.
     fn now(&self) -> Timestamp;
 
+    /// Says that a command is about to be proposed, until the result is dropped.
+    fn announce(&self) -> impl Send;
+
     /// Proposes a command to the cluster.
     fn propose(&self, command: Command) -> impl Future<Output = Result<Proposed, ProposeError>> + Send;
 
@@ -45,6 +48,10 @@ impl Log for Replica {
 
     fn now(&self) -> Timestamp {
         self.lease().state_now()
+    }
+
+    fn announce(&self) -> impl Send {
+        Self::announce(self)
     }
 
     async fn propose(&self, command: Command) -> Result<Proposed, ProposeError> {

@@ -135,7 +135,7 @@ impl<L: Log> Publisher<'_, L> {
                 None => set(results, *place, Err(unknown_tenant(&prepared.tenant))),
             }
         }
-        let filtered = filters::evaluate(self.scripts, &known, self.are_notices, self.log.now(), until).await;
+        let filtered = filters::evaluate(self.scripts, self.log, &known, self.are_notices, until).await;
         let mut events = Vec::with_capacity(known.len());
         for ((place, (prepared, routing)), filtered) in places.into_iter().zip(known).zip(filtered) {
             match filtered.and_then(|filtered| self.route(prepared, routing, filtered)) {

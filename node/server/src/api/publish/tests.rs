@@ -119,6 +119,8 @@ impl Log for Cluster {
         Timestamp(self.lock().index * 1_000_000)
     }
 
+    fn announce(&self) -> impl Send {}
+
     async fn propose(&self, command: Command) -> Result<Proposed, ProposeError> {
         let mut inner = self.lock();
         inner.proposals += 1;

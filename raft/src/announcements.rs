@@ -1,0 +1,30 @@
+//! Counts commands that are about to be proposed, so that the batcher keeps a place for them.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+/// The announcements of one node.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Announcements(Arc<AtomicUsize>);
+
+impl Announcements {
+    pub(crate) fn add(&self) -> Announcement {
+        self.0.fetch_add(1, Ordering::Relaxed);
+        Announcement(self.clone())
+    }
+
+    pub(crate) fn any(&self) -> bool {
+        self.0.load(Ordering::Relaxed) > 0
+    }
+}
+
+/// Says that a command is about to come, until it is dropped. Dropping it wakes nobody: the command itself does.
+#[derive(Debug)]
+#[must_use]
+pub struct Announcement(Announcements);
+
+impl Drop for Announcement {
+    fn drop(&mut self) {
+        self.0.0.fetch_sub(1, Ordering::Relaxed);
+    }
+}
