@@ -1,6 +1,21 @@
-# RocksDB as a library that cargo links, in about a quarter of the time that cargo's own build of it takes: a few large
-# units instead of 340 small ones, which each read the same headers. Sourced by build-tools.sh; Linux only, elsewhere
-# cargo builds it. A plain `cargo build` links it too where ROCKSDB_LIB_DIR and ROCKSDB_STATIC are exported as here.
+# Builds RocksDB once as a static library that every cargo profile links. Cargo's own build compiles 360 small files
+# that each parse the same headers, and repeats that for each profile. This script compiles a few large units instead,
+# and does not optimise the parts that Pushrail never calls or calls only at startup.
+#
+# Sourced by build-tools.sh. It applies to Linux only; elsewhere cargo builds RocksDB. To link the library from a plain
+# `cargo build`, run `. deploy/build-tools.sh && need_build_tools` in that shell first.
+
+# Source files that are off the paths of reads, writes, flushes and levelled compaction.
+rocksdb_cold_sources=(
+  '^(options|test_util|tools|trace_replay|utilities)/'
+  '^cache/(clock_|.*secondary_)cache'
+  '^db/(experimental|external_sst|forward_iterator|import_column|repair|transaction_log|db_info_dumper)'
+  '^db/compaction/compaction_(picker_fifo|picker_universal|service_job)'
+  '^db/db_impl/(compacted_|db_impl_(experimental|follower|readonly|secondary))'
+  '^env/(env_chroot|env_encryption|file_system_tracer|fs_on_demand|fs_remap|mock_env)'
+  '^memtable/(hash_|vectorrep|wbwi_)'
+  '^table/(adaptive/|cuckoo/|plain/|external_table|sst_file_)'
+)
 
 need_rocksdb() {
   [ -z "${ROCKSDB_LIB_DIR:-}" ] && [ "$(uname -s)" = Linux ] || return 0
@@ -11,27 +26,39 @@ need_rocksdb() {
 
   export ROCKSDB_STATIC=1 ROCKSDB_LIB_DIR=$target/${rocksdb##*/}
   [ ! -f "$ROCKSDB_LIB_DIR/librocksdb.a" ] || return 0
-  say 'building RocksDB, once: 10 to 20 minutes of processor time'
-  local units=$ROCKSDB_LIB_DIR/units
+  say 'building RocksDB; this happens once and takes several minutes'
+  local units=$ROCKSDB_LIB_DIR/units cold sources
   rm -rf "$units" && mkdir -p "$units" || return 1
-  # The version stands in a file of the crate's own.
-  { grep -v build_version "$rocksdb/rocksdb_lib_sources.txt" | sed "s|.*|#include \"$rocksdb/rocksdb/&\"|" &&
-    echo "#include \"$rocksdb/build_version.cc\""; } | split -l 12 --additional-suffix=.cc - "$units/"
-  # As the crate compiles it, at the level that RocksDB's makefile has.
-  local flags=(
-    -std=c++20 -O2 -fPIC -w -include cstdint -DNDEBUG -DLZ4 -DZSTD -DHAVE_ALIGNED_NEW -DHAVE_UINT128_EXTENSION
-    -DOS_LINUX -DROCKSDB_PLATFORM_POSIX -DROCKSDB_LIB_IO_POSIX -DROCKSDB_SCHED_GETCPU_PRESENT
-    -DROCKSDB_AUXV_GETAUXVAL_PRESENT -DROCKSDB_FALLOCATE_PRESENT -DROCKSDB_RANGESYNC_PRESENT
-    "-I$rocksdb/rocksdb/include" "-I$rocksdb/rocksdb" "-I$rocksdb" "-I$lz4/liblz4/lib" "-I$zstd/zstd/lib"
+  cold=$(IFS='|' && echo "${rocksdb_cold_sources[*]}")
+  # The crate replaces RocksDB's generated version file with its own.
+  sources=$(grep -v build_version "$rocksdb/rocksdb_lib_sources.txt" && echo ../build_version.cc)
+  grep -vE "$cold" <<<"$sources" | write_units "$units/hot-" 16 || return 1
+  grep -E "$cold" <<<"$sources" | write_units "$units/cold-" 24 || return 1
+
+  # The crate's own flags. -O2 is the level of RocksDB's makefile.
+  local compile=(
+    c++ -std=c++20 -fPIC -ffunction-sections -fdata-sections -w -include cstdint -DNDEBUG -DLZ4 -DZSTD
+    -DHAVE_ALIGNED_NEW -DHAVE_UINT128_EXTENSION -DOS_LINUX -DROCKSDB_PLATFORM_POSIX -DROCKSDB_LIB_IO_POSIX
+    -DROCKSDB_SCHED_GETCPU_PRESENT -DROCKSDB_AUXV_GETAUXVAL_PRESENT -DROCKSDB_FALLOCATE_PRESENT -DROCKSDB_RANGESYNC_PRESENT
+    "-I$rocksdb/rocksdb/include" "-I$rocksdb/rocksdb" "-I$rocksdb" "-I$lz4/liblz4/lib" "-I$zstd/zstd/lib" -c
   )
-  # Under its name only once it is whole.
-  printf '%s\0' "$units"/*.cc | xargs -0 -P "$(nproc)" -I{} c++ "${flags[@]}" -c {} -o {}.o &&
-    ar crs "$units/librocksdb.a" "$units"/*.o &&
-    mv "$units/librocksdb.a" "$ROCKSDB_LIB_DIR/" &&
-    rm -r "$units"
+  # Order: the linker keeps the first copy of each inline function, so the optimised units must come first.
+  # The library gets its final name only when it is complete.
+  (
+    cd "$units" &&
+      { printf -- '-O2 %s\n' hot-*.cc && printf -- '-O0 %s\n' cold-*.cc; } | xargs -L 1 -P "$(nproc)" "${compile[@]}" &&
+      ld -r -o rocksdb.o hot-*.o cold-*.o &&
+      ar crs librocksdb.a rocksdb.o &&
+      mv librocksdb.a ..
+  ) && rm -r "$units"
 }
 
-# The directory of a crate's source, from `metadata`.
+# write_units PREFIX COUNT: writes C++ files that each include COUNT of the source files named on standard input.
+write_units() {
+  sed 's/.*/#include "&"/' | split -l "$2" --additional-suffix=.cc - "$1"
+}
+
+# Prints the directory of a crate's source, from `metadata`.
 source_of() {
   local manifest
   manifest=$(grep -o "\"manifest_path\":\"[^\"]*/$1-[0-9][^\"]*\"" <<<"$metadata" | head -n 1 | cut -d '"' -f 4)
