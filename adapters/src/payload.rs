@@ -1,10 +1,13 @@
-//! Unpacks payloads that are not sealed: the publisher's bytes out of what is kept.
+//! Compresses payloads for storage, and restores the publisher's bytes from those that are not sealed.
 
 use bytes::Bytes;
 use pushrail_model::limits;
 use pushrail_model::payload::{Encoding, Payload};
 
 use crate::adapter::Fault;
+
+/// Smaller payloads are not compressed.
+const COMPRESS_BYTES_MIN: usize = 256;
 
 /// The bytes as the caller sent them. A payload that does not yield what it promises is never sent.
 pub fn open(payload: &Payload) -> Result<Bytes, Fault> {
@@ -25,6 +28,25 @@ pub fn open(payload: &Payload) -> Result<Bytes, Fault> {
         Ok(plain)
     } else {
         Err(Fault::Unsendable)
+    }
+}
+
+/// Compresses a payload if that saves at least an eighth.
+pub fn compress(plain: Bytes) -> Payload {
+    let plain_bytes = u32::try_from(plain.len()).unwrap_or(u32::MAX);
+    let kept = |encoding, bytes| Payload {
+        encoding,
+        bytes,
+        plain_bytes,
+    };
+    if plain.len() < COMPRESS_BYTES_MIN {
+        return kept(Encoding::Identity, plain);
+    }
+    let compressed = lz4_flex::block::compress(&plain);
+    if compressed.len() < plain.len() - plain.len() / 8 {
+        kept(Encoding::Lz4, compressed.into())
+    } else {
+        kept(Encoding::Identity, plain)
     }
 }
 

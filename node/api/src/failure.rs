@@ -7,13 +7,12 @@ use prost::Message as _;
 use tonic::{Code, Status};
 use tonic_types::{StatusExt as _, pb};
 
+use crate::reasons::{API_KEY_REQUIRED, TLS_REQUIRED};
+
 /// The domain of every reason.
 pub const DOMAIN: &str = "pushrail";
 /// The metadata key in `ErrorInfo` that tells whether a write was accepted.
 pub const ACCEPTED: &str = "accepted";
-
-/// The reason of nodes that take TLS alone, and were called in plain text.
-pub const TLS_REQUIRED: &str = "TLS_REQUIRED";
 
 /// Whether a failed write may have taken effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -97,6 +96,14 @@ pub fn from_message(message: &pb::Status) -> Status {
         message.message.clone(),
         message.encode_to_vec().into(),
     )
+}
+
+/// Returns the id of the node that rejected a call because it lacked TLS or an API key.
+pub fn refused_by(status: &Status) -> Option<u64> {
+    let node = status.metadata().get(crate::NODE_HEADER)?.to_str().ok()?;
+    let reason = reason(status)?;
+    let is_ours = [TLS_REQUIRED.name, API_KEY_REQUIRED.name].contains(&reason.as_str());
+    node.parse().ok().filter(|_| is_ours)
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ pub mod failure;
 pub mod http;
 pub mod json;
 pub mod openapi;
+pub mod reasons;
 
 pub use client::{Client, ClientError, ClientOptions, Lost, Patience, TlsProblem, Trust, Try, random_id};
 pub use failure::{Accepted, Violation};
@@ -16,6 +17,8 @@ pub use failure::{Accepted, Violation};
 pub const ACTOR: &str = "pushrail-actor";
 /// The same for a UTF-8 name, as binary metadata. It takes precedence.
 pub const ACTOR_BIN: &str = "pushrail-actor-bin";
+/// The response header in which a node reports its id.
+pub const NODE_HEADER: &str = "pushrail-node";
 
 /// The messages and services of `pushrail.v1`.
 pub mod v1 {

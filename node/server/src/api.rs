@@ -9,6 +9,7 @@ pub(crate) mod filters;
 pub(crate) mod follow;
 pub(crate) mod log;
 pub(crate) mod pack;
+pub(crate) mod parse;
 pub(crate) mod prepare;
 pub(crate) mod preview;
 pub(crate) mod private;
@@ -17,6 +18,7 @@ pub(crate) mod query;
 pub(crate) mod quotas;
 pub(crate) mod routing;
 pub(crate) mod settings;
+pub(crate) mod status;
 
 use std::sync::{Arc, OnceLock};
 

@@ -4,7 +4,6 @@
 
 mod denied;
 pub(crate) mod grant;
-pub(crate) mod secret;
 pub(crate) mod sessions;
 
 use std::net::SocketAddr;
@@ -18,24 +17,25 @@ use axum::http::header::AUTHORIZATION;
 use axum::http::{HeaderMap, Response};
 use axum::middleware::Next;
 use metrics::counter;
+use pushrail_api::NODE_HEADER;
 use pushrail_api::access::{self, Method};
 use pushrail_api::v1::Access;
 use pushrail_machine::query::{self, api_keys};
 use pushrail_model::api_key::Role;
 use pushrail_model::ids::{ApiKeyId, TenantId};
+use pushrail_model::limits::REQUEST_BYTES_MAX;
 use pushrail_model::time::Timestamp;
 use pushrail_raft::replica::Replica;
 use tonic::Status;
 use tonic::transport::server::TcpConnectInfo;
 
 use crate::api::error::ApiError;
+use crate::api::status;
 use crate::auth::denied::DeniedRequests;
-use crate::auth::secret::Secret;
 use crate::auth::sessions::SessionToken;
-use crate::http::NODE;
 use crate::keyring::Keyring;
+use crate::keyring::api_secret::{self, Secret};
 use crate::metrics::DENIED_TOTAL;
-use crate::services::{REQUEST_BYTES_MAX, status};
 
 /// Before a message: whether it is compressed, and its length.
 const HEAD_BYTES: usize = 5;
@@ -159,9 +159,9 @@ impl Guard {
     ) -> Result<Caller, ApiError> {
         if self
             .bootstrap_key()
-            .is_some_and(|expected| secret::is_same(&expected, key))
+            .is_some_and(|expected| api_secret::is_same(&expected, key))
         {
-            return Ok(Caller::bootstrap(secret::hash(key)));
+            return Ok(Caller::bootstrap(api_secret::hash(key)));
         }
         let secret = Secret::parse(key).ok_or(ApiError::KeyInvalid)?;
         let caller = find(secret.id())?;
@@ -352,7 +352,7 @@ pub(crate) async fn authorize(State(guard): State<Guard>, request: Request, next
             // Another node checks the addresses of new members so, and has no key.
             let mut response = status.into_http();
             let node = guard.0.replica.node().0;
-            response.headers_mut().insert(NODE, node.into());
+            response.headers_mut().insert(NODE_HEADER, node.into());
             response
         }
     }

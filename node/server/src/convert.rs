@@ -21,40 +21,14 @@ use pushrail_model::quota::Quota;
 use pushrail_model::retention::Retention;
 use pushrail_model::time::{self, Span};
 use pushrail_model::verdict::DeathReason;
-use pushrail_raft::view::Freshness;
 use xxhash_rust::xxh3::xxh3_128;
 
-use crate::api::error::{ApiError, FieldError};
 pub(crate) use crate::convert::attempt::{attempt, failure};
-
-/// Parses the requested freshness.
-pub(crate) fn freshness(consistency: Option<&v1::Consistency>) -> Result<Freshness, ApiError> {
-    match consistency.and_then(|consistency| consistency.level.as_ref()) {
-        None | Some(v1::consistency::Level::Local(_)) => Ok(Freshness::Local),
-        Some(v1::consistency::Level::Linearizable(_)) => Ok(Freshness::Linearizable),
-        Some(v1::consistency::Level::AtLeast(token)) => match token.parse() {
-            Ok(token) => Ok(Freshness::AtLeast(token)),
-            Err(invalid) => Err(ApiError::Invalid(vec![FieldError::id(
-                "consistency.at_least",
-                &invalid,
-            )])),
-        },
-    }
-}
 
 /// Hashes a request without the fields that may differ in a repeat. Invariant: it contains no credential, because
 /// the hash is stored.
 pub(crate) fn content_hash(request: &impl Message) -> u128 {
     xxh3_128(&request.encode_to_vec())
-}
-
-/// Parses an id in a request.
-pub(crate) fn id<T>(field: &str, text: &str) -> Result<T, ApiError>
-where
-    T: std::str::FromStr<Err = pushrail_model::ids::InvalidId>,
-{
-    text.parse()
-        .map_err(|invalid| ApiError::Invalid(vec![FieldError::id(field, &invalid)]))
 }
 
 /// Converts a time of the state.
@@ -295,19 +269,5 @@ mod tests {
             nanos: 0,
         };
         assert_eq!(span_of(&negative), None);
-    }
-
-    #[test]
-    fn a_token_that_is_none_is_a_wrong_field() {
-        let consistency = v1::Consistency {
-            level: Some(v1::consistency::Level::AtLeast("x".to_owned())),
-        };
-
-        let refused = freshness(Some(&consistency));
-
-        assert!(
-            matches!(refused, Err(ApiError::Invalid(errors)) if errors[0].field == "consistency.at_least")
-        );
-        assert_eq!(freshness(None), Ok(Freshness::Local));
     }
 }

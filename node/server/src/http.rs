@@ -2,18 +2,16 @@
 
 use axum::Router;
 use axum::extract::State;
-use axum::http::{HeaderMap, HeaderName, StatusCode, header};
+use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use metrics_exporter_prometheus::PrometheusHandle;
+use pushrail_api::NODE_HEADER;
 
+use crate::api::status;
 use crate::auth::Guard;
 use crate::http_api::problem::Problem;
 use crate::readiness::Readiness;
-use crate::services::status;
-
-/// The header with the node's id.
-pub(crate) const NODE: HeaderName = HeaderName::from_static("pushrail-node");
 
 /// What the endpoints need.
 #[derive(Clone)]
@@ -37,7 +35,7 @@ async fn alive(State(health): State<Health>) -> impl IntoResponse {
         None => (StatusCode::OK, "alive\n".to_owned()),
         Some(why) => (StatusCode::SERVICE_UNAVAILABLE, format!("failed: {why}\n")),
     };
-    (code, [(NODE, health.readiness.node().to_string())], text)
+    (code, [(NODE_HEADER, health.readiness.node().to_string())], text)
 }
 
 async fn ready(State(health): State<Health>) -> impl IntoResponse {
@@ -45,7 +43,7 @@ async fn ready(State(health): State<Health>) -> impl IntoResponse {
         None => (StatusCode::OK, "ready\n".to_owned()),
         Some(why) => (StatusCode::SERVICE_UNAVAILABLE, format!("not ready: {why}\n")),
     };
-    (code, [(NODE, health.readiness.node().to_string())], text)
+    (code, [(NODE_HEADER, health.readiness.node().to_string())], text)
 }
 
 /// Where callers need an API key, so does whoever reads these.

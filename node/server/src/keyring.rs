@@ -18,6 +18,7 @@ use crate::config::CredentialsConfig;
 use crate::keyring::key::{Key, id_of, read};
 use crate::text_file;
 
+pub(crate) mod api_secret;
 mod event_keys;
 mod key;
 pub(crate) mod needed;

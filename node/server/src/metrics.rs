@@ -5,11 +5,11 @@ mod page;
 use std::sync::OnceLock;
 
 use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
+use pushrail_api::reasons;
 use pushrail_raft::metrics as raft;
 
 pub use page::{ALL, Metric, MetricType};
 
-use crate::services::reasons;
 use crate::telemetry;
 
 /// Deliveries that came to an end, by `kind` and `outcome` (`delivered`, `dead`).
@@ -75,8 +75,6 @@ pub const ROCKSDB_BACKGROUND_JOBS: &str = "pushrail_rocksdb_background_jobs";
 pub const ROCKSDB_BACKGROUND_ERRORS: &str = "pushrail_rocksdb_background_errors";
 /// Whether writes are held back.
 pub const ROCKSDB_WRITES_STALLED: &str = "pushrail_rocksdb_writes_stalled";
-/// Lines of the process log that stderr did not take.
-pub const LOG_LINES_DROPPED_TOTAL: &str = "pushrail_log_lines_dropped_total";
 /// 1, by `version`.
 pub const BUILD_INFO: &str = "pushrail_build_info";
 
@@ -183,7 +181,7 @@ fn begin_at_zero() {
     }
     metrics::gauge!(BACKUP_TIMESTAMP_SECONDS).set(0);
     // The log starts before the metrics.
-    metrics::counter!(LOG_LINES_DROPPED_TOTAL).absolute(telemetry::dropped_lines());
+    metrics::counter!(telemetry::LOG_LINES_DROPPED_TOTAL).absolute(telemetry::dropped_lines());
     for (name, label, values) in KNOWN_LABELS {
         for value in *values {
             metrics::counter!(*name, *label => *value).absolute(0);

@@ -2,7 +2,6 @@
 //! list filters (`filter`) and the conversion between model and API (`convert`).
 
 pub(crate) mod health;
-pub mod reasons;
 
 mod address_check;
 mod api_keys;
@@ -28,7 +27,6 @@ mod portal_link;
 mod publisher;
 mod routes;
 mod stats;
-pub(crate) mod status;
 mod tenants;
 #[cfg(test)]
 mod test_state;
@@ -48,16 +46,12 @@ use pushrail_api::v1::publisher_server::PublisherServer;
 use pushrail_api::v1::routes_server::RoutesServer;
 use pushrail_api::v1::stats_server::StatsServer;
 use pushrail_api::v1::tenants_server::TenantsServer;
-use pushrail_model::limits;
+use pushrail_model::limits::REQUEST_BYTES_MAX;
 use tonic::service::Routes;
 
 use crate::api::Api;
 use crate::auth::{self, Guard};
 use crate::services::health::Health;
-
-/// Largest request: a full batch and its framing, so that a slightly larger one gets a reason instead of a broken
-/// stream.
-pub(crate) const REQUEST_BYTES_MAX: usize = limits::PUBLISH_BATCH_BYTES_MAX + 1024 * 1024;
 
 /// Builds all services of `pushrail.v1`, gRPC health and gRPC reflection.
 pub(crate) async fn router(api: &Api, guard: Guard) -> (Routes, Health) {

@@ -15,6 +15,9 @@ use tracing_subscriber::util::SubscriberInitExt as _;
 use crate::config::{LogConfig, LogFormat};
 use crate::telemetry::queue::LogQueue;
 
+/// The metric that counts log lines which stderr did not accept.
+pub const LOG_LINES_DROPPED_TOTAL: &str = "pushrail_log_lines_dropped_total";
+
 /// How long an ending process waits for a reader that does not read.
 const FLUSH_LIMIT: Duration = Duration::from_secs(1);
 

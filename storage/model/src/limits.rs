@@ -193,3 +193,10 @@ pub const RECIPIENTS_MAX: usize = 8;
 pub const COMMAND_KEYS_MAX: usize = 512;
 /// The newest events of a tenant that a filter or a transform is tried on.
 pub const PREVIEW_EVENTS: usize = 100;
+/// The largest gRPC request: a full batch plus framing, so that a slightly larger batch gets a reason instead of a
+/// broken stream.
+pub const REQUEST_BYTES_MAX: usize = PUBLISH_BATCH_BYTES_MAX + 1024 * 1024;
+/// Consecutive failed requests after which a destination only gets single probes.
+pub const FAILURES_MAX: u32 = 20;
+/// How long those failures must last. A destination that rejects only some events accepts another within this time.
+pub const FAILING_FOR: Span = Span::from_secs(5);

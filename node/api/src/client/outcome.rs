@@ -7,6 +7,7 @@ use tonic::{Code, Status, TimeoutExpired};
 use super::TlsProblem;
 use super::error::Lost;
 use crate::failure::{self, Accepted};
+use crate::reasons::TLS_REQUIRED;
 use crate::v1::{PublishResult, publish_result};
 
 /// Whether a call can be repeated when it is unknown whether it took effect.
@@ -71,7 +72,7 @@ pub(super) fn again(repeat: Repeat, status: &Status) -> bool {
 pub(super) fn needs_change(status: &Status) -> bool {
     let certificate_or_plain_text =
         TlsProblem::of(status).is_some_and(|problem| problem != TlsProblem::Other);
-    certificate_or_plain_text || failure::reason(status).as_deref() == Some(failure::TLS_REQUIRED)
+    certificate_or_plain_text || failure::reason(status).as_deref() == Some(TLS_REQUIRED.name)
 }
 
 /// Whether a write with this error may have taken effect.

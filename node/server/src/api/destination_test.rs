@@ -17,6 +17,7 @@ use pushrail_machine::store::Read;
 use pushrail_model::destination::{Destination, DestinationSpec};
 use pushrail_model::event::{Details, EventType};
 use pushrail_model::ids::{AttemptNumber, DeliveryId, DestinationId, EventId, EventSeq, TenantId, TenantNo};
+use pushrail_model::limits::{FAILING_FOR, FAILURES_MAX};
 use pushrail_model::outcome::Outcome;
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
@@ -28,7 +29,6 @@ use tracing::debug;
 
 use crate::api::Api;
 use crate::api::error::{ApiError, ObjectType};
-use crate::delivery::pace::{FAILING_FOR, FAILURES_MAX};
 use crate::send::{GRACE, send};
 
 /// Largest number of concurrent tests on one node: each holds a connection until the receiver answers.

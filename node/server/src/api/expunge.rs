@@ -12,6 +12,7 @@ use tokio::time::Instant;
 
 use crate::api::Api;
 use crate::api::error::ApiError;
+use crate::api::parse;
 use crate::api::settings::validator::Validator;
 use crate::convert;
 
@@ -24,8 +25,8 @@ impl Api {
         deadline: Instant,
     ) -> Result<ExpungeEventResponse, ApiError> {
         let command = ExpungeEvent {
-            tenant: convert::id("tenant", &request.tenant)?,
-            event: convert::id("event", &request.event)?,
+            tenant: parse::id("tenant", &request.tenant)?,
+            event: parse::id("event", &request.event)?,
             actor,
         };
         let proposed = self.propose(Command::ExpungeEvent(command), deadline).await?;
@@ -67,8 +68,8 @@ impl Api {
         &self,
         request: GetExpungeRequest,
     ) -> Result<GetExpungeResponse, ApiError> {
-        let tenant = convert::id("tenant", &request.tenant)?;
-        let freshness = convert::freshness(request.consistency.as_ref())?;
+        let tenant = parse::id("tenant", &request.tenant)?;
+        let freshness = parse::freshness(request.consistency.as_ref())?;
         let answered = self
             .query(freshness, move |view| expunges::of_tenant(view, &tenant))
             .await?;

@@ -4,6 +4,7 @@
 mod details;
 
 use bytes::Bytes;
+use pushrail_adapters::payload::compress;
 use pushrail_api::v1::NewEvent;
 use pushrail_model::event::{Details, EventType, IdempotencyKey};
 use pushrail_model::ids::TenantId;
@@ -17,8 +18,6 @@ use crate::api::settings::validator::too_long;
 
 /// Content type of an event that names none.
 const CONTENT_TYPE_DEFAULT: &str = "application/json";
-/// Smaller payloads are not compressed.
-const COMPRESS_BYTES_MIN: usize = 256;
 /// Characters of an invalid content type that the error shows.
 const SHOWN_MAX: usize = 64;
 
@@ -146,25 +145,6 @@ fn content_hash(
         }
     }
     hasher.digest128()
-}
-
-/// Compresses a payload if that saves at least an eighth.
-pub(crate) fn compress(plain: Bytes) -> Payload {
-    let plain_bytes = u32::try_from(plain.len()).unwrap_or(u32::MAX);
-    let kept = |encoding, bytes| Payload {
-        encoding,
-        bytes,
-        plain_bytes,
-    };
-    if plain.len() < COMPRESS_BYTES_MIN {
-        return kept(Encoding::Identity, plain);
-    }
-    let compressed = lz4_flex::block::compress(&plain);
-    if compressed.len() < plain.len() - plain.len() / 8 {
-        kept(Encoding::Lz4, compressed.into())
-    } else {
-        kept(Encoding::Identity, plain)
-    }
 }
 
 #[cfg(test)]

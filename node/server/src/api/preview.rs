@@ -18,6 +18,7 @@ use pushrail_raft::view::Freshness;
 
 use crate::api::Api;
 use crate::api::error::{ApiError, ObjectType};
+use crate::api::parse;
 use crate::scripts::{Output, ScriptError, ScriptEvent, ScriptKind};
 use crate::{convert, transform};
 
@@ -49,7 +50,7 @@ impl Api {
 
     /// Tries a route.
     pub(crate) async fn test_route(&self, request: TestRouteRequest) -> Result<TestRouteResponse, ApiError> {
-        let tenant: TenantId = convert::id("tenant", &request.tenant)?;
+        let tenant: TenantId = parse::id("tenant", &request.tenant)?;
         let (routes, (mut events, mut recent)) = self.routes_and_events(&tenant).await?;
         let saved = routes.iter().find(|route| route.id.as_str() == request.route);
         if saved.is_none() && !request.route.is_empty() {
@@ -62,7 +63,7 @@ impl Api {
             .pattern
             .as_deref()
             .or(saved.map(|route| route.pattern.as_str()));
-        let pattern: Pattern = convert::id("pattern", pattern.unwrap_or("**"))?;
+        let pattern: Pattern = parse::id("pattern", pattern.unwrap_or("**"))?;
         let filter = request
             .filter
             .as_deref()
@@ -100,7 +101,7 @@ impl Api {
         &self,
         request: PreviewTransformRequest,
     ) -> Result<PreviewTransformResponse, ApiError> {
-        let tenant: TenantId = convert::id("tenant", &request.tenant)?;
+        let tenant: TenantId = parse::id("tenant", &request.tenant)?;
         let (routes, (mut events, mut recent)) = self.routes_and_events(&tenant).await?;
         let mut spec = self.spec_to_try(&tenant, &request.destination).await?;
         spec.transform = request.transform.unwrap_or(spec.transform);
@@ -167,7 +168,7 @@ impl Api {
                 ..DestinationSpec::default()
             });
         }
-        let id: DestinationId = convert::id("destination", destination)?;
+        let id: DestinationId = parse::id("destination", destination)?;
         let query = move |view: &dyn Read, tenant: &Tenant| config::destination(view, tenant, &id);
         let found = self.query_tenant(Freshness::Local, tenant, query).await?.value;
         found.map(|found| found.spec).ok_or_else(|| ApiError::NotFound {

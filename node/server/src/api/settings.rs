@@ -3,6 +3,7 @@
 
 pub(crate) mod api_keys;
 mod credentials;
+mod destination_fields;
 pub(crate) mod destinations;
 mod lookup;
 pub(crate) mod retries;

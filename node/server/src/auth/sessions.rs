@@ -10,7 +10,8 @@ use pushrail_model::time::{Span, Timestamp};
 
 use crate::api::error::ApiError;
 use crate::auth::grant::{self, Grant, Purpose, Signer};
-use crate::auth::{Caller, Guard, secret};
+use crate::auth::{Caller, Guard};
+use crate::keyring::api_secret;
 
 /// How long a sign-in lasts: a working day.
 const SESSION: Span = Span::from_secs(12 * 3600);
@@ -135,9 +136,9 @@ impl Guard {
                 name: "anonymous".to_owned(),
                 ..Caller::bootstrap(0)
             },
-            Signer::Bootstrap => {
-                Caller::bootstrap(secret::hash(&self.bootstrap_key().ok_or(ApiError::KeyInvalid)?))
-            }
+            Signer::Bootstrap => Caller::bootstrap(api_secret::hash(
+                &self.bootstrap_key().ok_or(ApiError::KeyInvalid)?,
+            )),
             Signer::Key(id) => self.stored(&id.parse().map_err(|_| ApiError::KeyInvalid)?)?,
         };
         let counts = self

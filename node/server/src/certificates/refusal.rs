@@ -5,15 +5,15 @@ use std::collections::HashMap;
 use axum::http::Response;
 use axum::http::header::HOST;
 use axum::http::request::Parts;
+use pushrail_api::NODE_HEADER;
+use pushrail_api::reasons::TLS_REQUIRED;
 use pushrail_api::{Accepted, failure};
 use pushrail_model::ids::NodeId;
 use pushrail_raft::tls::refuse::is_grpc;
 use tonic::Status;
 use tonic_types::{ErrorDetails, StatusExt as _};
 
-use crate::http::NODE;
 use crate::http_api;
-use crate::services::reasons::{API_KEY_REQUIRED, TLS_REQUIRED};
 
 /// A port for callers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,17 +43,9 @@ pub(super) fn refuse(request: &Parts, node: NodeId, port: Port) -> Response<Stri
         false => (http_api::problem_of(&status), Port::Http),
     };
     if port == fitting {
-        response.headers_mut().insert(NODE, node.0.into());
+        response.headers_mut().insert(NODE_HEADER, node.0.into());
     }
     response
-}
-
-/// Returns the node that refused a gRPC call in plain text at the right port, or one without an API key.
-pub(crate) fn refused_by(status: &Status) -> Option<NodeId> {
-    let node = status.metadata().get(NODE.as_str())?.to_str().ok()?;
-    let reason = failure::reason(status);
-    let ours = [TLS_REQUIRED.name, API_KEY_REQUIRED.name].contains(&reason.as_deref().unwrap_or_default());
-    node.parse().ok().filter(|_| ours).map(NodeId)
 }
 
 fn status(host: &str) -> Status {
@@ -90,7 +82,7 @@ mod tests {
         assert_eq!(failure::reason(&status).as_deref(), Some("TLS_REQUIRED"));
         assert_eq!(failure::accepted(&status), Some(Accepted::No));
         assert!(status.message().contains("use https://events.example.com:7402"));
-        assert_eq!(refused_by(&status), Some(NodeId(2)));
-        assert_eq!(http.headers().get(NODE), None, "it is not the HTTP port");
+        assert_eq!(failure::refused_by(&status), Some(2));
+        assert_eq!(http.headers().get(NODE_HEADER), None, "it is not the HTTP port");
     }
 }

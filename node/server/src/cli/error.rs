@@ -3,12 +3,12 @@
 use std::io::{self, Write as _};
 use std::process::ExitCode;
 
+use pushrail_api::reasons::TLS_REQUIRED;
 use pushrail_api::{Accepted, ClientError, Lost, Try, failure};
 use tonic::{Code, Status};
 
 use crate::cli::format;
 use crate::cli::pending::repeat;
-use crate::services::reasons::TLS_REQUIRED;
 
 mod help;
 

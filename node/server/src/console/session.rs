@@ -9,12 +9,12 @@ use pushrail_api::ACTOR;
 use tonic::Status;
 
 use crate::api::error::ApiError;
+use crate::api::status;
 use crate::auth::sessions::SessionToken;
 use crate::console::frame::{self, Outcome, Reply};
 use crate::console::params::{Params, address};
 use crate::console::view::form::{Control, Field, Form};
 use crate::console::visit::{Visit, base_of};
-use crate::services::status;
 
 const CONSOLE: &str = "pushrail-console";
 const PORTAL: &str = "pushrail-portal";

@@ -4,13 +4,10 @@
 use std::collections::HashMap;
 
 use pushrail_model::hint::QueueKey;
+use pushrail_model::limits::{FAILING_FOR, FAILURES_MAX};
 use pushrail_model::shard::ShardId;
 use pushrail_model::time::{Span, Timestamp};
 
-/// So many exchanges in a row fail before a destination is only probed,
-pub(crate) const FAILURES_MAX: u32 = 20;
-/// and for so long: one that fails for some events only has taken another meanwhile.
-pub(crate) const FAILING_FOR: Span = Span::from_secs(5);
 /// The first pause between two probes. Each next one is twice as long.
 const PROBE_PAUSE_MIN: Span = Span::from_secs(1);
 const PROBE_PAUSE_MAX: Span = Span::from_secs(30);

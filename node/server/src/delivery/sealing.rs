@@ -2,11 +2,11 @@
 
 use bytes::Bytes;
 use pushrail_adapters::payload;
+use pushrail_adapters::payload::compress;
 use pushrail_machine::query::due::DueDelivery;
 use pushrail_model::outcome::Observed;
 use pushrail_model::payload::Payload;
 
-use crate::api::prepare::compress;
 use crate::keyring::{Keyring, Locked};
 use crate::private::{self, EventKey, SEALED};
 

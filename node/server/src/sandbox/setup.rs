@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use pushrail_api::reasons::REMOVED_SINCE;
 use pushrail_api::v1::{
     Consistency, CreateDestinationRequest, CreateRouteRequest, CreateTenantRequest, ExplicitWaits,
     InitClusterRequest, ListRoutesRequest, MemberAddresses, RetryPolicy, consistency, retry_policy,
@@ -14,7 +15,6 @@ use tonic::Code;
 use crate::sandbox::directory::{NODES, NodePorts};
 use crate::sandbox::ports::loopback;
 use crate::sandbox::{SandboxError, say};
-use crate::services::reasons::REMOVED_SINCE;
 
 /// The tenant.
 pub(super) const TENANT: &str = "demo";
@@ -183,7 +183,7 @@ mod tests {
     use tonic_types::{ErrorDetails, StatusExt as _};
 
     use super::*;
-    use crate::services::reasons::{ALREADY_EXISTS, Reason, TENANT_NOT_FOUND};
+    use pushrail_api::reasons::{ALREADY_EXISTS, Reason, TENANT_NOT_FOUND};
 
     /// Asks with these answers, one after the other; whether it went well, and under which request ids.
     async fn made(answers: &[Result<(), Reason>]) -> (bool, Vec<String>) {

@@ -10,6 +10,8 @@ use http_body_util::Empty;
 use hyper::client::conn::http1;
 use hyper::{Request, header};
 use hyper_util::rt::TokioIo;
+use pushrail_api::NODE_HEADER;
+use pushrail_api::failure::refused_by;
 use pushrail_api::v1::ClusterStatusRequest;
 use pushrail_api::{Client, ClientError, ClientOptions, Patience};
 use pushrail_model::ids::NodeId;
@@ -18,8 +20,6 @@ use pushrail_raft::types::NodeAddresses;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::certificates::refusal::refused_by;
-use crate::http::NODE;
 use crate::telemetry::chain;
 
 /// How long members may take to answer: they may have just started.
@@ -73,7 +73,7 @@ async fn node_at_client_address(address: &str) -> Result<NodeId, String> {
         .and_then(ClientError::status)
         .and_then(refused_by)
     {
-        return Ok(node);
+        return Ok(NodeId(node));
     }
     answer
         .map(|status| NodeId(status.answering_node))
@@ -120,7 +120,10 @@ async fn probe_http(address: &str) -> Result<Result<NodeId, String>, String> {
     // A broken connection also breaks the answer.
     let (answer, _) = tokio::join!(asked, connection);
     let answer = answer.map_err(|error| format!("it is not the HTTP port of a node: {}", chain(&error)))?;
-    let named = answer.headers().get(NODE).and_then(|name| name.to_str().ok());
+    let named = answer
+        .headers()
+        .get(NODE_HEADER)
+        .and_then(|name| name.to_str().ok());
     Ok(named
         .and_then(|name| name.parse().ok())
         .map(NodeId)

@@ -12,12 +12,14 @@ use tonic::{Request, Response, Status};
 
 use crate::api::Api;
 use crate::api::error::ApiError;
+use crate::api::parse;
 use crate::api::settings::api_keys::message;
+use crate::api::status;
 use crate::auth::{Caller, Guard};
 use crate::convert;
 use crate::services::deadline::call_deadline;
 use crate::services::page::PageRequest;
-use crate::services::{caller, portal_link, status};
+use crate::services::{caller, portal_link};
 
 /// Manages API keys.
 pub(super) struct ApiKeys {
@@ -97,8 +99,8 @@ impl ApiKeys {
     }
 
     async fn find(&self, request: GetApiKeyRequest) -> Result<GetApiKeyResponse, ApiError> {
-        let id: ApiKeyId = convert::id("api_key", &request.api_key)?;
-        let freshness = convert::freshness(request.consistency.as_ref())?;
+        let id: ApiKeyId = parse::id("api_key", &request.api_key)?;
+        let freshness = parse::freshness(request.consistency.as_ref())?;
         let answered = self
             .api
             .query(freshness, move |view| {
@@ -115,7 +117,7 @@ impl ApiKeys {
     }
 
     async fn list_page(&self, request: ListApiKeysRequest) -> Result<ListApiKeysResponse, ApiError> {
-        let freshness = convert::freshness(request.consistency.as_ref())?;
+        let freshness = parse::freshness(request.consistency.as_ref())?;
         let filter = ["api keys", request.tenant.as_str()];
         let page_request = PageRequest::read(request.page_size, &request.page_token, &filter)?;
         let after = page_request.after_text()?.map(str::to_owned);
@@ -141,7 +143,7 @@ impl ApiKeys {
     }
 
     async fn denied_page(&self, request: ListDeniedRequest) -> Result<ListDeniedResponse, ApiError> {
-        let freshness = convert::freshness(request.consistency.as_ref())?;
+        let freshness = parse::freshness(request.consistency.as_ref())?;
         let page_request = PageRequest::read(request.page_size, &request.page_token, &["denied requests"])?;
         let (rows, after) = (page_request.rows, page_request.after.clone());
         let answered = self

@@ -19,9 +19,11 @@ use pushrail_model::time::Timestamp;
 use tonic::{Request, Response, Status};
 
 use crate::api::error::{ApiError, ObjectType};
+use crate::api::parse;
+use crate::api::status;
 use crate::convert;
 use crate::services::page::{PageRequest, read_page};
-use crate::services::{deadline, filter, service, status};
+use crate::services::{deadline, filter, service};
 
 service!(
     /// Finds attempts.
@@ -71,8 +73,8 @@ impl Attempts {
         if request.wait.is_some() {
             return Err(ApiError::invalid("wait", "needs `by_record`"));
         }
-        let tenant: TenantId = convert::id("tenant", &request.tenant)?;
-        let freshness = convert::freshness(request.consistency.as_ref())?;
+        let tenant: TenantId = parse::id("tenant", &request.tenant)?;
+        let freshness = parse::freshness(request.consistency.as_ref())?;
         let filter = Filter::read(&request)?;
         let page_request = page_request(&request)?;
         let (rows, after) = (page_request.rows, page_request.after.clone());

@@ -16,9 +16,11 @@ use sha2::Sha256;
 use tonic::{Request, Response, Status};
 
 use crate::api::error::ApiError;
+use crate::api::parse;
+use crate::api::status;
 use crate::convert;
 use crate::services::page::{PAGE_BYTES_WANTED, PageRequest};
-use crate::services::{service, status};
+use crate::services::service;
 
 service!(
     /// Lists changes.
@@ -42,7 +44,7 @@ impl Changes {
     async fn list_page(&self, request: ListChangesRequest) -> Result<ListChangesResponse, ApiError> {
         let tenant: Option<TenantId> = match request.tenant.as_str() {
             "" => None,
-            text => Some(convert::id("tenant", text)?),
+            text => Some(parse::id("tenant", text)?),
         };
         if !request.destination.is_empty() && !request.route.is_empty() {
             return Err(ApiError::invalid("route", "not together with a destination"));
@@ -58,7 +60,7 @@ impl Changes {
             until: moment(request.until).unwrap_or(Timestamp::MAX),
             direction,
         };
-        let freshness = convert::freshness(request.consistency.as_ref())?;
+        let freshness = parse::freshness(request.consistency.as_ref())?;
         let filter = [
             "changes",
             &request.tenant,

@@ -24,9 +24,10 @@ use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 
 use crate::api::error::{ApiError, applied_but};
+use crate::api::status;
 use crate::convert;
 use crate::services::cluster::member_fields::{member, members};
-use crate::services::{address_check, caller, format, membership, service, status};
+use crate::services::{address_check, caller, format, membership, service};
 
 pub(crate) mod member_fields;
 

@@ -30,11 +30,13 @@ use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 
 use crate::api::error::{ApiError, FieldError, ObjectType};
+use crate::api::parse;
 use crate::api::settings::validator::Validator;
+use crate::api::status;
 use crate::convert;
 use crate::services::deadline::call_deadline;
 use crate::services::page::{PageRequest, read_page};
-use crate::services::{caller, filter, service, status};
+use crate::services::{caller, filter, service};
 
 /// Approximate bytes of a dead letter in an answer, with a long detail.
 const ROW_BYTES: usize = 1536;
@@ -183,9 +185,9 @@ impl dead_letters_server::DeadLetters for DeadLetters {
 
 impl DeadLetters {
     async fn list_page(&self, request: ListDeadLettersRequest) -> Result<ListDeadLettersResponse, ApiError> {
-        let tenant: TenantId = convert::id("tenant", &request.tenant)?;
+        let tenant: TenantId = parse::id("tenant", &request.tenant)?;
         let destination: Option<DestinationId> = filter::named("destination", &request.destination)?;
-        let freshness = convert::freshness(request.consistency.as_ref())?;
+        let freshness = parse::freshness(request.consistency.as_ref())?;
         let direction = filter::direction(request.order)?;
         let (since, until) = filter::span(request.since.as_ref(), request.until.as_ref());
         let filter = dead_letters::Filter {

@@ -23,10 +23,12 @@ use pushrail_model::tenant::Tenant;
 use tonic::{Request, Response, Status};
 
 use crate::api::error::{ApiError, ObjectType};
+use crate::api::parse;
+use crate::api::status;
 use crate::convert;
 use crate::services::deadline::call_deadline;
 use crate::services::page::PageRequest;
-use crate::services::{caller, filter, service, status};
+use crate::services::{caller, filter, service};
 
 service!(
     /// Lists deliveries and sends them again.
@@ -97,9 +99,9 @@ impl deliveries_server::Deliveries for Deliveries {
 
 impl Deliveries {
     async fn list_page(&self, request: ListDeliveriesRequest) -> Result<ListDeliveriesResponse, ApiError> {
-        let tenant: TenantId = convert::id("tenant", &request.tenant)?;
+        let tenant: TenantId = parse::id("tenant", &request.tenant)?;
         let destination: Option<DestinationId> = filter::named("destination", &request.destination)?;
-        let freshness = convert::freshness(request.consistency.as_ref())?;
+        let freshness = parse::freshness(request.consistency.as_ref())?;
         let direction = filter::direction(request.order)?;
         let (since, until) = filter::span(request.since.as_ref(), request.until.as_ref());
         let filter = deliveries::Filter {

@@ -8,6 +8,7 @@ use pushrail_raft::view::Freshness;
 use crate::api::Api;
 use crate::api::destination_test::TestResult;
 use crate::api::error::ApiError;
+use crate::api::parse;
 use crate::convert;
 
 /// Sends the test event and returns request, response and outcome.
@@ -15,16 +16,16 @@ pub(super) async fn test(
     api: &Api,
     request: TestDestinationRequest,
 ) -> Result<TestDestinationResponse, ApiError> {
-    let tenant = convert::id("tenant", &request.tenant)?;
-    let destination = convert::id("destination", &request.destination)?;
+    let tenant = parse::id("tenant", &request.tenant)?;
+    let destination = parse::id("destination", &request.destination)?;
     let freshness = match request.consistency {
-        Some(_) => convert::freshness(request.consistency.as_ref())?,
+        Some(_) => parse::freshness(request.consistency.as_ref())?,
         // By default a test uses the latest settings: it usually follows a change.
         None => Freshness::Linearizable,
     };
     let event_type = match request.event_type.as_str() {
         "" => None,
-        event_type => Some(convert::id("event_type", event_type)?),
+        event_type => Some(parse::id("event_type", event_type)?),
     };
     let result = api
         .test(freshness, tenant, destination, event_type.as_ref())

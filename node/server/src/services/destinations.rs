@@ -22,10 +22,12 @@ use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 
 use crate::api::error::{ApiError, applied_but};
+use crate::api::parse;
 use crate::api::settings::Removal;
+use crate::api::status;
 use crate::convert;
 use crate::services::deadline::call_deadline;
-use crate::services::{caller, destination_test, service, status};
+use crate::services::{caller, destination_test, service};
 
 service!(
     /// Manages destinations and their credentials.
@@ -228,7 +230,7 @@ impl Destinations {
         token: Token,
         deadline: Instant,
     ) -> Result<Destination, ApiError> {
-        let tenant: TenantId = convert::id("tenant", tenant).map_err(applied_but)?;
+        let tenant: TenantId = parse::id("tenant", tenant).map_err(applied_but)?;
         let now = self.api.replica().lease().state_now();
         let query = move |view: &dyn Read, tenant: &Tenant| read::message(view, tenant, &destination, now);
         let freshness = Freshness::AtLeast(token);

@@ -19,10 +19,12 @@ use pushrail_model::time::Timestamp;
 use tonic::{Request, Response, Status};
 
 use crate::api::error::{ApiError, ObjectType};
+use crate::api::parse;
+use crate::api::status;
 use crate::convert;
 use crate::services::deliveries::chosen;
 use crate::services::events::explain::{DestinationContext, ExplainInput};
-use crate::services::{caller, deadline, service, status};
+use crate::services::{caller, deadline, service};
 
 service!(
     /// Lists, reads, explains and replays events.
@@ -89,9 +91,9 @@ impl events_server::Events for Events {
 
 impl Events {
     async fn find(&self, request: GetEventRequest) -> Result<GetEventResponse, ApiError> {
-        let tenant: TenantId = convert::id("tenant", &request.tenant)?;
-        let id: EventId = convert::id("event", &request.event)?;
-        let freshness = convert::freshness(request.consistency.as_ref())?;
+        let tenant: TenantId = parse::id("tenant", &request.tenant)?;
+        let id: EventId = parse::id("event", &request.event)?;
+        let freshness = parse::freshness(request.consistency.as_ref())?;
         let query = move |view: &dyn Read, tenant: &Tenant| match of_tenant(tenant, id) {
             true => event::event(view, tenant.number, id),
             false => Ok(None),
@@ -107,9 +109,9 @@ impl Events {
     }
 
     async fn explain_event(&self, request: ExplainEventRequest) -> Result<ExplainEventResponse, ApiError> {
-        let tenant: TenantId = convert::id("tenant", &request.tenant)?;
-        let id: EventId = convert::id("event", &request.event)?;
-        let freshness = convert::freshness(request.consistency.as_ref())?;
+        let tenant: TenantId = parse::id("tenant", &request.tenant)?;
+        let id: EventId = parse::id("event", &request.event)?;
+        let freshness = parse::freshness(request.consistency.as_ref())?;
         // The state's clock stands still without writes; the lease's goes on.
         let state_now = self.api.replica().lease().state_now();
         let query = move |view: &dyn Read, tenant: &Tenant| input(view, tenant, id, state_now);

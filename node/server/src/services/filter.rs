@@ -8,6 +8,7 @@ use pushrail_model::outcome::Cause;
 use pushrail_model::time;
 
 use crate::api::error::ApiError;
+use crate::api::parse;
 use crate::convert;
 
 /// The largest status of HTTP, and of all other protocols here.
@@ -52,7 +53,7 @@ pub(super) fn status(status: u32) -> Result<Option<u16>, ApiError> {
 pub(super) fn event_type(text: &str) -> Result<Option<EventType>, ApiError> {
     match text {
         "" => Ok(None),
-        text => convert::id("event_type", text).map(Some),
+        text => parse::id("event_type", text).map(Some),
     }
 }
 
@@ -63,7 +64,7 @@ where
 {
     match text {
         "" => Ok(None),
-        text => convert::id(field, text).map(Some),
+        text => parse::id(field, text).map(Some),
     }
 }
 

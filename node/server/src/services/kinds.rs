@@ -12,8 +12,8 @@ use pushrail_api::v1::{
 use tonic::{Request, Response, Status};
 
 use crate::api::error::{ApiError, ObjectType};
+use crate::api::status;
 use crate::convert;
-use crate::services::status;
 
 /// Lists kinds.
 pub(super) struct Kinds;

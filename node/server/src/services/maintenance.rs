@@ -14,8 +14,9 @@ use tonic::{Request, Response, Status};
 use crate::api::Api;
 use crate::api::error::applied_but;
 use crate::api::settings::ANSWER_WITHIN;
+use crate::api::status;
+use crate::services::caller;
 use crate::services::maintenance::backups::Backups;
-use crate::services::{caller, status};
 
 type Answer<T> = Result<Response<T>, Status>;
 

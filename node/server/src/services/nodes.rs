@@ -12,7 +12,8 @@ use tonic::{Request, Response, Status};
 use tracing::info;
 
 use crate::api::error::ApiError;
-use crate::services::{service, status};
+use crate::api::status;
+use crate::services::service;
 
 service!(
     /// Drains and resumes this node.

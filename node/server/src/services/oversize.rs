@@ -4,11 +4,10 @@
 use std::collections::HashMap;
 
 use axum::http::Response;
+use pushrail_api::reasons::REQUEST_TOO_LARGE;
 use pushrail_api::{Accepted, failure};
 use tonic::{Code, Status};
 use tonic_types::{ErrorDetails, StatusExt as _};
-
-use crate::services::reasons::REQUEST_TOO_LARGE;
 
 /// Adds a reason to the transport's error for a message that is too long; passes other answers through.
 pub(super) async fn explained<B: Default>(answer: Response<B>) -> Response<B> {

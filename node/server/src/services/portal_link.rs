@@ -6,6 +6,7 @@ use pushrail_model::time::Span;
 
 use crate::api::Api;
 use crate::api::error::ApiError;
+use crate::api::parse;
 use crate::auth::sessions::Portal;
 use crate::auth::{Caller, Guard, grant};
 use crate::convert;
@@ -23,7 +24,7 @@ pub(super) async fn create(
     caller: Option<&Caller>,
     request: CreatePortalLinkRequest,
 ) -> Result<CreatePortalLinkResponse, ApiError> {
-    let tenant: TenantId = convert::id("tenant", &request.tenant)?;
+    let tenant: TenantId = parse::id("tenant", &request.tenant)?;
     let writes = match Role::try_from(request.role) {
         Ok(Role::Tenant) => true,
         Ok(Role::Reader) => false,
@@ -51,7 +52,7 @@ pub(super) async fn create(
     };
     let why = "must be an address without a path, such as https://events.example.com";
     let base = base.ok_or_else(|| ApiError::invalid("base_url", why))?;
-    let created = api.query_tenant(convert::freshness(None)?, &tenant, |_, tenant| Ok(tenant.created));
+    let created = api.query_tenant(parse::freshness(None)?, &tenant, |_, tenant| Ok(tenant.created));
     let tenant_created = created.await?.value;
     let (token, expires) = guard.link(
         caller,

@@ -13,9 +13,10 @@ use tonic::{Request, Response, Status};
 
 use crate::api::error::{ApiError, FieldError};
 use crate::api::publish::{ANSWER_WITHIN, Accepted};
+use crate::api::status;
 use crate::metrics::{PUBLISH_ACK_DURATION_SECONDS, PUBLISH_ACKNOWLEDGED_TOTAL, PUBLISH_REJECTED_TOTAL};
 use crate::services::deadline::deadline;
-use crate::services::{service, status};
+use crate::services::service;
 
 service!(
     /// Accepts events.

@@ -12,11 +12,13 @@ use pushrail_model::route;
 use tonic::{Request, Response, Status};
 
 use crate::api::error::{ApiError, ObjectType};
+use crate::api::parse;
 use crate::api::settings::Removal;
+use crate::api::status;
 use crate::convert;
 use crate::services::deadline::call_deadline;
 use crate::services::page::{PageRequest, fit_page};
-use crate::services::{caller, service, status};
+use crate::services::{caller, service};
 
 service!(
     /// Manages routes.
@@ -116,9 +118,9 @@ impl routes_server::Routes for Routes {
 
 impl Routes {
     async fn find(&self, request: GetRouteRequest) -> Result<GetRouteResponse, ApiError> {
-        let tenant: TenantId = convert::id("tenant", &request.tenant)?;
-        let id: RouteId = convert::id("route", &request.route)?;
-        let freshness = convert::freshness(request.consistency.as_ref())?;
+        let tenant: TenantId = parse::id("tenant", &request.tenant)?;
+        let id: RouteId = parse::id("route", &request.route)?;
+        let freshness = parse::freshness(request.consistency.as_ref())?;
         let answered = self
             .api
             .query_tenant(freshness, &tenant, move |view, tenant| {
@@ -137,8 +139,8 @@ impl Routes {
     }
 
     async fn list_page(&self, request: ListRoutesRequest) -> Result<ListRoutesResponse, ApiError> {
-        let tenant: TenantId = convert::id("tenant", &request.tenant)?;
-        let freshness = convert::freshness(request.consistency.as_ref())?;
+        let tenant: TenantId = parse::id("tenant", &request.tenant)?;
+        let freshness = parse::freshness(request.consistency.as_ref())?;
         let page_request = PageRequest::read(
             request.page_size,
             &request.page_token,

@@ -16,8 +16,10 @@ use pushrail_model::time::{Span, Timestamp};
 use tonic::{Request, Response, Status};
 
 use crate::api::error::{ApiError, ObjectType};
+use crate::api::parse;
+use crate::api::status;
 use crate::convert;
-use crate::services::{service, status};
+use crate::services::service;
 
 service!(
     /// Counts what came of attempts.
@@ -71,7 +73,7 @@ struct Wanted {
 
 impl Stats {
     async fn count(&self, request: GetStatsRequest) -> Result<GetStatsResponse, ApiError> {
-        let freshness = convert::freshness(request.consistency.as_ref())?;
+        let freshness = parse::freshness(request.consistency.as_ref())?;
         let wanted = Wanted::of(&request, self.api.replica().lease().state_now())?;
         let asked = wanted.clone();
         let answered = self.api.query(freshness, move |view| asked.count(view)).await?;
@@ -117,14 +119,14 @@ impl Wanted {
     fn of(request: &GetStatsRequest, now: Timestamp) -> Result<Self, ApiError> {
         let tenant = match request.tenant.as_str() {
             "" => None,
-            text => Some(convert::id("tenant", text)?),
+            text => Some(parse::id("tenant", text)?),
         };
         let destination = match request.destination.as_str() {
             "" => None,
             _ if tenant.is_none() => {
                 return Err(ApiError::invalid("destination", "needs its tenant beside it"));
             }
-            text => Some(convert::id("destination", text)?),
+            text => Some(parse::id("destination", text)?),
         };
         let until = request.until.as_ref().map_or(now, convert::moment_of);
         let since = match &request.since {

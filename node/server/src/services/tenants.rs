@@ -13,11 +13,13 @@ use pushrail_model::tenant;
 use tonic::{Request, Response, Status};
 
 use crate::api::error::ApiError;
+use crate::api::parse;
 use crate::api::settings::Removal;
+use crate::api::status;
 use crate::convert;
 use crate::services::deadline::call_deadline;
 use crate::services::page::{PageRequest, fit_page};
-use crate::services::{caller, service, status};
+use crate::services::{caller, service};
 
 service!(
     /// Manages tenants.
@@ -129,8 +131,8 @@ impl tenants_server::Tenants for Tenants {
 
 impl Tenants {
     async fn find(&self, request: GetTenantRequest) -> Result<GetTenantResponse, ApiError> {
-        let id: TenantId = convert::id("tenant", &request.tenant)?;
-        let freshness = convert::freshness(request.consistency.as_ref())?;
+        let id: TenantId = parse::id("tenant", &request.tenant)?;
+        let freshness = parse::freshness(request.consistency.as_ref())?;
         let answered = self
             .api
             .query_tenant(freshness, &id, |_, tenant| Ok(message(tenant)))
@@ -143,7 +145,7 @@ impl Tenants {
     }
 
     async fn list_page(&self, request: ListTenantsRequest) -> Result<ListTenantsResponse, ApiError> {
-        let freshness = convert::freshness(request.consistency.as_ref())?;
+        let freshness = parse::freshness(request.consistency.as_ref())?;
         let page_request = PageRequest::read(request.page_size, &request.page_token, &["tenants"])?;
         let after: Option<TenantId> = match page_request.after_text()? {
             Some(text) => Some(text.parse().map_err(|_| ApiError::PageToken)?),

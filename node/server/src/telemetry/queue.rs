@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use metrics::counter;
 
-use crate::metrics::LOG_LINES_DROPPED_TOTAL;
+use crate::telemetry::LOG_LINES_DROPPED_TOTAL;
 
 /// Largest size of the queue: some seconds of a node that logs every delivery.
 const BYTES_MAX: usize = 4 * 1024 * 1024;

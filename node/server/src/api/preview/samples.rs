@@ -14,6 +14,7 @@ use pushrail_model::tenant::Tenant;
 use pushrail_raft::view::Freshness;
 
 use crate::api::error::{ApiError, ObjectType};
+use crate::api::parse;
 use crate::api::prepare::prepare;
 use crate::api::{Api, filters};
 use crate::scripts::ScriptEvent;
@@ -42,7 +43,7 @@ pub(super) async fn chosen(
             prepare(given, api.inner.limits.payload_bytes_max, 0, now).map_err(ApiError::Invalid)?;
         return Ok(filters::script_event(&prepared, now));
     }
-    let id: EventId = convert::id("sample.event", &sample.event)?;
+    let id: EventId = parse::id("sample.event", &sample.event)?;
     let query = move |view: &dyn Read, tenant: &Tenant| match Partition::of(&tenant.id) == id.partition {
         true => event::event(view, tenant.number, id),
         false => Ok(None),

@@ -16,10 +16,11 @@ use tokio::time::Instant;
 
 use crate::api::Api;
 use crate::api::error::{ApiError, ObjectType};
+use crate::api::parse;
 use crate::api::settings::validator::Validator;
 use crate::api::settings::{FENCE_WITHIN, read_back};
-use crate::auth::secret::Secret;
 use crate::convert;
+use crate::keyring::api_secret::Secret;
 
 /// How often the nodes are asked whether they know of a revocation.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -93,7 +94,7 @@ impl Api {
         deadline: Instant,
     ) -> Result<Token, ApiError> {
         let command = Command::RemoveApiKey(RemoveApiKey {
-            id: convert::id("api_key", id)?,
+            id: parse::id("api_key", id)?,
             actor: Some(actor),
         });
         let proposed = self.propose(command, deadline).await?;

@@ -25,11 +25,11 @@ use tokio::time::Instant;
 use crate::api::Api;
 use crate::api::error::ApiError;
 use crate::api::settings::credentials::GivenCredential;
+use crate::api::settings::destination_fields::DestinationFields;
 use crate::api::settings::lookup::{Change, ObjectRef};
 use crate::api::settings::validator::Validator;
 use crate::api::settings::{Removal, read_back};
 use crate::convert;
-use crate::convert::destination::DestinationFields;
 use crate::scripts::ScriptKind;
 
 /// A destination, with its credential if the caller may see it.

@@ -11,6 +11,7 @@ use pushrail_raft::inspect::open_state;
 use pushrail_raft::restore::Restore;
 use serde_json::json;
 
+use crate::api::status;
 use crate::backup::Summary;
 use crate::backup::directory::BackupDir;
 use crate::cli::cluster::{backup, member};
@@ -21,7 +22,6 @@ use crate::config::{CredentialsConfig, Hidden};
 use crate::keyring::Keyring;
 use crate::serve::open_files;
 use crate::services::cluster::member_fields;
-use crate::services::status;
 use crate::telemetry::chain;
 
 #[derive(Debug, Args)]

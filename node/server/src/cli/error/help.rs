@@ -1,8 +1,7 @@
 //! Advice for errors, printed after their text: a command as `try:`, a text as `help:`.
 
+use pushrail_api::reasons::Reason;
 use pushrail_api::{TlsProblem, Try, Violation};
-
-use crate::services::reasons::Reason;
 
 /// The most common kind.
 pub(super) const USUAL_KIND: &str = "webhook";
@@ -146,7 +145,7 @@ fn fragment(sentence: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::services::reasons::ALL;
+    use pushrail_api::reasons::ALL;
 
     #[test]
     fn what_is_to_be_tried_is_a_command_and_words_are_called_help() {

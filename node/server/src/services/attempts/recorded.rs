@@ -16,6 +16,7 @@ use pushrail_raft::view::Freshness;
 use tokio::time::Instant;
 
 use crate::api::error::ApiError;
+use crate::api::parse;
 use crate::api::{Api, follow};
 use crate::convert;
 use crate::services::attempts::{Filter, Found, messages, page_request, size};
@@ -44,8 +45,8 @@ pub(super) async fn list(
     request: &ListAttemptsRequest,
     until: Instant,
 ) -> Result<ListAttemptsResponse, ApiError> {
-    let tenant: TenantId = convert::id("tenant", &request.tenant)?;
-    let mut freshness = convert::freshness(request.consistency.as_ref())?;
+    let tenant: TenantId = parse::id("tenant", &request.tenant)?;
+    let mut freshness = parse::freshness(request.consistency.as_ref())?;
     let filter = Filter::read(request)?;
     let page_request = page_request(request)?;
     let follower = match wait(request)? {

@@ -11,6 +11,7 @@ use pushrail_model::time::{Span, Timestamp};
 
 use crate::api::Api;
 use crate::api::error::{ApiError, ObjectType};
+use crate::api::parse;
 use crate::api::settings::validator::Validator;
 use crate::convert;
 use crate::services::filter;
@@ -30,7 +31,7 @@ pub(super) async fn count(
     let parts = parts(&mut validator, request.parts);
     let (tenant, destination) = validator.finish(tenant.zip(destination))?;
     let cause = filter::cause(request.cause)?;
-    let freshness = convert::freshness(request.consistency.as_ref())?;
+    let freshness = parse::freshness(request.consistency.as_ref())?;
     let asked = CountDeadLettersRequest {
         page_token: String::new(),
         consistency: None,

@@ -17,6 +17,7 @@ use pushrail_model::tenant::Tenant;
 
 use crate::api::Api;
 use crate::api::error::{ApiError, ObjectType};
+use crate::api::parse;
 use crate::convert;
 use crate::services::events::{destination_context, explain};
 use crate::services::filter;
@@ -30,9 +31,9 @@ pub(in crate::services) async fn get(
     api: &Api,
     request: GetDeadLetterRequest,
 ) -> Result<GetDeadLetterResponse, ApiError> {
-    let tenant: TenantId = convert::id("tenant", &request.tenant)?;
-    let id: DeliveryId = convert::id("delivery", &request.delivery)?;
-    let freshness = convert::freshness(request.consistency.as_ref())?;
+    let tenant: TenantId = parse::id("tenant", &request.tenant)?;
+    let id: DeliveryId = parse::id("delivery", &request.delivery)?;
+    let freshness = parse::freshness(request.consistency.as_ref())?;
     let query = move |view: &dyn Read, tenant: &Tenant| details(view, tenant, id);
     let answered = api.query_tenant(freshness, &tenant, query).await?;
     let mut details = answered.value.ok_or(ApiError::NotFound {
@@ -49,9 +50,9 @@ pub(in crate::services) async fn causes(
     api: &Api,
     request: ListDeadLetterCausesRequest,
 ) -> Result<ListDeadLetterCausesResponse, ApiError> {
-    let tenant: TenantId = convert::id("tenant", &request.tenant)?;
+    let tenant: TenantId = parse::id("tenant", &request.tenant)?;
     let destination: Option<DestinationId> = filter::named("destination", &request.destination)?;
-    let freshness = convert::freshness(request.consistency.as_ref())?;
+    let freshness = parse::freshness(request.consistency.as_ref())?;
     let parts = ["causes", &request.tenant, &request.destination];
     let page_request = PageRequest::read(request.page_size, &request.page_token, &parts)?;
     let (rows, after) = (page_request.rows, page_request.after.clone());

@@ -22,6 +22,7 @@ use tokio::time::Instant;
 use crate::api::Api;
 use crate::api::dead_letters::NamedJob;
 use crate::api::error::{ApiError, ObjectType};
+use crate::api::parse;
 use crate::api::settings::validator::Validator;
 use crate::convert;
 use crate::services::filter;
@@ -76,9 +77,9 @@ pub(in crate::services) async fn get(
     api: &Api,
     request: GetDeadLetterJobRequest,
 ) -> Result<GetDeadLetterJobResponse, ApiError> {
-    let tenant: TenantId = convert::id("tenant", &request.tenant)?;
-    let JobId(number) = convert::id("job", &request.job)?;
-    let freshness = convert::freshness(request.consistency.as_ref())?;
+    let tenant: TenantId = parse::id("tenant", &request.tenant)?;
+    let JobId(number) = parse::id("job", &request.job)?;
+    let freshness = parse::freshness(request.consistency.as_ref())?;
     let query = move |view: &dyn Read, tenant: &Tenant| {
         let job = jobs::job(view, Partition::of(&tenant.id), tenant.number, number)?;
         job.map(|job| NamedJob::of(view, tenant, job)).transpose()
@@ -100,8 +101,8 @@ pub(in crate::services) async fn list(
     api: &Api,
     request: ListDeadLetterJobsRequest,
 ) -> Result<ListDeadLetterJobsResponse, ApiError> {
-    let tenant: TenantId = convert::id("tenant", &request.tenant)?;
-    let freshness = convert::freshness(request.consistency.as_ref())?;
+    let tenant: TenantId = parse::id("tenant", &request.tenant)?;
+    let freshness = parse::freshness(request.consistency.as_ref())?;
     let query = |view: &dyn Read, tenant: &Tenant| {
         let jobs = jobs::list(view, Partition::of(&tenant.id), tenant.number)?;
         let named = jobs.into_iter().map(|job| NamedJob::of(view, tenant, job));

@@ -22,6 +22,7 @@ use tokio::time::Instant;
 
 use crate::api::Api;
 use crate::api::error::{ApiError, ObjectType};
+use crate::api::parse;
 use crate::api::settings::validator::Validator;
 use crate::convert;
 use crate::services::dead_letters::count::parts;
@@ -43,7 +44,7 @@ pub(super) async fn count(api: &Api, request: CountReplayRequest) -> Result<Coun
     let parts = parts(&mut validator, request.parts);
     let (tenant, (since, until)) = validator.finish(tenant.zip(span))?;
     let destination: Option<DestinationId> = filter::named("destination", &request.destination)?;
-    let freshness = convert::freshness(request.consistency.as_ref())?;
+    let freshness = parse::freshness(request.consistency.as_ref())?;
     let page_request = PageRequest::of(
         0,
         &request.page_token,

@@ -9,14 +9,15 @@ use pushrail_machine::store::{Read, StoreError};
 use pushrail_model::destination;
 use pushrail_model::ids::{DestinationId, TenantId, TenantNo};
 use pushrail_model::limits;
+use pushrail_model::limits::{FAILING_FOR, FAILURES_MAX};
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
 use pushrail_model::time::Timestamp;
 use pushrail_raft::view::Answered;
 
 use crate::api::error::{ApiError, ObjectType};
+use crate::api::parse;
 use crate::convert;
-use crate::delivery::pace::{FAILING_FOR, FAILURES_MAX};
 use crate::services::destinations::Destinations;
 use crate::services::page::{PageRequest, fit_page};
 
@@ -31,9 +32,9 @@ impl Destinations {
         &self,
         request: GetDestinationRequest,
     ) -> Result<GetDestinationResponse, ApiError> {
-        let tenant: TenantId = convert::id("tenant", &request.tenant)?;
-        let id: DestinationId = convert::id("destination", &request.destination)?;
-        let freshness = convert::freshness(request.consistency.as_ref())?;
+        let tenant: TenantId = parse::id("tenant", &request.tenant)?;
+        let id: DestinationId = parse::id("destination", &request.destination)?;
+        let freshness = parse::freshness(request.consistency.as_ref())?;
         let now = self.api.replica().lease().state_now();
         let query = move |view: &dyn Read, tenant: &Tenant| match config::destination(view, tenant, &id)? {
             Some(destination) => {
@@ -90,8 +91,8 @@ impl Destinations {
         filter: &ListDestinationsRequest,
         page_request: &PageRequest,
     ) -> Result<Answered<Found>, ApiError> {
-        let tenant: TenantId = convert::id("tenant", &request.tenant)?;
-        let freshness = convert::freshness(request.consistency.as_ref())?;
+        let tenant: TenantId = parse::id("tenant", &request.tenant)?;
+        let freshness = parse::freshness(request.consistency.as_ref())?;
         let after: Option<DestinationId> = match page_request.after_text()? {
             Some(text) => Some(text.parse().map_err(|_| ApiError::PageToken)?),
             None => None,
@@ -123,7 +124,7 @@ impl Destinations {
         filter: &ListDestinationsRequest,
         page_request: &PageRequest,
     ) -> Result<Answered<Found>, ApiError> {
-        let freshness = convert::freshness(request.consistency.as_ref())?;
+        let freshness = parse::freshness(request.consistency.as_ref())?;
         let (rows, filter, after) = (page_request.rows, filter.clone(), page_request.after.clone());
         let now = self.api.replica().lease().state_now();
         let query = move |view: &dyn Read| {

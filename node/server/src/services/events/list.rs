@@ -21,6 +21,7 @@ use pushrail_raft::view::Freshness;
 use tokio::time::Instant;
 
 use crate::api::error::{ApiError, FieldError};
+use crate::api::parse;
 use crate::api::settings::validator::check_texts;
 use crate::api::{Api, follow};
 use crate::convert;
@@ -42,8 +43,8 @@ pub(super) async fn list(
     request: &ListEventsRequest,
     until: Instant,
 ) -> Result<ListEventsResponse, ApiError> {
-    let tenant: TenantId = convert::id("tenant", &request.tenant)?;
-    let mut freshness = convert::freshness(request.consistency.as_ref())?;
+    let tenant: TenantId = parse::id("tenant", &request.tenant)?;
+    let mut freshness = parse::freshness(request.consistency.as_ref())?;
     let page_request = page_request(request)?;
     let selection = selection(&tenant, request, page_request.rows)?;
     let follower = match wait(request)? {

@@ -60,7 +60,7 @@ impl Secret {
 }
 
 /// The hash of a key's text.
-pub(super) fn hash(text: &str) -> u128 {
+pub(crate) fn hash(text: &str) -> u128 {
     let digest = Sha256::digest(text.as_bytes());
     u128::from_be_bytes(digest.first_chunk().copied().unwrap_or_default())
 }

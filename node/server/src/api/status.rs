@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
+use pushrail_api::reasons::{self, Reason};
 use pushrail_api::{Accepted, failure};
 use pushrail_raft::error::Unfit;
 use tonic::Status;
@@ -10,7 +11,6 @@ use tonic::metadata::MetadataValue;
 use tonic_types::{ErrorDetails, PreconditionViolation, StatusExt as _};
 
 use crate::api::error::{ApiError, ObjectType};
-use crate::services::reasons::{self, Reason};
 
 /// Retry delay while a leader may be elected.
 const RETRY_ELECTION: Duration = Duration::from_millis(500);
@@ -23,7 +23,7 @@ const RETRY_PUSHBACK: &str = "grpc-retry-pushback-ms";
 
 /// The type of the failed call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Call {
+pub(crate) enum Call {
     /// It changes nothing.
     Read,
     /// It may have taken effect, as the error says. A repeat is harmless.
@@ -43,7 +43,7 @@ pub(crate) fn write(error: ApiError) -> Status {
 }
 
 /// Converts the error of a write that can be repeated only with the same idempotency key or request id.
-pub(super) fn keyed_write(key: &str) -> impl Fn(ApiError) -> Status + Copy + use<> {
+pub(crate) fn keyed_write(key: &str) -> impl Fn(ApiError) -> Status + Copy + use<> {
     let call = if key.is_empty() {
         Call::UnkeyedWrite
     } else {
