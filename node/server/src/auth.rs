@@ -29,13 +29,13 @@ use pushrail_raft::replica::Replica;
 use tonic::Status;
 use tonic::transport::server::TcpConnectInfo;
 
-use crate::api::error::ApiError;
-use crate::api::status;
 use crate::auth::denied::DeniedRequests;
 use crate::auth::sessions::SessionToken;
 use crate::keyring::Keyring;
 use crate::keyring::api_secret::{self, Secret};
 use crate::metrics::DENIED_TOTAL;
+use crate::operations::error::ApiError;
+use crate::operations::status;
 
 /// Before a message: whether it is compressed, and its length.
 const HEAD_BYTES: usize = 5;

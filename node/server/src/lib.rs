@@ -3,16 +3,18 @@
 
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test may fail loudly"))]
 
-pub mod api;
 pub mod cli;
 pub mod config;
+pub mod grpc;
+mod http;
 pub mod keyring;
 pub mod metrics;
 mod notices;
+pub mod operations;
+mod probes;
 pub mod sandbox;
 pub mod scripts;
 pub mod serve;
-pub mod services;
 pub mod shards;
 pub mod telemetry;
 
@@ -24,8 +26,6 @@ mod convert;
 mod delivery;
 mod event_lines;
 mod housekeeping;
-mod http;
-mod http_api;
 mod private;
 mod readiness;
 mod send;

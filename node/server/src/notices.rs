@@ -16,10 +16,10 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 use tracing::{debug, warn};
 
-use crate::api::Api;
-use crate::api::error::ApiError;
-use crate::api::publish::ANSWER_WITHIN;
 use crate::convert;
+use crate::operations::Operations;
+use crate::operations::error::ApiError;
+use crate::operations::publish::ANSWER_WITHIN;
 use crate::telemetry::chain;
 
 /// How often the leader looks.
@@ -43,13 +43,13 @@ struct Watch {
 
 /// Runs until it is dropped; does nothing while another node leads. Returns only if it cannot go on, with the reason.
 /// `operator` is the tenant that gets the notices of all tenants, too.
-pub(crate) async fn run(api: Api, operator: Option<TenantId>) -> String {
+pub(crate) async fn run(operations: Operations, operator: Option<TenantId>) -> String {
     let mut watch: Option<Watch> = None;
     loop {
         tokio::time::sleep(INTERVAL).await;
-        let now = api.replica().lease().state_now();
-        let works = now > Timestamp::ZERO && !api.replica().awaits_resume();
-        let Some(leadership) = api.replica().leadership().filter(|_| works) else {
+        let now = operations.replica().lease().state_now();
+        let works = now > Timestamp::ZERO && !operations.replica().awaits_resume();
+        let Some(leadership) = operations.replica().leadership().filter(|_| works) else {
             watch = None;
             continue;
         };
@@ -60,7 +60,7 @@ pub(crate) async fn run(api: Api, operator: Option<TenantId>) -> String {
             minutes_after: now.minus(LOOKS_BACK),
             told: HashSet::new(),
         });
-        match look(&api, operator.as_ref(), &mut present, now).await {
+        match look(&operations, operator.as_ref(), &mut present, now).await {
             Ok(()) => {}
             Err(Interrupted::Refused) => debug!("notices were not accepted, looking again"),
             Err(Interrupted::Store(error)) => return chain(&error),
@@ -78,7 +78,7 @@ enum Interrupted {
 }
 
 async fn look(
-    api: &Api,
+    operations: &Operations,
     operator: Option<&TenantId>,
     watch: &mut Watch,
     now: Timestamp,
@@ -88,7 +88,7 @@ async fn look(
         minutes_after: watch.minutes_after,
         minutes_until: now.minus(SETTLES),
     };
-    let view = api.replica().view();
+    let view = operations.replica().view();
     let found = tokio::task::spawn_blocking(move || Ok((find(&view, lately)?, query::clock(&view)?)));
     let found: Result<(Vec<Notice>, Timestamp), StoreError> =
         joined(found.await).ok_or(Interrupted::Refused)?;
@@ -100,13 +100,13 @@ async fn look(
             std::iter::once(&notice.tenant).chain(operator.filter(|tenant| **tenant != notice.tenant))
         {
             let told = watch.told.contains(&(tenant.clone(), key.clone()));
-            if !told && api.wants_notices(tenant).map_err(Interrupted::Store)? {
+            if !told && operations.wants_notices(tenant).map_err(Interrupted::Store)? {
                 events.push(event(tenant, &key, notice));
             }
         }
     }
     for together in events.chunks(TOGETHER_MAX) {
-        let results = api
+        let results = operations
             .notify(together.to_vec(), Instant::now() + ANSWER_WITHIN)
             .await;
         for (event, result) in together.iter().zip(results) {

@@ -20,8 +20,6 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tracing::{error, info, warn};
 
-use crate::api::destination_test::DestinationTester;
-use crate::api::{Api, ApiLimits};
 use crate::auth::Guard;
 use crate::certificates::{CertificateError, Certificates};
 use crate::config::Config;
@@ -30,15 +28,17 @@ use crate::config::load::{self, Flags};
 use crate::console::{self, Console};
 use crate::delivery::Delivery;
 use crate::delivery::link_cache::LinkCache;
-use crate::http::{self, Health};
-use crate::http_api;
+use crate::http;
 use crate::keyring::{Keyring, KeyringError};
+use crate::operations::destination_test::DestinationTester;
+use crate::operations::{OperationLimits, Operations};
+use crate::probes::{self, Health};
 use crate::readiness::Readiness;
 use crate::scripts::Scripts;
 use crate::serve::listener::{Listener, listen, serve_api, serve_http};
 use crate::shards::balancer;
 use crate::telemetry::{self, chain};
-use crate::{housekeeping, metrics, notices, services, upkeep};
+use crate::{grpc, housekeeping, metrics, notices, upkeep};
 
 pub(crate) mod exit;
 mod http_port;
@@ -115,7 +115,7 @@ pub struct Running {
     replica: Replica,
     delivery: Delivery,
     readiness: Readiness,
-    services: services::health::Health,
+    services: grpc::health::Health,
     guard: Guard,
     // Watches all tasks that must not end before the node stops.
     supervisor: Supervisor,
@@ -171,11 +171,11 @@ pub async fn start(config: Config, environment: Environment) -> Result<Running, 
     background.push(tokio::spawn(
         supervisor.fallible_task("the schedule of comparisons", verifying),
     ));
-    let limits = ApiLimits {
+    let limits = OperationLimits {
         payload_bytes_max: config.publish.payload_bytes_max,
     };
     let tester = DestinationTester::new(config.delivery.attempt_timeout);
-    let api = Api::new(
+    let operations = Operations::new(
         replica.clone(),
         net,
         Arc::clone(&keyring),
@@ -183,7 +183,7 @@ pub async fn start(config: Config, environment: Environment) -> Result<Running, 
         tester,
         scripts,
     );
-    let notices = notices::run(api.clone(), config.notices.tenant.clone());
+    let notices = notices::run(operations.clone(), config.notices.tenant.clone());
     background.push(tokio::spawn(supervisor.fallible_task("notices", notices)));
     let guard = Guard::new(
         replica.clone(),
@@ -191,7 +191,7 @@ pub async fn start(config: Config, environment: Environment) -> Result<Running, 
         config.auth.bootstrap_key_file.as_deref(),
         &keyring,
     );
-    let (routes, services) = services::router(&api, guard.clone()).await;
+    let (routes, services) = grpc::router(&operations, guard.clone()).await;
     let http_tls = certificates.http_port(config.node_id);
     let console = Console {
         services: routes.clone().into_axum_router(),
@@ -202,7 +202,7 @@ pub async fn start(config: Config, environment: Environment) -> Result<Running, 
         receiver_page: environment.receiver_page,
     };
     // Both ports have the same services.
-    let http_api = http_api::router(console.services.clone(), console.is_local);
+    let http_api = http::router(console.services.clone(), console.is_local);
     let recording = supervisor.task("the record of refused calls", guard.clone().record());
     background.push(tokio::spawn(recording));
     let api_listener = serve_api(
@@ -218,7 +218,7 @@ pub async fn start(config: Config, environment: Environment) -> Result<Running, 
         metrics_handle,
         guard: guard.clone(),
     };
-    let http_routes = http::router(health)
+    let http_routes = probes::router(health)
         .merge(console::router(console))
         .merge(http_api);
     let http_listener = serve_http(http_listener, http_tls, http_routes, &supervisor);

@@ -8,10 +8,10 @@ use pushrail_model::api_key::Role;
 use pushrail_model::ids::TenantId;
 use pushrail_model::time::{Span, Timestamp};
 
-use crate::api::error::ApiError;
 use crate::auth::grant::{self, Grant, Purpose, Signer};
 use crate::auth::{Caller, Guard};
 use crate::keyring::api_secret;
+use crate::operations::error::ApiError;
 
 /// How long a sign-in lasts: a working day.
 const SESSION: Span = Span::from_secs(12 * 3600);

@@ -13,7 +13,7 @@ use pushrail_raft::tls::refuse::is_grpc;
 use tonic::Status;
 use tonic_types::{ErrorDetails, StatusExt as _};
 
-use crate::http_api;
+use crate::http;
 
 /// A port for callers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,7 +40,7 @@ pub(super) fn refuse(request: &Parts, node: NodeId, port: Port) -> Response<Stri
     let status = status(host.unwrap_or("HOST:PORT"));
     let (mut response, fitting) = match is_grpc(request) {
         true => (status.into_http(), Port::Grpc),
-        false => (http_api::problem_of(&status), Port::Http),
+        false => (http::problem_of(&status), Port::Http),
     };
     if port == fitting {
         response.headers_mut().insert(NODE_HEADER, node.0.into());

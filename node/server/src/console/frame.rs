@@ -8,7 +8,7 @@ use tonic::{Code, Status};
 use crate::console::params::address;
 use crate::console::view::words;
 use crate::console::visit::{Visit, base_of};
-use crate::http_api::problem;
+use crate::http::problem;
 
 /// A tenant's places: the name, its page, and the other pages that belong to it.
 const PLACES: [(&str, &str, &[&str]); 6] = [

@@ -8,13 +8,13 @@ use axum::response::{AppendHeaders, IntoResponse, Redirect};
 use pushrail_api::ACTOR;
 use tonic::Status;
 
-use crate::api::error::ApiError;
-use crate::api::status;
 use crate::auth::sessions::SessionToken;
 use crate::console::frame::{self, Outcome, Reply};
 use crate::console::params::{Params, address};
 use crate::console::view::form::{Control, Field, Form};
 use crate::console::visit::{Visit, base_of};
+use crate::operations::error::ApiError;
+use crate::operations::status;
 
 const CONSOLE: &str = "pushrail-console";
 const PORTAL: &str = "pushrail-portal";
@@ -123,7 +123,7 @@ fn refused(visit: &Visit, method: &str, error: ApiError) -> Status {
     visit
         .console
         .guard
-        .deny(None, method, crate::http_api::caller(&visit.parts), error)
+        .deny(None, method, crate::http::caller(&visit.parts), error)
 }
 
 fn cookies(visit: &Visit, name: &str) -> Vec<String> {

@@ -13,7 +13,7 @@ use crate::auth::grant::Grant;
 use crate::console::Console;
 use crate::console::calls::Call;
 use crate::console::params::{Params, address};
-use crate::http_api::grpc;
+use crate::http::grpc;
 
 /// A request.
 pub(super) struct Visit {

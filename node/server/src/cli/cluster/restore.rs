@@ -11,7 +11,6 @@ use pushrail_raft::inspect::open_state;
 use pushrail_raft::restore::Restore;
 use serde_json::json;
 
-use crate::api::status;
 use crate::backup::Summary;
 use crate::backup::directory::BackupDir;
 use crate::cli::cluster::{backup, member};
@@ -19,9 +18,10 @@ use crate::cli::error::{CliError, Exit};
 use crate::cli::session::{Output, Session};
 use crate::cli::table::pairs;
 use crate::config::{CredentialsConfig, Hidden};
+use crate::grpc::cluster::member_fields;
 use crate::keyring::Keyring;
+use crate::operations::status;
 use crate::serve::open_files;
-use crate::services::cluster::member_fields;
 use crate::telemetry::chain;
 
 #[derive(Debug, Args)]

@@ -10,7 +10,7 @@ use crate::console::frame::{Outcome, Reply};
 use crate::console::params::Params;
 use crate::console::view::table::Table;
 use crate::console::view::words;
-use crate::http_api::problem;
+use crate::http::problem;
 
 /// A form that is sent to its own address.
 #[derive(Default, Template)]

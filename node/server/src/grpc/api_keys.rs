@@ -1,0 +1,188 @@
+//! `pushrail.v1.ApiKeys`: makes, finds and revokes API keys.
+
+use pushrail_api::v1::api_keys_server;
+use pushrail_api::v1::{
+    CreateApiKeyRequest, CreateApiKeyResponse, CreatePortalLinkRequest, CreatePortalLinkResponse,
+    DeniedRequests, GetApiKeyRequest, GetApiKeyResponse, ListApiKeysRequest, ListApiKeysResponse,
+    ListDeniedRequest, ListDeniedResponse, RevokeApiKeyRequest, RevokeApiKeyResponse,
+};
+use pushrail_machine::query::{self, api_keys};
+use pushrail_model::ids::ApiKeyId;
+use tonic::{Request, Response, Status};
+
+use crate::auth::{Caller, Guard};
+use crate::convert;
+use crate::grpc::deadline::call_deadline;
+use crate::grpc::page::PageRequest;
+use crate::grpc::{caller, portal_link};
+use crate::operations::Operations;
+use crate::operations::error::ApiError;
+use crate::operations::parse;
+use crate::operations::settings::api_keys::message;
+use crate::operations::status;
+
+/// Manages API keys.
+pub(super) struct ApiKeys {
+    operations: Operations,
+    guard: Guard,
+}
+
+#[tonic::async_trait]
+impl api_keys_server::ApiKeys for ApiKeys {
+    async fn create(
+        &self,
+        request: Request<CreateApiKeyRequest>,
+    ) -> Result<Response<CreateApiKeyResponse>, Status> {
+        let deadline = call_deadline(&request);
+        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
+        let created = self
+            .operations
+            .create_api_key(request.into_inner(), actor, deadline);
+        // A repeat would make another secret.
+        let (key, secret, token) = created.await.map_err(status::keyed_write(""))?;
+        Ok(Response::new(CreateApiKeyResponse {
+            api_key: Some(message(&key, key.created)),
+            secret: secret.expose().to_owned(),
+            token: token.to_string(),
+        }))
+    }
+
+    async fn get(&self, request: Request<GetApiKeyRequest>) -> Result<Response<GetApiKeyResponse>, Status> {
+        let found = self.find(request.into_inner()).await;
+        found.map(Response::new).map_err(status::read)
+    }
+
+    async fn list(
+        &self,
+        request: Request<ListApiKeysRequest>,
+    ) -> Result<Response<ListApiKeysResponse>, Status> {
+        let page = self.list_page(request.into_inner()).await;
+        page.map(Response::new).map_err(status::read)
+    }
+
+    async fn revoke(
+        &self,
+        request: Request<RevokeApiKeyRequest>,
+    ) -> Result<Response<RevokeApiKeyResponse>, Status> {
+        let deadline = call_deadline(&request);
+        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
+        let id = request.into_inner().api_key;
+        let token = self.operations.revoke_api_key(&id, actor, deadline).await;
+        Ok(Response::new(RevokeApiKeyResponse {
+            token: token.map_err(status::write)?.to_string(),
+        }))
+    }
+
+    async fn list_denied(
+        &self,
+        request: Request<ListDeniedRequest>,
+    ) -> Result<Response<ListDeniedResponse>, Status> {
+        let page = self.denied_page(request.into_inner()).await;
+        page.map(Response::new).map_err(status::read)
+    }
+
+    async fn create_portal_link(
+        &self,
+        request: Request<CreatePortalLinkRequest>,
+    ) -> Result<Response<CreatePortalLinkResponse>, Status> {
+        let caller = request.extensions().get::<Caller>().cloned();
+        let link = portal_link::create(
+            &self.operations,
+            &self.guard,
+            caller.as_ref(),
+            request.into_inner(),
+        );
+        link.await.map(Response::new).map_err(status::read)
+    }
+}
+
+impl ApiKeys {
+    /// Creates the service.
+    pub(super) fn new(operations: &Operations, guard: &Guard) -> Self {
+        Self {
+            operations: operations.clone(),
+            guard: guard.clone(),
+        }
+    }
+
+    async fn find(&self, request: GetApiKeyRequest) -> Result<GetApiKeyResponse, ApiError> {
+        let id: ApiKeyId = parse::id("api_key", &request.api_key)?;
+        let freshness = parse::freshness(request.consistency.as_ref())?;
+        let answered = self
+            .operations
+            .query(freshness, move |view| {
+                Ok((api_keys::find(view, &id)?, query::clock(view)?))
+            })
+            .await?;
+        let (key, now) = answered.value;
+        let key = key.ok_or_else(|| Operations::missing_api_key(&request.api_key))?;
+        Ok(GetApiKeyResponse {
+            api_key: Some(message(&key, now)),
+            applied: answered.token.to_string(),
+            age: answered.age.and_then(convert::length),
+        })
+    }
+
+    async fn list_page(&self, request: ListApiKeysRequest) -> Result<ListApiKeysResponse, ApiError> {
+        let freshness = parse::freshness(request.consistency.as_ref())?;
+        let filter = ["api keys", request.tenant.as_str()];
+        let page_request = PageRequest::read(request.page_size, &request.page_token, &filter)?;
+        let after = page_request.after_text()?.map(str::to_owned);
+        let answered = self
+            .operations
+            .query(freshness, |view| Ok((api_keys::all(view)?, query::clock(view)?)))
+            .await?;
+        let (keys, now) = answered.value;
+        let mut keys = keys
+            .iter()
+            .filter(|key| after.as_deref().is_none_or(|after| key.id.as_str() > after))
+            .map(|key| message(key, now))
+            .filter(|key| request.tenant.is_empty() || request.tenant == key.tenant)
+            .peekable();
+        let page: Vec<_> = keys.by_ref().take(page_request.rows).collect();
+        let last = page.last().filter(|_| keys.peek().is_some());
+        Ok(ListApiKeysResponse {
+            next_page_token: page_request.next(last.map(|key| key.api_key.as_bytes())),
+            api_keys: page,
+            applied: answered.token.to_string(),
+            age: answered.age.and_then(convert::length),
+        })
+    }
+
+    async fn denied_page(&self, request: ListDeniedRequest) -> Result<ListDeniedResponse, ApiError> {
+        let freshness = parse::freshness(request.consistency.as_ref())?;
+        let page_request = PageRequest::read(request.page_size, &request.page_token, &["denied requests"])?;
+        let (rows, after) = (page_request.rows, page_request.after.clone());
+        let answered = self
+            .operations
+            .query(freshness, move |view| {
+                let now = query::clock(view)?;
+                api_keys::denied(view, now, after.as_deref(), rows + 1)
+            })
+            .await?;
+        let found = answered.value;
+        let is_more = found.len() > rows;
+        let page = found.get(..rows.min(found.len())).unwrap_or_default();
+        let last = page.last().filter(|_| is_more).map(|(key, _)| key.as_slice());
+        let denied = page.iter().map(|(_, row)| DeniedRequests {
+            minute: convert::moment(row.minute),
+            node: row.node.0,
+            api_key: row
+                .denied
+                .key
+                .as_ref()
+                .map(ToString::to_string)
+                .unwrap_or_default(),
+            count: row.denied.count,
+            method: row.denied.method.clone(),
+            address: row.denied.address.clone(),
+            why: row.denied.why.clone(),
+        });
+        Ok(ListDeniedResponse {
+            denied: denied.collect(),
+            next_page_token: page_request.next(last),
+            applied: answered.token.to_string(),
+            age: answered.age.and_then(convert::length),
+        })
+    }
+}

@@ -1,0 +1,75 @@
+//! Reads who makes a change: the API key, the name in the call's metadata, which proves nothing, and the caller's address.
+
+use pushrail_api::{ACTOR, ACTOR_BIN};
+use pushrail_model::change::Actor;
+use pushrail_model::limits;
+use tonic::Request;
+use tonic::metadata::MetadataMap;
+
+use crate::auth::Caller;
+use crate::operations::Operations;
+use crate::operations::error::ApiError;
+use crate::operations::settings::validator::too_long;
+
+/// Returns the actor of a change.
+pub(super) fn actor<T>(operations: &Operations, request: &Request<T>) -> Result<Actor, ApiError> {
+    let name = name(request.metadata())?;
+    if name.len() > limits::ACTOR_BYTES_MAX {
+        return Err(ApiError::invalid(ACTOR, too_long(&name, limits::ACTOR_BYTES_MAX)));
+    }
+    let key = request.extensions().get::<Caller>();
+    let name = match (key, name.as_str()) {
+        (None, _) => name,
+        (Some(key), "") => key.name.clone(),
+        (Some(key), _) => format!("{}/{name}", key.name),
+    };
+    Ok(Actor {
+        name,
+        address: request
+            .remote_addr()
+            .map_or_else(String::new, |address| address.to_string()),
+        received_by: operations.replica().node(),
+    })
+}
+
+fn name(metadata: &MetadataMap) -> Result<String, ApiError> {
+    if let Some(value) = metadata.get_bin(ACTOR_BIN) {
+        let text = value
+            .to_bytes()
+            .ok()
+            .and_then(|bytes| String::from_utf8(bytes.into()).ok())
+            .filter(|text| !text.contains(char::is_control));
+        return text.ok_or_else(|| ApiError::invalid(ACTOR_BIN, "UTF-8 without control characters"));
+    }
+    let Some(value) = metadata.get(ACTOR) else {
+        return Ok(String::new());
+    };
+    let text = value.to_str().map(str::to_owned);
+    text.map_err(|_| ApiError::invalid(ACTOR, "visible ASCII characters"))
+}
+
+#[cfg(test)]
+mod tests {
+    use tonic::metadata::BinaryMetadataValue;
+
+    use super::*;
+
+    fn of(ascii: Option<&str>, binary: Option<&[u8]>) -> Result<String, ApiError> {
+        let mut metadata = MetadataMap::new();
+        if let Some(ascii) = ascii {
+            metadata.insert(ACTOR, ascii.parse().unwrap());
+        }
+        if let Some(binary) = binary {
+            metadata.insert_bin(ACTOR_BIN, BinaryMetadataValue::from_bytes(binary));
+        }
+        name(&metadata)
+    }
+
+    #[test]
+    fn a_name_may_be_more_than_ascii_and_holds_no_control_characters() {
+        assert_eq!(of(None, None).unwrap(), "");
+        assert_eq!(of(Some("ann"), None).unwrap(), "ann");
+        assert_eq!(of(Some("ann"), Some("Jürgen Ω".as_bytes())).unwrap(), "Jürgen Ω");
+        assert!(of(None, Some(b"\xff")).is_err() && of(None, Some(b"a\nb")).is_err());
+    }
+}

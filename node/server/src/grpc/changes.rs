@@ -1,0 +1,265 @@
+//! `pushrail.v1.Changes`: lists changes of settings with the fields that differ. Secrets are never included.
+
+mod fields;
+
+use hmac::{Hmac, KeyInit, Mac};
+use prost::Message as _;
+use pushrail_api::v1::changes_server;
+use pushrail_api::v1::{self, ChangeFact, ListChangesRequest, ListChangesResponse};
+use pushrail_machine::change_record::{self, hex};
+use pushrail_machine::query::{self, changes};
+use pushrail_machine::store::Direction;
+use pushrail_model::change::{Action, Change};
+use pushrail_model::ids::{ChangeId, EventSeq, JobId, TenantId};
+use pushrail_model::time::Timestamp;
+use sha2::Sha256;
+use tonic::{Request, Response, Status};
+
+use crate::convert;
+use crate::grpc::page::{PAGE_BYTES_WANTED, PageRequest};
+use crate::grpc::service;
+use crate::operations::error::ApiError;
+use crate::operations::parse;
+use crate::operations::status;
+
+service!(
+    /// Lists changes.
+    Changes
+);
+
+#[tonic::async_trait]
+impl changes_server::Changes for Changes {
+    async fn list(
+        &self,
+        request: Request<ListChangesRequest>,
+    ) -> Result<Response<ListChangesResponse>, Status> {
+        self.list_page(request.into_inner())
+            .await
+            .map(Response::new)
+            .map_err(status::read)
+    }
+}
+
+impl Changes {
+    async fn list_page(&self, request: ListChangesRequest) -> Result<ListChangesResponse, ApiError> {
+        let tenant: Option<TenantId> = match request.tenant.as_str() {
+            "" => None,
+            text => Some(parse::id("tenant", text)?),
+        };
+        if !request.destination.is_empty() && !request.route.is_empty() {
+            return Err(ApiError::invalid("route", "not together with a destination"));
+        }
+        let direction = match request.order() {
+            v1::Order::Unspecified | v1::Order::NewestFirst => Direction::Descending,
+            v1::Order::OldestFirst => Direction::Ascending,
+        };
+        let moment = |moment: Option<prost_types::Timestamp>| moment.as_ref().map(convert::moment_of);
+        let sought = changes::Wanted {
+            tenant,
+            since: moment(request.since).unwrap_or(Timestamp::ZERO),
+            until: moment(request.until).unwrap_or(Timestamp::MAX),
+            direction,
+        };
+        let freshness = parse::freshness(request.consistency.as_ref())?;
+        let filter = [
+            "changes",
+            &request.tenant,
+            &request.destination,
+            &request.route,
+            &request.actor,
+            &sought.since.0.to_string(),
+            &sought.until.0.to_string(),
+            &format!("{direction:?}"),
+        ];
+        let page_request = PageRequest::read(request.page_size, &request.page_token, &filter)?;
+        let (rows, after) = (page_request.rows, page_request.after.clone());
+        let records = request.records;
+        let shown = move |id: ChangeId, change: &Change, hash_key| v1::Change {
+            record: match records {
+                true => change_record::text(id, change),
+                false => String::new(),
+            },
+            ..message(id, change, hash_key)
+        };
+        let query = move |view: &dyn pushrail_machine::store::Read| {
+            let hash_key = query::cluster(view)?.map_or(0, |row| row.hash_key);
+            let keep = |change: &Change| matches(&request, change);
+            let (mut count, mut bytes) = (0, 0);
+            let full = |change: &Change| {
+                count += 1;
+                bytes += shown(ChangeId(EventSeq::ZERO), change, hash_key).encoded_len();
+                count >= rows || bytes >= PAGE_BYTES_WANTED
+            };
+            let page = changes::list(view, &sought, after.as_deref(), keep, full)?;
+            Ok((page, hash_key))
+        };
+        let answered = self.operations.query(freshness, query).await?;
+        let (page, hash_key) = answered.value;
+        Ok(ListChangesResponse {
+            next_page_token: page_request.next(page.next.as_deref()),
+            changes: page
+                .rows
+                .iter()
+                .map(|(id, change)| shown(*id, change, hash_key))
+                .collect(),
+            applied: answered.token.to_string(),
+            age: answered.age.and_then(convert::length),
+        })
+    }
+}
+
+fn matches(request: &ListChangesRequest, change: &Change) -> bool {
+    let (destination, route) = changed_objects(change);
+    // With an API key the name begins with it: `backend/ann@host`.
+    let key = change.actor.name.split('/').next();
+    (request.actor.is_empty() || request.actor == change.actor.name || key == Some(&request.actor))
+        && (request.destination.is_empty() || request.destination == destination)
+        && (request.route.is_empty() || request.route == route)
+}
+
+/// Returns the changed destination and route; at least one of them is empty.
+fn changed_objects(change: &Change) -> (&str, &str) {
+    let object = change.details.object.as_str();
+    match change.details.action {
+        Action::TenantCreated
+        | Action::TenantUpdated
+        | Action::TenantRemoved
+        | Action::EventExpunged
+        | Action::ExpungeStarted
+        | Action::ExpungeDone
+        | Action::MemberAdded
+        | Action::ClusterResumed
+        | Action::MemberMoved
+        | Action::MemberRemoved
+        | Action::ApiKeyCreated
+        | Action::ApiKeyRevoked => ("", ""),
+        Action::DestinationCreated
+        | Action::DestinationUpdated
+        | Action::DestinationPaused
+        | Action::DestinationResumed
+        | Action::DestinationRemoved
+        | Action::DeliveriesCancelled
+        | Action::CredentialRotated
+        | Action::DeadLettersReplayed
+        | Action::DeadLettersDiscarded
+        | Action::DeadLettersExpired
+        | Action::JobStarted
+        | Action::JobDone
+        | Action::JobCancelled
+        | Action::JobPaused
+        | Action::JobResumed
+        | Action::DeliveriesRetransformed
+        | Action::DeliveriesReplayed
+        | Action::DeliveriesRetried
+        | Action::DestinationDisabled => (object, ""),
+        Action::RouteCreated | Action::RouteUpdated | Action::RouteRemoved => ("", object),
+    }
+}
+
+/// Returns the changed member, or 0, and the changed API key, or nothing.
+fn cluster_objects(change: &Change) -> (u64, String) {
+    let object = &change.details.object;
+    // Only changes of the cluster have no tenant.
+    if matches!(
+        change.details.action,
+        Action::ApiKeyCreated | Action::ApiKeyRevoked
+    ) {
+        (0, object.clone())
+    } else if change.details.tenant == TenantId::none() {
+        (object.parse().unwrap_or_default(), String::new())
+    } else {
+        (0, String::new())
+    }
+}
+
+fn change_fact(fact: Action) -> ChangeFact {
+    match fact {
+        Action::TenantCreated => ChangeFact::TenantCreated,
+        Action::TenantUpdated => ChangeFact::TenantUpdated,
+        Action::TenantRemoved => ChangeFact::TenantRemoved,
+        Action::DestinationCreated => ChangeFact::DestinationCreated,
+        Action::DestinationUpdated => ChangeFact::DestinationUpdated,
+        Action::DestinationPaused => ChangeFact::DestinationPaused,
+        Action::DestinationResumed => ChangeFact::DestinationResumed,
+        Action::DestinationRemoved => ChangeFact::DestinationRemoved,
+        Action::DeliveriesCancelled => ChangeFact::DeliveriesCancelled,
+        Action::CredentialRotated => ChangeFact::CredentialRotated,
+        Action::RouteCreated => ChangeFact::RouteCreated,
+        Action::RouteUpdated => ChangeFact::RouteUpdated,
+        Action::RouteRemoved => ChangeFact::RouteRemoved,
+        Action::DeadLettersReplayed => ChangeFact::DeadLettersReplayed,
+        Action::DeadLettersDiscarded => ChangeFact::DeadLettersDiscarded,
+        Action::DeadLettersExpired => ChangeFact::DeadLettersExpired,
+        Action::JobStarted => ChangeFact::JobStarted,
+        Action::JobDone => ChangeFact::JobDone,
+        Action::JobCancelled => ChangeFact::JobCancelled,
+        Action::DestinationDisabled => ChangeFact::DestinationDisabled,
+        Action::MemberAdded => ChangeFact::MemberAdded,
+        Action::ClusterResumed => ChangeFact::ClusterResumed,
+        Action::MemberMoved => ChangeFact::MemberMoved,
+        Action::MemberRemoved => ChangeFact::MemberRemoved,
+        Action::ApiKeyCreated => ChangeFact::ApiKeyCreated,
+        Action::ApiKeyRevoked => ChangeFact::ApiKeyRevoked,
+        Action::DeliveriesReplayed => ChangeFact::DeliveriesReplayed,
+        Action::DeliveriesRetried => ChangeFact::DeliveriesRetried,
+        Action::JobPaused => ChangeFact::JobPaused,
+        Action::JobResumed => ChangeFact::JobResumed,
+        Action::DeliveriesRetransformed => ChangeFact::DeliveriesRetransformed,
+        Action::EventExpunged => ChangeFact::EventExpunged,
+        Action::ExpungeStarted => ChangeFact::ExpungeStarted,
+        Action::ExpungeDone => ChangeFact::ExpungeDone,
+    }
+}
+
+/// Returns a tag that is equal for all changes of one request. It does not reveal the request id: a repeat with
+/// that id would return a credential again. The HMAC uses the cluster's key, because short ids could be guessed.
+fn request_tag(change: &Change, hash_key: u64) -> String {
+    if change.request_id.is_empty() {
+        return String::new();
+    }
+    let mut mac =
+        Hmac::<Sha256>::new_from_slice(&hash_key.to_be_bytes()).expect("HMAC takes keys of any length");
+    mac.update(change.request_id.as_bytes());
+    let digest = mac.finalize().into_bytes();
+    let shown = digest.first_chunk().copied().unwrap_or_default();
+    format!("{:016x}", u64::from_be_bytes(shown))
+}
+
+fn message(id: ChangeId, change: &Change, hash_key: u64) -> v1::Change {
+    let (destination, route) = changed_objects(change);
+    let (node, api_key) = cluster_objects(change);
+    let details = &change.details;
+    v1::Change {
+        change: id.to_string(),
+        at: convert::moment(change.at),
+        actor: Some(v1::Actor {
+            name: change.actor.name.clone(),
+            address: change.actor.address.clone(),
+            door_node: change.actor.received_by.0,
+        }),
+        fact: i32::from(change_fact(details.action)),
+        tenant: details.tenant.to_string(),
+        destination: destination.to_owned(),
+        route: route.to_owned(),
+        version: details.version,
+        fields: fields::differences(change),
+        deliveries_touched: details.count,
+        deliveries: details.deliveries.iter().map(ToString::to_string).collect(),
+        job: details.job.map_or_else(String::new, |job| JobId(job).to_string()),
+        request: request_tag(change, hash_key),
+        node,
+        api_key,
+        event: if details.action == Action::EventExpunged {
+            details.object.clone()
+        } else {
+            String::new()
+        },
+        number: change.link.as_ref().map_or(0, |link| link.number),
+        hash: change
+            .link
+            .as_ref()
+            .map(|link| hex(&link.hash))
+            .unwrap_or_default(),
+        record: String::new(),
+    }
+}

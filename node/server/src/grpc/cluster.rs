@@ -1,0 +1,328 @@
+//! `pushrail.v1.Cluster`: forms the cluster, changes its members and reports its status.
+
+use std::collections::BTreeMap;
+
+use pushrail_api::v1::cluster_server;
+use pushrail_api::v1::{
+    AddMemberRequest, AddMemberResponse, ClusterStatusRequest, ClusterStatusResponse, Copying,
+    InitClusterRequest, InitClusterResponse, Member, MemberAddresses, RaiseFormatRequest,
+    RaiseFormatResponse, RemoveMemberRequest, RemoveMemberResponse, ReplaceMemberRequest,
+    ReplaceMemberResponse, UpdateMemberRequest, UpdateMemberResponse,
+};
+use pushrail_machine::command::MemberChange;
+use pushrail_machine::query::{self, assignment};
+use pushrail_machine::restore::NOBODY;
+use pushrail_model::ids::NodeId;
+use pushrail_model::member::MemberWish;
+use pushrail_model::shard::SHARDS;
+use pushrail_raft::config::LEASE;
+use pushrail_raft::error::InitError;
+use pushrail_raft::status::{MemberStatus, Status as Replication};
+use pushrail_raft::types::NodeAddresses;
+use pushrail_raft::view::Freshness;
+use tokio::time::Instant;
+use tonic::{Request, Response, Status};
+
+use crate::convert;
+use crate::grpc::cluster::member_fields::{member, members};
+use crate::grpc::{address_check, caller, format, membership, service};
+use crate::operations::error::{ApiError, applied_but};
+use crate::operations::status;
+
+pub(crate) mod member_fields;
+
+pub(super) use member_fields::MEMBERS_MAX;
+
+service!(
+    /// Forms and manages the cluster.
+    Cluster
+);
+
+#[tonic::async_trait]
+impl cluster_server::Cluster for Cluster {
+    async fn init(
+        &self,
+        request: Request<InitClusterRequest>,
+    ) -> Result<Response<InitClusterResponse>, Status> {
+        self.form(request.into_inner())
+            .await
+            .map(Response::new)
+            .map_err(status::write)
+    }
+
+    async fn status(
+        &self,
+        _: Request<ClusterStatusRequest>,
+    ) -> Result<Response<ClusterStatusResponse>, Status> {
+        self.cluster_status()
+            .await
+            .map(Response::new)
+            .map_err(status::read)
+    }
+
+    async fn raise_format(
+        &self,
+        _: Request<RaiseFormatRequest>,
+    ) -> Result<Response<RaiseFormatResponse>, Status> {
+        let raised = format::raise(&self.operations).await;
+        raised.map(Response::new).map_err(status::write)
+    }
+
+    async fn add_member(
+        &self,
+        request: Request<AddMemberRequest>,
+    ) -> Result<Response<AddMemberResponse>, Status> {
+        let change = |request: AddMemberRequest| {
+            let (node, addresses) = member("member", request.member)?;
+            Ok(MemberChange::Add { node, addresses })
+        };
+        let token = self.change(request, change).await?;
+        Ok(Response::new(AddMemberResponse { token }))
+    }
+
+    async fn remove_member(
+        &self,
+        request: Request<RemoveMemberRequest>,
+    ) -> Result<Response<RemoveMemberResponse>, Status> {
+        let change = |request: RemoveMemberRequest| {
+            let node = NodeId(request.node);
+            Ok(MemberChange::Remove { node })
+        };
+        let token = self.change(request, change).await?;
+        Ok(Response::new(RemoveMemberResponse { token }))
+    }
+
+    async fn replace_member(
+        &self,
+        request: Request<ReplaceMemberRequest>,
+    ) -> Result<Response<ReplaceMemberResponse>, Status> {
+        let change = |request: ReplaceMemberRequest| {
+            let (successor, addresses) = member("successor", request.successor)?;
+            Ok(MemberChange::Replace {
+                node: NodeId(request.node),
+                successor,
+                addresses,
+            })
+        };
+        let token = self.change(request, change).await?;
+        Ok(Response::new(ReplaceMemberResponse { token }))
+    }
+
+    async fn update_member(
+        &self,
+        request: Request<UpdateMemberRequest>,
+    ) -> Result<Response<UpdateMemberResponse>, Status> {
+        let change = |request: UpdateMemberRequest| {
+            let (node, addresses) = member("member", request.member)?;
+            Ok(MemberChange::Move { node, addresses })
+        };
+        let token = self.change(request, change).await?;
+        Ok(Response::new(UpdateMemberResponse { token }))
+    }
+}
+
+impl Cluster {
+    async fn change<T>(
+        &self,
+        request: Request<T>,
+        change: impl FnOnce(T) -> Result<MemberChange, ApiError>,
+    ) -> Result<String, Status> {
+        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
+        let change = change(request.into_inner()).map_err(status::write)?;
+        let changed = Box::pin(membership::change(&self.operations, change, actor));
+        changed.await.map_err(status::write)
+    }
+
+    async fn form(&self, request: InitClusterRequest) -> Result<InitClusterResponse, ApiError> {
+        let replica = self.operations.replica();
+        let members = members(&request.members, replica.node())?;
+        if !replica.status().initialised {
+            let wrong_addresses = address_check::wrong_addresses(&members).await;
+            if !wrong_addresses.is_empty() {
+                return Err(ApiError::MembersUnfit(wrong_addresses));
+            }
+        }
+        replica.init(members).await.map_err(not_formed)?;
+        // The cluster is formed: a later error must not deny that.
+        let view = replica.view();
+        let row = query::cluster(&view).map_err(|error| applied_but(error.into()))?;
+        let row = row.ok_or(ApiError::Unknown {
+            why: "the cluster has no name yet".to_owned(),
+        })?;
+        Ok(InitClusterResponse {
+            cluster: name(row.cluster),
+            token: view.token().to_string(),
+        })
+    }
+
+    async fn cluster_status(&self) -> Result<ClusterStatusResponse, ApiError> {
+        let replica = self.operations.replica();
+        let here = replica.status();
+        let state_now = replica.lease().state_now();
+        let answered = self
+            .operations
+            .query_unformed(Freshness::Local, Instant::now(), |view| {
+                Ok((
+                    query::cluster(view)?,
+                    query::clock(view)?,
+                    query::format(view)?,
+                    assignment::all(view)?,
+                    query::members::wishes(view)?,
+                ))
+            })
+            .await?;
+        let (row, clock, format, owned, wishes) = answered.value;
+        let mut shards: BTreeMap<NodeId, u32> = BTreeMap::new();
+        for (_, ownership) in owned.iter().filter(|(_, ownership)| ownership.owner != NOBODY) {
+            *shards.entry(ownership.owner).or_default() += 1;
+        }
+        let mut response = ClusterStatusResponse {
+            cluster: row.map(|row| name(row.cluster)).unwrap_or_default(),
+            // The last known leader does not count until it confirms a majority.
+            leader_node: 0,
+            term: here.term,
+            committed_index: here.committed.0,
+            answering_node: here.node.0,
+            members: Vec::new(),
+            now: convert::moment(clock.max(state_now)),
+            shards_unowned: u32::from(SHARDS).saturating_sub(shards.values().sum()),
+            applied: answered.token.to_string(),
+            age: answered.age.and_then(convert::length),
+            clocks_apart: String::new(),
+            time_ahead: None,
+            format,
+            log_bytes: here.log_bytes,
+            log_entries: here.log_entries,
+            snapshot_index: here.snapshot.map_or(0, |index| index.0),
+            awaits_resume: replica.awaits_resume(),
+            disk_reserve_reached: replica.disk_reserve_reached(),
+            locked_destinations: self.operations.keyring().locked_destinations(),
+        };
+        let seen = if here.initialised {
+            replica.cluster_status().await.ok()
+        } else {
+            None
+        };
+        match seen {
+            Some(seen) => {
+                response.leader_node = seen.leader.0;
+                response.term = seen.term;
+                response.committed_index = seen.committed.0;
+                response.time_ahead = seen.time_ahead.map(convert::ahead);
+                response.clocks_apart = seen.clocks_apart.clone().unwrap_or_default();
+                let lag = |applied: u64| seen.committed.0.saturating_sub(applied);
+                response.members = seen
+                    .members
+                    .iter()
+                    .map(|member| reported(member, seen.leader, &shards, &lag))
+                    .collect();
+            }
+            // Without a leader, only this node's own knowledge is available.
+            None => response.members = alone(&here, &shards),
+        }
+        for member in &mut response.members {
+            let node = member.addresses.as_ref().map_or(0, |addresses| addresses.node);
+            member.removing = wishes.get(&NodeId(node)).is_some_and(MemberWish::is_retired);
+        }
+        Ok(response)
+    }
+}
+
+fn not_formed(error: InitError) -> ApiError {
+    match error {
+        InitError::AlreadyInitialised => ApiError::ClusterExists,
+        InitError::Members(why) => ApiError::invalid("members", why),
+        InitError::Unfit(unfit) => ApiError::MembersUnfit(unfit),
+        InitError::Unfinished(why) | InitError::Stopped(why) => ApiError::Unknown { why },
+    }
+}
+
+fn name(cluster: u128) -> String {
+    format!("{cluster:032x}")
+}
+
+/// Converts a member's status as the leader sees it.
+fn reported(
+    member: &MemberStatus,
+    leader: NodeId,
+    shards: &BTreeMap<NodeId, u32>,
+    lag: &impl Fn(u64) -> u64,
+) -> Member {
+    let mut shown = Member {
+        addresses: Some(addresses(member.node, &member.addresses)),
+        leader: member.node == leader,
+        joining: !member.voter,
+        // A new leader does not know every member yet; a silent one is known to be down once its lease must be
+        // over.
+        live: member.lease_over.then_some(false),
+        lag_entries: lag(0),
+        shards_owned: shards.get(&member.node).copied().unwrap_or_default(),
+        clock_ahead: member.clock_ahead.map(convert::ahead),
+        copying: member.copying.map(|copying| Copying {
+            sent_bytes: copying.sent,
+            total_bytes: copying.bytes,
+        }),
+        ..Member::default()
+    };
+    if let Some((report, ago)) = &member.report {
+        // A report makes a member live, with or without a lease: if clocks differ too far, no node gets one.
+        shown.live = Some(*ago < LEASE);
+        shown.last_seen = convert::length(*ago);
+        shown.applied_index = report.applied.0;
+        shown.lag_entries = lag(report.applied.0);
+        shown.queue_depth = report.work.depth;
+        shown.format = report.format;
+        shown.drained = report.drained;
+        shown.disk_free_bytes = report.disk.map(|disk| disk.free_bytes);
+        shown.disk_reserve_bytes = report.disk.map(|disk| disk.reserve_bytes);
+        let age = report.work.oldest_due_age;
+        shown.oldest_due_age = convert::length(age).filter(|_| !age.is_zero());
+        // Counted from the last report: the leader never grants a longer lease, and none to a node that is behind.
+        let lease = LEASE.saturating_sub(*ago);
+        let holds = !member.lease_over && !report.behind && !lease.is_zero();
+        shown.lease_remaining = convert::length(lease).filter(|_| holds);
+    }
+    shown
+}
+
+/// Returns the members as this node knows them without a leader.
+fn alone(here: &Replication, shards: &BTreeMap<NodeId, u32>) -> Vec<Member> {
+    here.members
+        .iter()
+        .map(|(node, known)| {
+            let this = *node == here.node;
+            Member {
+                addresses: Some(addresses(*node, known)),
+                applied_index: if this { here.applied.0 } else { 0 },
+                lag_entries: if this {
+                    here.committed.0.saturating_sub(here.applied.0)
+                } else {
+                    0
+                },
+                shards_owned: shards.get(node).copied().unwrap_or_default(),
+                ..Member::default()
+            }
+        })
+        .collect()
+}
+
+fn addresses(node: NodeId, addresses: &NodeAddresses) -> MemberAddresses {
+    MemberAddresses {
+        node: node.0,
+        peer: addresses.peer.clone(),
+        client: addresses.client.clone(),
+        http: addresses.http.clone(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_core_that_stopped_meanwhile_is_not_said_to_have_formed_nothing() {
+        let error = not_formed(InitError::Stopped("the disk is full".to_owned()));
+
+        assert!(matches!(error, ApiError::Unknown { .. }), "{error:?}");
+    }
+}

@@ -1,0 +1,164 @@
+//! Parses members in requests: checks numbers and addresses field by field.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv6Addr;
+
+use pushrail_api::v1::MemberAddresses;
+use pushrail_model::ids::NodeId;
+use pushrail_raft::types::NodeAddresses;
+
+use crate::operations::error::{ApiError, FieldError};
+
+/// Largest number of members.
+pub(in crate::grpc) const MEMBERS_MAX: usize = 7;
+
+/// Checks the members of a new cluster; `node`, which got the request, must be one of them.
+pub(super) fn members(
+    asked: &[MemberAddresses],
+    node: NodeId,
+) -> Result<BTreeMap<NodeId, NodeAddresses>, ApiError> {
+    let (members, mut errors) = parse_members(asked);
+    if asked.is_empty() || asked.len() > MEMBERS_MAX {
+        let why = format!("{} members; 1 to {MEMBERS_MAX}", asked.len());
+        errors.push(FieldError::new("members", why));
+    }
+    if !members.contains_key(&node) {
+        errors.push(FieldError::new(
+            "members",
+            format!("node {node}, which was asked, is not among them"),
+        ));
+    }
+    if errors.is_empty() {
+        Ok(members)
+    } else {
+        Err(ApiError::Invalid(errors))
+    }
+}
+
+/// Returns the members and the errors in their numbers and addresses.
+fn parse_members(asked: &[MemberAddresses]) -> (BTreeMap<NodeId, NodeAddresses>, Vec<FieldError>) {
+    let mut errors = Vec::new();
+    let mut seen = BTreeSet::new();
+    let mut members = BTreeMap::new();
+    for (at, member) in asked.iter().enumerate() {
+        let field = |name: &str| format!("members[{at}].{name}");
+        if member.node == 0 {
+            errors.push(FieldError::new(&field("node"), "more than 0"));
+        }
+        for (name, address) in [
+            ("peer", &member.peer),
+            ("client", &member.client),
+            ("http", &member.http),
+        ] {
+            if !is_address(address) {
+                let why = format!("`{address}`; host:port, such as 10.0.0.1:7400");
+                errors.push(FieldError::new(&field(name), why));
+            } else if !seen.insert(address) {
+                errors.push(FieldError::new(
+                    &field(name),
+                    format!("{address} stands there twice"),
+                ));
+            }
+        }
+        let addresses = NodeAddresses {
+            peer: member.peer.clone(),
+            client: member.client.clone(),
+            http: member.http.clone(),
+        };
+        if members.insert(NodeId(member.node), addresses).is_some() {
+            errors.push(FieldError::new(
+                &field("node"),
+                format!("{} stands there twice", member.node),
+            ));
+        }
+    }
+    (members, errors)
+}
+
+/// Checks a member to add or to move.
+pub(crate) fn member(
+    name: &str,
+    asked: Option<MemberAddresses>,
+) -> Result<(NodeId, NodeAddresses), ApiError> {
+    let asked = asked.ok_or_else(|| ApiError::invalid(name, "a node and its addresses"))?;
+    let node = NodeId(asked.node);
+    let (mut found, mut errors) = parse_members(&[asked]);
+    for one in &mut errors {
+        one.field = one.field.replace("members[0]", name);
+    }
+    match found.remove(&node) {
+        Some(addresses) if errors.is_empty() => Ok((node, addresses)),
+        Some(_) | None => Err(ApiError::Invalid(errors)),
+    }
+}
+
+fn is_address(text: &str) -> bool {
+    text.rsplit_once(':')
+        .is_some_and(|(host, port)| is_host(host) && port.parse::<u16>().is_ok_and(|port| port > 0))
+}
+
+/// Whether a text is a host name or an address, with IPv6 in brackets; no scheme, no path.
+fn is_host(text: &str) -> bool {
+    let bare = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
+    match bare {
+        Some(address) => address.parse::<Ipv6Addr>().is_ok(),
+        None => {
+            let known = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '.' | '-' | '_');
+            !text.is_empty() && text.chars().all(known)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn member(node: u64, port: u16) -> MemberAddresses {
+        let at = |port| format!("127.0.0.1:{port}");
+        MemberAddresses {
+            node,
+            peer: at(port),
+            client: at(port + 1),
+            http: at(port + 2),
+        }
+    }
+
+    fn fields(asked: &[MemberAddresses]) -> Vec<String> {
+        match members(asked, NodeId(1)) {
+            Err(ApiError::Invalid(errors)) => errors.into_iter().map(|one| one.field).collect(),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    #[test]
+    fn members_are_distinct_and_reachable_and_hold_the_node_that_is_asked() {
+        assert_eq!(
+            members(&[member(1, 10), member(2, 20)], NodeId(1)).unwrap().len(),
+            2
+        );
+        assert_eq!(fields(&[]), ["members", "members"]);
+        assert_eq!(fields(&[member(2, 20)]), ["members"]);
+        assert_eq!(fields(&[member(1, 10), member(1, 20)]), ["members[1].node"]);
+        assert_eq!(fields(&[member(1, 10), member(2, 12)]), ["members[1].peer"]);
+        for errors in [
+            "localhost",
+            "http://a:1",
+            "a b:1",
+            "::1:7400",
+            ":7400",
+            "a:0",
+            "[a]:1",
+        ] {
+            let nowhere = MemberAddresses {
+                client: errors.to_owned(),
+                ..member(1, 10)
+            };
+            assert_eq!(fields(&[nowhere]), ["members[0].client"], "{errors}");
+        }
+        let six = MemberAddresses {
+            client: "[::1]:7400".to_owned(),
+            ..member(1, 10)
+        };
+        assert!(members(&[six], NodeId(1)).is_ok());
+    }
+}

@@ -1,0 +1,386 @@
+//! `pushrail.v1.DeadLetters`: lists, replays and discards dead letters. `details` describes single ones and counts
+//! causes; `jobs` has the jobs.
+
+pub(super) mod count;
+mod details;
+pub(super) mod jobs;
+
+use pushrail_api::v1::dead_letters_server;
+use pushrail_api::v1::replay_result::Outcome;
+use pushrail_api::v1::{
+    CancelDeadLetterJobRequest, CancelDeadLetterJobResponse, CountDeadLettersRequest,
+    CountDeadLettersResponse, DiscardDeadLettersRequest, DiscardDeadLettersResponse, DiscardResult,
+    GetDeadLetterJobRequest, GetDeadLetterJobResponse, GetDeadLetterRequest, GetDeadLetterResponse,
+    ListDeadLetterCausesRequest, ListDeadLetterCausesResponse, ListDeadLetterJobsRequest,
+    ListDeadLetterJobsResponse, ListDeadLettersRequest, ListDeadLettersResponse, PauseDeadLetterJobRequest,
+    PauseDeadLetterJobResponse, ReplayDeadLettersRequest, ReplayDeadLettersResponse, ReplayResult,
+    ResumeDeadLetterJobRequest, ResumeDeadLetterJobResponse, StartDeadLetterJobRequest,
+    StartDeadLetterJobResponse, discard_result,
+};
+use pushrail_machine::command::StartReplay;
+use pushrail_machine::query::{config, dead_letters};
+use pushrail_machine::store::{Read, StoreError};
+use pushrail_model::change::Actor;
+use pushrail_model::ids::{DeliveryId, DestinationId, TenantId};
+use pushrail_model::limits;
+use pushrail_model::replay::{DiscardAnswer, ReplayAnswer, ReplayOf};
+use pushrail_model::shard::Partition;
+use pushrail_model::tenant::Tenant;
+use tokio::time::Instant;
+use tonic::{Request, Response, Status};
+
+use crate::convert;
+use crate::grpc::deadline::call_deadline;
+use crate::grpc::page::{PageRequest, read_page};
+use crate::grpc::{caller, filter, service};
+use crate::operations::error::{ApiError, FieldError, ObjectType};
+use crate::operations::parse;
+use crate::operations::settings::validator::Validator;
+use crate::operations::status;
+
+/// Approximate bytes of a dead letter in an answer, with a long detail.
+const ROW_BYTES: usize = 1536;
+
+service!(
+    /// Lists, replays and discards dead letters.
+    DeadLetters
+);
+
+#[tonic::async_trait]
+impl dead_letters_server::DeadLetters for DeadLetters {
+    async fn list(
+        &self,
+        request: Request<ListDeadLettersRequest>,
+    ) -> Result<Response<ListDeadLettersResponse>, Status> {
+        self.list_page(request.into_inner())
+            .await
+            .map(Response::new)
+            .map_err(status::read)
+    }
+
+    async fn replay(
+        &self,
+        request: Request<ReplayDeadLettersRequest>,
+    ) -> Result<Response<ReplayDeadLettersResponse>, Status> {
+        let deadline = call_deadline(&request);
+        let failed = status::keyed_write(&request.get_ref().request_id);
+        let actor = caller::actor(&self.operations, &request).map_err(failed)?;
+        self.replay_chosen(request.into_inner(), actor, deadline)
+            .await
+            .map(Response::new)
+            .map_err(failed)
+    }
+
+    async fn list_causes(
+        &self,
+        request: Request<ListDeadLetterCausesRequest>,
+    ) -> Result<Response<ListDeadLetterCausesResponse>, Status> {
+        details::causes(&self.operations, request.into_inner())
+            .await
+            .map(Response::new)
+            .map_err(status::read)
+    }
+
+    async fn count(
+        &self,
+        request: Request<CountDeadLettersRequest>,
+    ) -> Result<Response<CountDeadLettersResponse>, Status> {
+        count::count(&self.operations, request.into_inner())
+            .await
+            .map(Response::new)
+            .map_err(status::read)
+    }
+
+    async fn get(
+        &self,
+        request: Request<GetDeadLetterRequest>,
+    ) -> Result<Response<GetDeadLetterResponse>, Status> {
+        details::get(&self.operations, request.into_inner())
+            .await
+            .map(Response::new)
+            .map_err(status::read)
+    }
+
+    async fn discard(
+        &self,
+        request: Request<DiscardDeadLettersRequest>,
+    ) -> Result<Response<DiscardDeadLettersResponse>, Status> {
+        let deadline = call_deadline(&request);
+        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
+        self.discard_chosen(request.into_inner(), actor, deadline)
+            .await
+            .map(Response::new)
+            .map_err(status::write)
+    }
+
+    async fn start_job(
+        &self,
+        request: Request<StartDeadLetterJobRequest>,
+    ) -> Result<Response<StartDeadLetterJobResponse>, Status> {
+        let deadline = call_deadline(&request);
+        let failed = status::keyed_write(&request.get_ref().request_id);
+        let actor = caller::actor(&self.operations, &request).map_err(failed)?;
+        jobs::start(&self.operations, request.into_inner(), actor, deadline)
+            .await
+            .map(Response::new)
+            .map_err(failed)
+    }
+
+    async fn get_job(
+        &self,
+        request: Request<GetDeadLetterJobRequest>,
+    ) -> Result<Response<GetDeadLetterJobResponse>, Status> {
+        jobs::get(&self.operations, request.into_inner())
+            .await
+            .map(Response::new)
+            .map_err(status::read)
+    }
+
+    async fn list_jobs(
+        &self,
+        request: Request<ListDeadLetterJobsRequest>,
+    ) -> Result<Response<ListDeadLetterJobsResponse>, Status> {
+        jobs::list(&self.operations, request.into_inner())
+            .await
+            .map(Response::new)
+            .map_err(status::read)
+    }
+
+    async fn cancel_job(
+        &self,
+        request: Request<CancelDeadLetterJobRequest>,
+    ) -> Result<Response<CancelDeadLetterJobResponse>, Status> {
+        let deadline = call_deadline(&request);
+        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
+        jobs::cancel(&self.operations, request.into_inner(), actor, deadline)
+            .await
+            .map(Response::new)
+            .map_err(status::write)
+    }
+
+    async fn pause_job(
+        &self,
+        request: Request<PauseDeadLetterJobRequest>,
+    ) -> Result<Response<PauseDeadLetterJobResponse>, Status> {
+        let deadline = call_deadline(&request);
+        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
+        jobs::pause(&self.operations, request.into_inner(), actor, deadline)
+            .await
+            .map(Response::new)
+            .map_err(status::write)
+    }
+
+    async fn resume_job(
+        &self,
+        request: Request<ResumeDeadLetterJobRequest>,
+    ) -> Result<Response<ResumeDeadLetterJobResponse>, Status> {
+        let deadline = call_deadline(&request);
+        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
+        jobs::resume(&self.operations, request.into_inner(), actor, deadline)
+            .await
+            .map(Response::new)
+            .map_err(status::write)
+    }
+}
+
+impl DeadLetters {
+    async fn list_page(&self, request: ListDeadLettersRequest) -> Result<ListDeadLettersResponse, ApiError> {
+        let tenant: TenantId = parse::id("tenant", &request.tenant)?;
+        let destination: Option<DestinationId> = filter::named("destination", &request.destination)?;
+        let freshness = parse::freshness(request.consistency.as_ref())?;
+        let direction = filter::direction(request.order)?;
+        let (since, until) = filter::span(request.since.as_ref(), request.until.as_ref());
+        let filter = dead_letters::Filter {
+            destination: None,
+            cause: filter::cause(request.cause)?,
+            status: filter::status(request.status)?,
+            event_type: filter::event_type(&request.event_type)?,
+            since,
+            until,
+        };
+        let page_request = page_request(&request)?;
+        let (rows, after) = (page_request.rows, page_request.after.clone());
+        let query = move |view: &dyn Read, tenant: &Tenant| {
+            let mut filter = filter.clone();
+            if let Some(id) = &destination {
+                let Some(destination) = config::destination(view, tenant, id)? else {
+                    return Ok(None);
+                };
+                filter.destination = Some(destination.number);
+            }
+            let of = (Partition::of(&tenant.id), tenant.number);
+            let page = read_page(
+                rows,
+                after.as_deref(),
+                |_| ROW_BYTES,
+                |from, budget| dead_letters::list(view, of, &filter, direction, from, budget),
+            )?;
+            let messages = page.rows.iter().map(|letter| details::letter(view, letter));
+            Ok(Some((
+                messages.collect::<Result<Vec<_>, StoreError>>()?,
+                page.next,
+            )))
+        };
+        let answered = self.operations.query_tenant(freshness, &tenant, query).await?;
+        let (dead_letters, next) = answered.value.ok_or(ApiError::NotFound {
+            object_type: ObjectType::Destination,
+            id: request.destination,
+        })?;
+        Ok(ListDeadLettersResponse {
+            dead_letters,
+            next_page_token: page_request.next(next.as_deref()),
+            applied: answered.token.to_string(),
+            age: answered.age.and_then(convert::length),
+        })
+    }
+
+    async fn replay_chosen(
+        &self,
+        request: ReplayDeadLettersRequest,
+        actor: Actor,
+        deadline: Instant,
+    ) -> Result<ReplayDeadLettersResponse, ApiError> {
+        let mut validator = Validator::default();
+        let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
+        let request_id = validator.request_id(request.request_id);
+        let ids = deliveries(&request.deliveries).map_err(|errors| {
+            errors
+                .into_iter()
+                .for_each(|one| validator.reject(&one.field, one.why));
+        });
+        let (tenant, ids) = validator.finish(tenant.zip(ids.ok()))?;
+        let deliveries = self.operations.delivery_keys(&tenant, ids, deadline).await?;
+
+        let content_hash = convert::content_hash(&ReplayDeadLettersRequest {
+            deliveries: request.deliveries.clone(),
+            retransform: request.retransform,
+            ..ReplayDeadLettersRequest::default()
+        });
+        let replay = StartReplay {
+            tenant,
+            request_id,
+            deliveries,
+            content_hash,
+            actor: Some(actor),
+            by_destination: true,
+            of: ReplayOf::DeadLetters,
+            retransform: request.retransform,
+            working_key: None,
+        };
+        let (answers, token) = self.operations.start_replay(replay, deadline).await?;
+        let results = request
+            .deliveries
+            .into_iter()
+            .zip(answers)
+            .map(|(delivery, answer)| {
+                let outcome = match answer {
+                    ReplayAnswer::Started => Outcome::Started,
+                    ReplayAnswer::Unknown => Outcome::Unknown,
+                    // The others answer replays of more than dead letters.
+                    ReplayAnswer::NotDead
+                    | ReplayAnswer::Underway
+                    | ReplayAnswer::NotWaiting
+                    | ReplayAnswer::Discarded
+                    | ReplayAnswer::DestinationRemoved
+                    | ReplayAnswer::PayloadGone
+                    | ReplayAnswer::KeyNeeded
+                    | ReplayAnswer::Cancelled => Outcome::NotDead,
+                };
+                ReplayResult {
+                    delivery,
+                    outcome: i32::from(outcome),
+                }
+            })
+            .collect();
+        Ok(ReplayDeadLettersResponse {
+            results,
+            token: token.to_string(),
+        })
+    }
+
+    async fn discard_chosen(
+        &self,
+        request: DiscardDeadLettersRequest,
+        actor: Actor,
+        deadline: Instant,
+    ) -> Result<DiscardDeadLettersResponse, ApiError> {
+        let mut validator = Validator::default();
+        let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
+        let request_id = validator.request_id(request.request_id);
+        let ids = deliveries(&request.deliveries).map_err(|errors| {
+            errors
+                .into_iter()
+                .for_each(|one| validator.reject(&one.field, one.why));
+        });
+        let (tenant, ids) = validator.finish(tenant.zip(ids.ok()))?;
+        let keys = self.operations.delivery_keys(&tenant, ids, deadline).await?;
+
+        let discarded = self.operations.discard(tenant, keys, request_id, actor, deadline);
+        let (answers, token) = discarded.await?;
+        let results = request.deliveries.into_iter().zip(answers);
+        let results = results.map(|(delivery, answer)| {
+            let outcome = match answer {
+                DiscardAnswer::Discarded => discard_result::Outcome::Discarded,
+                DiscardAnswer::NotDead => discard_result::Outcome::NotDead,
+                DiscardAnswer::Unknown => discard_result::Outcome::Unknown,
+            };
+            DiscardResult {
+                delivery,
+                outcome: i32::from(outcome),
+            }
+        });
+        Ok(DiscardDeadLettersResponse {
+            results: results.collect(),
+            token: token.to_string(),
+        })
+    }
+}
+
+fn page_request(request: &ListDeadLettersRequest) -> Result<PageRequest, ApiError> {
+    let filter = ListDeadLettersRequest {
+        page_size: 0,
+        page_token: String::new(),
+        order: filter::order(request.order),
+        consistency: None,
+        ..request.clone()
+    };
+    PageRequest::of(request.page_size, &request.page_token, "dead letters", &filter)
+}
+
+/// Parses the ids of chosen deliveries.
+pub(super) fn deliveries(texts: &[String]) -> Result<Vec<DeliveryId>, Vec<FieldError>> {
+    let max = limits::COMMAND_REPLAYS_MAX;
+    if texts.is_empty() || texts.len() > max {
+        return Err(vec![FieldError::new(
+            "deliveries",
+            format!("{} deliveries; 1 to {max}", texts.len()),
+        )]);
+    }
+    let mut ids = Vec::with_capacity(texts.len());
+    let mut errors = Vec::new();
+    for (at, text) in texts.iter().enumerate() {
+        match text.parse() {
+            Ok(id) => ids.push(id),
+            Err(invalid) => errors.push(FieldError::id(&format!("deliveries[{at}]"), &invalid)),
+        }
+    }
+    if errors.is_empty() { Ok(ids) } else { Err(errors) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_wrong_delivery_is_named_by_its_place() {
+        let errors = deliveries(&["x".to_owned(), "dlv_1".to_owned()]).unwrap_err();
+
+        let fields: Vec<&str> = errors.iter().map(|one| one.field.as_str()).collect();
+        assert_eq!(fields, ["deliveries[0]", "deliveries[1]"]);
+        assert_eq!(deliveries(&[]).unwrap_err()[0].field, "deliveries");
+        assert_eq!(
+            deliveries(&vec!["x".to_owned(); 257]).unwrap_err()[0].field,
+            "deliveries"
+        );
+    }
+}

@@ -1,0 +1,191 @@
+//! Explains single dead letters and counts them by cause.
+
+use std::collections::HashMap;
+
+use pushrail_api::v1::{
+    DeadLetter, DeadLetterCause, GetDeadLetterRequest, GetDeadLetterResponse, ListDeadLetterCausesRequest,
+    ListDeadLetterCausesResponse,
+};
+use pushrail_machine::query::event::ExplainedDelivery;
+use pushrail_machine::query::{attempts, config, dead_letters, delivery, event};
+use pushrail_machine::store::{Read, StoreError};
+use pushrail_model::dead_letter;
+use pushrail_model::ids::{DeliveryId, DestinationId, DestinationNo, EventId, TenantId, TenantNo};
+use pushrail_model::limits;
+use pushrail_model::shard::Partition;
+use pushrail_model::tenant::Tenant;
+
+use crate::convert;
+use crate::grpc::events::{destination_context, explain};
+use crate::grpc::filter;
+use crate::grpc::page::PageRequest;
+use crate::operations::Operations;
+use crate::operations::error::{ApiError, ObjectType};
+use crate::operations::parse;
+
+/// Attempts shown for one dead letter: all that a delivery remembers.
+const ATTEMPTS_MAX: usize = limits::ATTEMPT_MARKS_MAX;
+
+/// Explains one dead letter.
+pub(in crate::grpc) async fn get(
+    operations: &Operations,
+    request: GetDeadLetterRequest,
+) -> Result<GetDeadLetterResponse, ApiError> {
+    let tenant: TenantId = parse::id("tenant", &request.tenant)?;
+    let id: DeliveryId = parse::id("delivery", &request.delivery)?;
+    let freshness = parse::freshness(request.consistency.as_ref())?;
+    let query = move |view: &dyn Read, tenant: &Tenant| details(view, tenant, id);
+    let answered = operations.query_tenant(freshness, &tenant, query).await?;
+    let mut details = answered.value.ok_or(ApiError::NotFound {
+        object_type: ObjectType::DeadLetter,
+        id: request.delivery,
+    })?;
+    details.applied = answered.token.to_string();
+    details.age = answered.age.and_then(convert::length);
+    Ok(details)
+}
+
+/// Counts dead letters by cause.
+pub(in crate::grpc) async fn causes(
+    operations: &Operations,
+    request: ListDeadLetterCausesRequest,
+) -> Result<ListDeadLetterCausesResponse, ApiError> {
+    let tenant: TenantId = parse::id("tenant", &request.tenant)?;
+    let destination: Option<DestinationId> = filter::named("destination", &request.destination)?;
+    let freshness = parse::freshness(request.consistency.as_ref())?;
+    let parts = ["causes", &request.tenant, &request.destination];
+    let page_request = PageRequest::read(request.page_size, &request.page_token, &parts)?;
+    let (rows, after) = (page_request.rows, page_request.after.clone());
+    let query = move |view: &dyn Read, tenant: &Tenant| {
+        let number = match &destination {
+            Some(id) => match config::destination(view, tenant, id)? {
+                Some(destination) => Some(destination.number),
+                None => return Ok(None),
+            },
+            None => None,
+        };
+        let of = (Partition::of(&tenant.id), tenant.number);
+        let page = dead_letters::causes(view, of, number, after.as_deref(), rows)?;
+        let counting = dead_letters::counted_to(view)?.is_some();
+        Ok(Some((with_names(view, of, &page.rows)?, page.next, counting)))
+    };
+    let answered = operations.query_tenant(freshness, &tenant, query).await?;
+    let (causes, next, counting) = answered.value.ok_or(ApiError::NotFound {
+        object_type: ObjectType::Destination,
+        id: request.destination,
+    })?;
+    Ok(ListDeadLetterCausesResponse {
+        causes,
+        counting,
+        next_page_token: page_request.next(next.as_deref()),
+        applied: answered.token.to_string(),
+        age: answered.age.and_then(convert::length),
+    })
+}
+
+fn details(
+    view: &dyn Read,
+    tenant: &Tenant,
+    id: DeliveryId,
+) -> Result<Option<GetDeadLetterResponse>, StoreError> {
+    if id.event.partition != Partition::of(&tenant.id) {
+        return Ok(None);
+    }
+    let Some(key) = delivery::key(view, tenant.number, id)? else {
+        return Ok(None);
+    };
+    let parts = (
+        dead_letters::letter(view, &key)?,
+        delivery::delivery(view, &key)?,
+        event::event(view, tenant.number, id.event)?,
+        config::destination_by_number(view, key.partition, key.tenant, key.destination)?,
+    );
+    let (Some(letter), Some(delivery), Some(event), Some(destination)) = parts else {
+        return Ok(None);
+    };
+    let context = destination_context(view, tenant, &destination)?;
+    let explained = ExplainedDelivery {
+        key,
+        attempts: attempts::of_delivery(view, &key, &delivery, ATTEMPTS_MAX)?,
+        behind: None,
+        destination,
+        delivery,
+    };
+    Ok(Some(GetDeadLetterResponse {
+        dead_letter: Some(self::letter(view, &letter)?),
+        event: Some(convert::event(&tenant.id, &event, bytes::Bytes::new())),
+        payload_bytes: event.new.payload.plain_bytes,
+        story: Some(explain::delivery(
+            &tenant.id,
+            id.event,
+            &explained,
+            &context,
+            explained.attempts.len(),
+        )),
+        kept_until: convert::moment(letter.died.plus(tenant.retention.dead_letters())),
+        applied: String::new(),
+        age: None,
+    }))
+}
+
+fn with_names(
+    view: &dyn Read,
+    (partition, tenant): (Partition, TenantNo),
+    groups: &[dead_letters::OfCause],
+) -> Result<Vec<DeadLetterCause>, StoreError> {
+    let mut names: HashMap<DestinationNo, String> = HashMap::new();
+    let mut causes = Vec::with_capacity(groups.len());
+    for group in groups {
+        if let std::collections::hash_map::Entry::Vacant(vacant) = names.entry(group.destination) {
+            let with_names = config::destination_by_number(view, partition, tenant, group.destination)?;
+            vacant.insert(
+                with_names
+                    .map(|with_names| with_names.id.to_string())
+                    .unwrap_or_default(),
+            );
+        }
+        causes.push(DeadLetterCause {
+            destination: names.get(&group.destination).cloned().unwrap_or_default(),
+            cause: i32::from(convert::cause(group.cause)),
+            dead: group.dead,
+        });
+    }
+    Ok(causes)
+}
+
+/// Converts a dead letter to a message with public ids.
+pub(in crate::grpc) fn letter(
+    view: &dyn Read,
+    letter: &dead_letter::DeadLetter,
+) -> Result<DeadLetter, StoreError> {
+    let key = letter.delivery;
+    let event_id = EventId {
+        partition: key.partition,
+        seq: key.seq,
+    };
+    let id = DeliveryId {
+        event: event_id,
+        place: letter.place,
+    };
+    let event_type = match &letter.event_type {
+        Some(details) => Some(details.clone()),
+        // Old dead letters do not record the type.
+        None => event::event(view, key.tenant, event_id)?.map(|event| event.new.event_type),
+    };
+    let destination = config::destination_by_number(view, key.partition, key.tenant, key.destination)?;
+    Ok(DeadLetter {
+        delivery: id.to_string(),
+        event: event_id.to_string(),
+        event_type: event_type.map(|details| details.to_string()).unwrap_or_default(),
+        destination: destination
+            .map(|destination| destination.id.to_string())
+            .unwrap_or_default(),
+        died: convert::moment(letter.died),
+        run: letter.run.0,
+        reason: i32::from(convert::death(letter.reason)),
+        cause: i32::from(convert::cause(letter.cause)),
+        status: letter.status.map(u32::from),
+        detail: letter.detail.clone(),
+        attempts_made: letter.attempts_made,
+    })
+}

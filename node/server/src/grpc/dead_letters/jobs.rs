@@ -1,0 +1,255 @@
+//! Jobs that replay, retry or discard many deliveries.
+
+use pushrail_api::v1::{
+    self, CancelDeadLetterJobRequest, CancelDeadLetterJobResponse, DeadLetterJob, DeadLetterJobKind,
+    DeadLetterJobState, GetDeadLetterJobRequest, GetDeadLetterJobResponse, ListDeadLetterJobsRequest,
+    ListDeadLetterJobsResponse, PauseDeadLetterJobRequest, PauseDeadLetterJobResponse,
+    ResumeDeadLetterJobRequest, ResumeDeadLetterJobResponse, StartDeadLetterJobRequest,
+    StartDeadLetterJobResponse,
+};
+use pushrail_machine::command::{CancelJob, SetJobState, StartJob, WantedState};
+use pushrail_machine::query::jobs;
+use pushrail_machine::store::{Read, StoreError};
+use pushrail_model::change::Actor;
+use pushrail_model::ids::{DestinationId, JobId, TenantId};
+use pushrail_model::job::{JobKind, JobState};
+use pushrail_model::limits;
+use pushrail_model::shard::Partition;
+use pushrail_model::tenant::Tenant;
+use pushrail_model::time::Timestamp;
+use tokio::time::Instant;
+
+use crate::convert;
+use crate::grpc::filter;
+use crate::operations::Operations;
+use crate::operations::dead_letters::NamedJob;
+use crate::operations::error::{ApiError, ObjectType};
+use crate::operations::parse;
+use crate::operations::settings::validator::Validator;
+
+/// Starts a job.
+pub(in crate::grpc) async fn start(
+    operations: &Operations,
+    request: StartDeadLetterJobRequest,
+    actor: Actor,
+    deadline: Instant,
+) -> Result<StartDeadLetterJobResponse, ApiError> {
+    let mut validator = Validator::default();
+    let request_id = validator.request_id(request.request_id.clone());
+    let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
+    let destination: Option<DestinationId> = validator.id("destination", &request.destination);
+    let kind = match request.kind() {
+        DeadLetterJobKind::Replay => Some(JobKind::Replay),
+        DeadLetterJobKind::Discard => Some(JobKind::Discard),
+        DeadLetterJobKind::Retry | DeadLetterJobKind::Unspecified => {
+            validator.reject("kind", "replay or discard is required");
+            None
+        }
+    };
+    let rate = rate_limit(&mut validator, request.rate_limit);
+    let cause = filter::cause(request.cause);
+    let ((tenant, destination), kind) = validator.finish(tenant.zip(destination).zip(kind))?;
+    if request.retransform && kind != JobKind::Replay {
+        return Err(ApiError::invalid("retransform", "only a replay runs a transform"));
+    }
+    let wish = StartJob {
+        tenant: tenant.clone(),
+        kind,
+        destination: Some(destination),
+        cause: cause?,
+        former_actor: String::new(),
+        request_id,
+        actor: Some(actor),
+        window: None,
+        rate,
+        total: None,
+        retransform: request.retransform,
+    };
+    let (job, token) = operations.start_job(wish, deadline).await?;
+    Ok(StartDeadLetterJobResponse {
+        job: Some(message(&tenant, &job)),
+        token: token.to_string(),
+    })
+}
+
+/// Returns a job.
+pub(in crate::grpc) async fn get(
+    operations: &Operations,
+    request: GetDeadLetterJobRequest,
+) -> Result<GetDeadLetterJobResponse, ApiError> {
+    let tenant: TenantId = parse::id("tenant", &request.tenant)?;
+    let JobId(number) = parse::id("job", &request.job)?;
+    let freshness = parse::freshness(request.consistency.as_ref())?;
+    let query = move |view: &dyn Read, tenant: &Tenant| {
+        let job = jobs::job(view, Partition::of(&tenant.id), tenant.number, number)?;
+        job.map(|job| NamedJob::of(view, tenant, job)).transpose()
+    };
+    let answered = operations.query_tenant(freshness, &tenant, query).await?;
+    let job = answered.value.ok_or(ApiError::NotFound {
+        object_type: ObjectType::Job,
+        id: request.job,
+    })?;
+    Ok(GetDeadLetterJobResponse {
+        job: Some(message(&tenant, &job)),
+        applied: answered.token.to_string(),
+        age: answered.age.and_then(convert::length),
+    })
+}
+
+/// Lists a tenant's jobs.
+pub(in crate::grpc) async fn list(
+    operations: &Operations,
+    request: ListDeadLetterJobsRequest,
+) -> Result<ListDeadLetterJobsResponse, ApiError> {
+    let tenant: TenantId = parse::id("tenant", &request.tenant)?;
+    let freshness = parse::freshness(request.consistency.as_ref())?;
+    let query = |view: &dyn Read, tenant: &Tenant| {
+        let jobs = jobs::list(view, Partition::of(&tenant.id), tenant.number)?;
+        let named = jobs.into_iter().map(|job| NamedJob::of(view, tenant, job));
+        named.collect::<Result<Vec<_>, StoreError>>()
+    };
+    let answered = operations.query_tenant(freshness, &tenant, query).await?;
+    Ok(ListDeadLetterJobsResponse {
+        jobs: answered.value.iter().map(|job| message(&tenant, job)).collect(),
+        applied: answered.token.to_string(),
+        age: answered.age.and_then(convert::length),
+    })
+}
+
+/// Cancels a job.
+pub(in crate::grpc) async fn cancel(
+    operations: &Operations,
+    request: CancelDeadLetterJobRequest,
+    actor: Actor,
+    deadline: Instant,
+) -> Result<CancelDeadLetterJobResponse, ApiError> {
+    let mut validator = Validator::default();
+    let request_id = validator.request_id(request.request_id);
+    let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
+    let job: Option<JobId> = validator.id("job", &request.job);
+    let (tenant, JobId(number)) = validator.finish(tenant.zip(job))?;
+    let wish = CancelJob {
+        tenant: tenant.clone(),
+        job: number,
+        former_actor: String::new(),
+        request_id,
+        actor: Some(actor),
+    };
+    let (job, token) = operations.cancel_job(wish, deadline).await?;
+    Ok(CancelDeadLetterJobResponse {
+        job: Some(message(&tenant, &job)),
+        token: token.to_string(),
+    })
+}
+
+/// Pauses a job.
+pub(in crate::grpc) async fn pause(
+    operations: &Operations,
+    request: PauseDeadLetterJobRequest,
+    actor: Actor,
+    deadline: Instant,
+) -> Result<PauseDeadLetterJobResponse, ApiError> {
+    let PauseDeadLetterJobRequest {
+        tenant,
+        job,
+        request_id,
+    } = request;
+    let names = [tenant, job, request_id];
+    let (job, token) = set_state(operations, names, WantedState::Paused, actor, deadline).await?;
+    Ok(PauseDeadLetterJobResponse {
+        job: Some(job),
+        token,
+    })
+}
+
+/// Resumes a job.
+pub(in crate::grpc) async fn resume(
+    operations: &Operations,
+    request: ResumeDeadLetterJobRequest,
+    actor: Actor,
+    deadline: Instant,
+) -> Result<ResumeDeadLetterJobResponse, ApiError> {
+    let ResumeDeadLetterJobRequest {
+        tenant,
+        job,
+        request_id,
+    } = request;
+    let names = [tenant, job, request_id];
+    let (job, token) = set_state(operations, names, WantedState::Active, actor, deadline).await?;
+    Ok(ResumeDeadLetterJobResponse {
+        job: Some(job),
+        token,
+    })
+}
+
+async fn set_state(
+    operations: &Operations,
+    [tenant, job, request_id]: [String; 3],
+    wanted: WantedState,
+    actor: Actor,
+    deadline: Instant,
+) -> Result<(DeadLetterJob, String), ApiError> {
+    let mut validator = Validator::default();
+    let request_id = validator.request_id(request_id);
+    let tenant: Option<TenantId> = validator.id("tenant", &tenant);
+    let job: Option<JobId> = validator.id("job", &job);
+    let (tenant, JobId(number)) = validator.finish(tenant.zip(job))?;
+    let wish = SetJobState {
+        tenant: tenant.clone(),
+        job: number,
+        wanted,
+        request_id,
+        actor: Some(actor),
+    };
+    let (job, token) = operations.set_job_state(wish, deadline).await?;
+    Ok((message(&tenant, &job), token.to_string()))
+}
+
+/// Checks the events a second of a job; 0 is no limit of its own.
+pub(in crate::grpc) fn rate_limit(validator: &mut Validator, rate_limit: u32) -> u32 {
+    if rate_limit > limits::JOB_RATE_MAX {
+        let why = format!("{rate_limit} events a second; at most {}", limits::JOB_RATE_MAX);
+        validator.reject("rate_limit", why);
+    }
+    rate_limit
+}
+
+/// Converts a job to a message.
+pub(in crate::grpc) fn message(tenant: &TenantId, named: &NamedJob) -> DeadLetterJob {
+    let job = &named.job;
+    let kind = match job.kind {
+        JobKind::Replay => DeadLetterJobKind::Replay,
+        JobKind::Discard => DeadLetterJobKind::Discard,
+        JobKind::Retry => DeadLetterJobKind::Retry,
+    };
+    let state = match job.state {
+        JobState::Running => DeadLetterJobState::Running,
+        JobState::Done => DeadLetterJobState::Done,
+        JobState::Cancelled => DeadLetterJobState::Cancelled,
+        JobState::Paused => DeadLetterJobState::Paused,
+    };
+    let cause = job.cause.map_or(v1::Cause::Unspecified, convert::cause);
+    DeadLetterJob {
+        job: JobId(job.number).to_string(),
+        tenant: tenant.to_string(),
+        kind: i32::from(kind),
+        destination: named.destination.clone(),
+        cause: i32::from(cause),
+        actor: job.actor.clone(),
+        started: convert::moment(job.started),
+        state: i32::from(state),
+        total: job.total,
+        taken: job.taken,
+        passed: job.passed,
+        ended: job.ended.and_then(convert::moment),
+        ended_by: job.ended_by.clone(),
+        since: job.window.and_then(|window| convert::moment(window.since)),
+        until: job
+            .window
+            .filter(|window| window.until != Timestamp::MAX)
+            .and_then(|window| convert::moment(window.until)),
+        failed_only: job.window.is_some_and(|window| window.failed_only),
+        rate_limit: job.rate,
+        present_destination: named.present_destination.clone(),
+    }
+}

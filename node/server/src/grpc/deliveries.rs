@@ -1,0 +1,219 @@
+//! `pushrail.v1.Deliveries`: lists deliveries and sends them again: chosen ones (`chosen`) or many (`replays`).
+
+pub(super) mod chosen;
+mod replays;
+
+use std::collections::HashMap;
+
+use pushrail_api::v1;
+use pushrail_api::v1::deliveries_server;
+use pushrail_api::v1::{
+    CountReplayRequest, CountReplayResponse, ListDeliveriesRequest, ListDeliveriesResponse,
+    ReplayDeliveriesRequest, ReplayDeliveriesResponse, RetryAllDeliveriesRequest, RetryAllDeliveriesResponse,
+    RetryDeliveriesRequest, RetryDeliveriesResponse,
+};
+use pushrail_machine::query::config;
+use pushrail_machine::query::deliveries::{self, Found, Standing};
+use pushrail_machine::query::page::{Budget, Page};
+use pushrail_machine::store::{Direction, Read, StoreError};
+use pushrail_model::ids::{DeliveryId, DestinationId, DestinationNo, EventId, TenantId};
+use pushrail_model::limits;
+use pushrail_model::shard::Partition;
+use pushrail_model::tenant::Tenant;
+use tonic::{Request, Response, Status};
+
+use crate::convert;
+use crate::grpc::deadline::call_deadline;
+use crate::grpc::page::PageRequest;
+use crate::grpc::{caller, filter, service};
+use crate::operations::error::{ApiError, ObjectType};
+use crate::operations::parse;
+use crate::operations::status;
+
+service!(
+    /// Lists deliveries and sends them again.
+    Deliveries
+);
+
+#[tonic::async_trait]
+impl deliveries_server::Deliveries for Deliveries {
+    async fn list(
+        &self,
+        request: Request<ListDeliveriesRequest>,
+    ) -> Result<Response<ListDeliveriesResponse>, Status> {
+        self.list_page(request.into_inner())
+            .await
+            .map(Response::new)
+            .map_err(status::read)
+    }
+
+    async fn retry(
+        &self,
+        request: Request<RetryDeliveriesRequest>,
+    ) -> Result<Response<RetryDeliveriesResponse>, Status> {
+        let deadline = call_deadline(&request);
+        let failed = status::keyed_write(&request.get_ref().request_id);
+        let actor = caller::actor(&self.operations, &request).map_err(failed)?;
+        chosen::retry(&self.operations, request.into_inner(), actor, deadline)
+            .await
+            .map(Response::new)
+            .map_err(failed)
+    }
+
+    async fn retry_all(
+        &self,
+        request: Request<RetryAllDeliveriesRequest>,
+    ) -> Result<Response<RetryAllDeliveriesResponse>, Status> {
+        let deadline = call_deadline(&request);
+        let failed = status::keyed_write(&request.get_ref().request_id);
+        let actor = caller::actor(&self.operations, &request).map_err(failed)?;
+        replays::retry_all(&self.operations, request.into_inner(), actor, deadline)
+            .await
+            .map(Response::new)
+            .map_err(failed)
+    }
+
+    async fn count_replay(
+        &self,
+        request: Request<CountReplayRequest>,
+    ) -> Result<Response<CountReplayResponse>, Status> {
+        replays::count(&self.operations, request.into_inner())
+            .await
+            .map(Response::new)
+            .map_err(status::read)
+    }
+
+    async fn replay(
+        &self,
+        request: Request<ReplayDeliveriesRequest>,
+    ) -> Result<Response<ReplayDeliveriesResponse>, Status> {
+        let deadline = call_deadline(&request);
+        let failed = status::keyed_write(&request.get_ref().request_id);
+        let actor = caller::actor(&self.operations, &request).map_err(failed)?;
+        replays::start(&self.operations, request.into_inner(), actor, deadline)
+            .await
+            .map(Response::new)
+            .map_err(failed)
+    }
+}
+
+impl Deliveries {
+    async fn list_page(&self, request: ListDeliveriesRequest) -> Result<ListDeliveriesResponse, ApiError> {
+        let tenant: TenantId = parse::id("tenant", &request.tenant)?;
+        let destination: Option<DestinationId> = filter::named("destination", &request.destination)?;
+        let freshness = parse::freshness(request.consistency.as_ref())?;
+        let direction = filter::direction(request.order)?;
+        let (since, until) = filter::span(request.since.as_ref(), request.until.as_ref());
+        let filter = deliveries::Filter {
+            destination: None,
+            state: standing(request.state)?,
+            event_type: filter::event_type(&request.event_type)?,
+            since,
+            until,
+        };
+        let page_request = page_request(&request)?;
+        let (rows, after) = (page_request.rows, page_request.after.clone());
+        let query = move |view: &dyn Read, tenant: &Tenant| {
+            let mut filter = filter.clone();
+            if let Some(id) = &destination {
+                let Some(destination) = config::last_destination(view, tenant, id)? else {
+                    return Ok(None);
+                };
+                filter.destination = Some(destination.number);
+            }
+            let page = page(view, tenant, &filter, direction, rows, after.as_deref())?;
+            messages(view, page).map(Some)
+        };
+        let answered = self.operations.query_tenant(freshness, &tenant, query).await?;
+        let (deliveries, next) = answered.value.ok_or(ApiError::NotFound {
+            object_type: ObjectType::Destination,
+            id: request.destination,
+        })?;
+        Ok(ListDeliveriesResponse {
+            deliveries,
+            next_page_token: page_request.next(next.as_deref()),
+            applied: answered.token.to_string(),
+            age: answered.age.and_then(convert::length),
+        })
+    }
+}
+
+fn page_request(request: &ListDeliveriesRequest) -> Result<PageRequest, ApiError> {
+    let filter = ListDeliveriesRequest {
+        page_size: 0,
+        page_token: String::new(),
+        order: filter::order(request.order),
+        consistency: None,
+        ..request.clone()
+    };
+    PageRequest::of(request.page_size, &request.page_token, "deliveries", &filter)
+}
+
+fn standing(number: i32) -> Result<Option<Standing>, ApiError> {
+    let Ok(state) = v1::DeliveryState::try_from(number) else {
+        return Err(ApiError::invalid("state", format!("{number} is no state")));
+    };
+    Ok(match state {
+        v1::DeliveryState::Unspecified => None,
+        v1::DeliveryState::Scheduled => Some(Standing::Scheduled),
+        v1::DeliveryState::Delivered => Some(Standing::Delivered),
+        v1::DeliveryState::Dead => Some(Standing::Dead),
+        v1::DeliveryState::Expired => Some(Standing::Expired),
+        v1::DeliveryState::Discarded => Some(Standing::Discarded),
+        v1::DeliveryState::Cancelled => Some(Standing::Cancelled),
+    })
+}
+
+/// Reads a page with one query, because each query searches the limits of its time span anew. A thousand deliveries
+/// are far smaller than the largest answer.
+fn page(
+    view: &dyn Read,
+    tenant: &Tenant,
+    filter: &deliveries::Filter,
+    direction: Direction,
+    rows: usize,
+    after: Option<&[u8]>,
+) -> Result<Page<Found>, StoreError> {
+    let of = (Partition::of(&tenant.id), tenant.number);
+    let mut budget = Budget {
+        rows,
+        reads: limits::LIST_READS_MAX,
+    };
+    deliveries::list(view, of, filter, direction, after, &mut budget)
+}
+
+type Messages = (Vec<v1::Delivery>, Option<Vec<u8>>);
+
+/// Converts deliveries to messages with public ids; looks each destination up once.
+fn messages(view: &dyn Read, page: Page<Found>) -> Result<Messages, StoreError> {
+    let mut names: HashMap<DestinationNo, String> = HashMap::new();
+    let mut messages = Vec::with_capacity(page.rows.len());
+    for found in page.rows {
+        let key = found.key;
+        if let std::collections::hash_map::Entry::Vacant(vacant) = names.entry(key.destination) {
+            let named = config::destination_by_number(view, key.partition, key.tenant, key.destination)?;
+            vacant.insert(named.map(|named| named.id.to_string()).unwrap_or_default());
+        }
+        let id = DeliveryId {
+            event: EventId {
+                partition: key.partition,
+                seq: key.seq,
+            },
+            place: found.delivery.place,
+        };
+        let name = names
+            .get(&key.destination)
+            .map(String::as_str)
+            .unwrap_or_default();
+        let mut message = convert::delivery(id, name, &found.delivery);
+        if let Some((event_type, accepted)) = found.event {
+            message.event_type = event_type.to_string();
+            message.accepted = convert::moment(accepted);
+        }
+        messages.push(message);
+    }
+    Ok((messages, page.next))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,281 @@
+//! Sends many deliveries again, by jobs: those of a span of time, which can be counted before, or all of a destination
+//! that wait for a retry.
+
+use pushrail_api::v1::{
+    CountReplayRequest, CountReplayResponse, ReplayDeliveriesRequest, ReplayDeliveriesResponse, ReplayPart,
+    RetryAllDeliveriesRequest, RetryAllDeliveriesResponse,
+};
+use pushrail_machine::command::StartJob;
+use pushrail_machine::query::replays::{self, Part, Wanted};
+use pushrail_machine::query::{self, config};
+use pushrail_machine::store::{Read, StoreError};
+use pushrail_model::change::Actor;
+use pushrail_model::hint::QueueKey;
+use pushrail_model::ids::{DestinationId, DestinationNo, TenantId};
+use pushrail_model::job::{JobKind, JobWindow};
+use pushrail_model::limits;
+use pushrail_model::shard::Partition;
+use pushrail_model::tenant::Tenant;
+use pushrail_model::time::Timestamp;
+use pushrail_raft::view::Freshness;
+use tokio::time::Instant;
+
+use crate::convert;
+use crate::grpc::dead_letters::count::parts;
+use crate::grpc::dead_letters::jobs::{message, rate_limit};
+use crate::grpc::filter;
+use crate::grpc::page::PageRequest;
+use crate::operations::Operations;
+use crate::operations::error::{ApiError, ObjectType};
+use crate::operations::parse;
+use crate::operations::settings::validator::Validator;
+
+/// Counts what a replay would send.
+pub(super) async fn count(
+    operations: &Operations,
+    request: CountReplayRequest,
+) -> Result<CountReplayResponse, ApiError> {
+    let mut validator = Validator::default();
+    let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
+    let now = operations.replica().lease().state_now();
+    let span = span(
+        &mut validator,
+        request.since.as_ref(),
+        request.until.as_ref(),
+        now,
+    );
+    let parts = parts(&mut validator, request.parts);
+    let (tenant, (since, until)) = validator.finish(tenant.zip(span))?;
+    let destination: Option<DestinationId> = filter::named("destination", &request.destination)?;
+    let freshness = parse::freshness(request.consistency.as_ref())?;
+    let page_request = PageRequest::of(
+        0,
+        &request.page_token,
+        "replay",
+        &CountReplayRequest {
+            page_token: String::new(),
+            consistency: None,
+            ..request.clone()
+        },
+    )?;
+    // All calls of one count end at the same time.
+    let (until, after) = match page_request.after.as_deref().map(<[u8]>::split_first_chunk::<8>) {
+        Some(Some((until, after))) => (Timestamp(u64::from_be_bytes(*until)), Some(after.to_vec())),
+        Some(None) => return Err(ApiError::PageToken),
+        None => (until.min(now), None),
+    };
+    let wanted = Wanted {
+        since,
+        until,
+        failed_only: request.failed_only,
+        cancelled_too: request.retransform && !request.failed_only,
+    };
+    let query = move |view: &dyn Read, tenant: &Tenant| {
+        let of = (Partition::of(&tenant.id), tenant.number);
+        let Some(number) = number(view, tenant, destination.as_ref())? else {
+            return Ok(None);
+        };
+        let reads = limits::COUNT_READS_MAX;
+        replays::count(view, of, number, wanted, parts, after.as_deref(), reads).map(Some)
+    };
+    let answered = operations.query_tenant(freshness, &tenant, query).await?;
+    let counted = answered
+        .value
+        .ok_or_else(|| no_destination(&request.destination))?;
+    let next = counted
+        .next
+        .map(|after| [until.0.to_be_bytes().as_slice(), &after].concat());
+    Ok(CountReplayResponse {
+        parts: counted.parts.iter().map(part).collect(),
+        until: convert::moment(until),
+        next_page_token: page_request.next(next.as_deref()),
+        applied: answered.token.to_string(),
+        age: answered.age.and_then(convert::length),
+    })
+}
+
+/// Starts a job that replays a span of time.
+pub(super) async fn start(
+    operations: &Operations,
+    request: ReplayDeliveriesRequest,
+    actor: Actor,
+    deadline: Instant,
+) -> Result<ReplayDeliveriesResponse, ApiError> {
+    let mut validator = Validator::default();
+    let request_id = validator.request_id(request.request_id);
+    let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
+    let now = operations.replica().lease().state_now();
+    let span = span(
+        &mut validator,
+        request.since.as_ref(),
+        request.until.as_ref(),
+        now,
+    );
+    let rate = match rate_limit(&mut validator, request.rate_limit) {
+        0 => limits::REPLAY_RATE_DEFAULT,
+        rate => rate,
+    };
+    let (tenant, (since, until)) = validator.finish(tenant.zip(span))?;
+    let destination: Option<DestinationId> = filter::named("destination", &request.destination)?;
+    let wanted = Wanted {
+        since,
+        until,
+        failed_only: request.failed_only,
+        cancelled_too: request.retransform && !request.failed_only,
+    };
+    let (window, total) = {
+        let destination = destination.clone();
+        let query =
+            move |view: &dyn Read, tenant: &Tenant| window(view, tenant, destination.as_ref(), wanted);
+        // Whatever was acknowledged before this call is part of it.
+        let found = operations.query_tenant_by(Freshness::Linearizable, deadline, &tenant, query);
+        let found = found.await?.value;
+        found.ok_or_else(|| no_destination(&request.destination))?
+    };
+    let wish = StartJob {
+        tenant: tenant.clone(),
+        kind: JobKind::Replay,
+        destination,
+        cause: None,
+        former_actor: String::new(),
+        request_id,
+        actor: Some(actor),
+        window: Some(window),
+        retransform: request.retransform,
+        rate,
+        total,
+    };
+    let (job, token) = operations.start_job(wish, deadline).await?;
+    Ok(ReplayDeliveriesResponse {
+        job: Some(message(&tenant, &job)),
+        token: token.to_string(),
+    })
+}
+
+/// Starts a job that sends all waiting deliveries of a destination.
+pub(super) async fn retry_all(
+    operations: &Operations,
+    request: RetryAllDeliveriesRequest,
+    actor: Actor,
+    deadline: Instant,
+) -> Result<RetryAllDeliveriesResponse, ApiError> {
+    let mut validator = Validator::default();
+    let request_id = validator.request_id(request.request_id);
+    let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
+    let destination: Option<DestinationId> = validator.id("destination", &request.destination);
+    let rate = rate_limit(&mut validator, request.rate_limit);
+    let (tenant, destination) = validator.finish(tenant.zip(destination))?;
+    let total = {
+        let destination = destination.clone();
+        let query = move |view: &dyn Read, tenant: &Tenant| waiting(view, tenant, &destination);
+        let found = operations.query_tenant_by(Freshness::Local, deadline, &tenant, query);
+        found.await?.value
+    };
+    let wish = StartJob {
+        tenant: tenant.clone(),
+        kind: JobKind::Retry,
+        destination: Some(destination),
+        cause: None,
+        former_actor: String::new(),
+        request_id,
+        actor: Some(actor),
+        window: None,
+        rate,
+        total,
+        retransform: false,
+    };
+    let (job, token) = operations.start_job(wish, deadline).await?;
+    Ok(RetryAllDeliveriesResponse {
+        job: Some(message(&tenant, &job)),
+        token: token.to_string(),
+    })
+}
+
+/// Checks a span of time. Without an end it goes up to now.
+fn span(
+    validator: &mut Validator,
+    since: Option<&prost_types::Timestamp>,
+    until: Option<&prost_types::Timestamp>,
+    now: Timestamp,
+) -> Option<(Timestamp, Timestamp)> {
+    let Some(given) = since else {
+        validator.reject("since", "a time is required: from when events are sent again");
+        return None;
+    };
+    let (since, until) = filter::span(Some(given), until);
+    if since >= until {
+        validator.reject("until", "it is not after `since`");
+        return None;
+    }
+    if since >= now {
+        validator.reject("since", "it lies in the future");
+        return None;
+    }
+    Some((since, until))
+}
+
+/// Looks a destination up: `None` if there is none of this id, `Some(None)` if none was asked for.
+#[expect(clippy::option_option, reason = "all destinations are no missing one")]
+fn number(
+    view: &dyn Read,
+    tenant: &Tenant,
+    destination: Option<&DestinationId>,
+) -> Result<Option<Option<DestinationNo>>, StoreError> {
+    let Some(id) = destination else {
+        return Ok(Some(None));
+    };
+    let found = config::destination(view, tenant, id)?;
+    Ok(found.map(|found| Some(found.number)))
+}
+
+fn no_destination(id: &str) -> ApiError {
+    ApiError::NotFound {
+        object_type: ObjectType::Destination,
+        id: id.to_owned(),
+    }
+}
+
+type WindowAndTotal = (JobWindow, Option<u64>);
+
+/// Returns the places of a span of time, and the number of deliveries unless they are too many to count at once.
+fn window(
+    view: &dyn Read,
+    tenant: &Tenant,
+    destination: Option<&DestinationId>,
+    wanted: Wanted,
+) -> Result<Option<WindowAndTotal>, StoreError> {
+    let of = (Partition::of(&tenant.id), tenant.number);
+    let Some(number) = number(view, tenant, destination)? else {
+        return Ok(None);
+    };
+    let window = replays::window(view, of, wanted)?;
+    let counted = replays::count(view, of, number, wanted, 1, None, limits::COUNT_READS_MAX)?;
+    let total = counted.parts.iter().map(|part| part.counts.to_replay).sum();
+    Ok(Some((window, counted.next.is_none().then_some(total))))
+}
+
+/// Counts what waits for a retry; `None` if the destination is unknown here, or too much waits.
+fn waiting(view: &dyn Read, tenant: &Tenant, id: &DestinationId) -> Result<Option<u64>, StoreError> {
+    let Some(destination) = config::destination(view, tenant, id)? else {
+        return Ok(None);
+    };
+    let queue = QueueKey {
+        shard: destination.shard,
+        tenant: tenant.number,
+        destination: destination.number,
+    };
+    replays::waiting(view, queue, query::clock(view)?, limits::COUNT_READS_MAX)
+}
+
+fn part(part: &Part) -> ReplayPart {
+    let counts = part.counts;
+    ReplayPart {
+        start: convert::moment(part.start),
+        to_replay: counts.to_replay,
+        delivered: counts.delivered,
+        dead: counts.dead,
+        expired: counts.expired,
+        scheduled: counts.scheduled,
+        discarded: counts.discarded,
+    }
+}

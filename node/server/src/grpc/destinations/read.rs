@@ -1,0 +1,202 @@
+//! Finds and lists destinations, with counters, owner and health.
+
+use pushrail_api::v1::{
+    Destination, GetDestinationRequest, GetDestinationResponse, ListDestinationsRequest,
+    ListDestinationsResponse,
+};
+use pushrail_machine::query::{assignment, attempts, clock, config, counts, health};
+use pushrail_machine::store::{Read, StoreError};
+use pushrail_model::destination;
+use pushrail_model::ids::{DestinationId, TenantId, TenantNo};
+use pushrail_model::limits;
+use pushrail_model::limits::{FAILING_FOR, FAILURES_MAX};
+use pushrail_model::shard::Partition;
+use pushrail_model::tenant::Tenant;
+use pushrail_model::time::Timestamp;
+use pushrail_raft::view::Answered;
+
+use crate::convert;
+use crate::grpc::destinations::Destinations;
+use crate::grpc::page::{PageRequest, fit_page};
+use crate::operations::error::{ApiError, ObjectType};
+use crate::operations::parse;
+
+/// Destinations that fit, and the place of the last one that was looked at, where there may be more.
+type Found = (Vec<(Vec<u8>, Destination)>, Option<Vec<u8>>);
+
+/// A destination with its tenant's place.
+type OfTenant<'d> = (Partition, TenantNo, &'d destination::Destination);
+
+impl Destinations {
+    pub(super) async fn find(
+        &self,
+        request: GetDestinationRequest,
+    ) -> Result<GetDestinationResponse, ApiError> {
+        let tenant: TenantId = parse::id("tenant", &request.tenant)?;
+        let id: DestinationId = parse::id("destination", &request.destination)?;
+        let freshness = parse::freshness(request.consistency.as_ref())?;
+        let now = self.operations.replica().lease().state_now();
+        let query = move |view: &dyn Read, tenant: &Tenant| match config::destination(view, tenant, &id)? {
+            Some(destination) => {
+                let found = message(view, tenant, &destination, now)?;
+                let of = (Partition::of(&tenant.id), tenant.number);
+                let probing = attempts::only_fails(view, of, destination.number, FAILURES_MAX, FAILING_FOR)?;
+                Ok(Some(Destination { probing, ..found }))
+            }
+            None => Ok(None),
+        };
+        let answered = self.operations.query_tenant(freshness, &tenant, query).await?;
+        let destination = answered.value.ok_or(ApiError::NotFound {
+            object_type: ObjectType::Destination,
+            id: request.destination,
+        })?;
+        Ok(GetDestinationResponse {
+            destination: Some(destination),
+            applied: answered.token.to_string(),
+            age: answered.age.and_then(convert::length),
+        })
+    }
+
+    pub(super) async fn list_page(
+        &self,
+        request: ListDestinationsRequest,
+    ) -> Result<ListDestinationsResponse, ApiError> {
+        let filter = ListDestinationsRequest {
+            page_size: 0,
+            page_token: String::new(),
+            consistency: None,
+            ..request.clone()
+        };
+        let page_request = PageRequest::of(request.page_size, &request.page_token, "destinations", &filter)?;
+        let answered = match request.tenant.as_str() {
+            "" => self.of_all(&request, &filter, &page_request).await?,
+            _ => self.of_tenant(&request, &filter, &page_request).await?,
+        };
+        let (found, end) = answered.value;
+        let (rows, more) = fit_page(found, page_request.rows, |(_, row)| {
+            prost::Message::encoded_len(row)
+        });
+        let last = rows.last().map(|(place, _)| place.clone()).filter(|_| more);
+        Ok(ListDestinationsResponse {
+            next_page_token: page_request.next(last.or(end).as_deref()),
+            destinations: rows.into_iter().map(|(_, row)| row).collect(),
+            applied: answered.token.to_string(),
+            age: answered.age.and_then(convert::length),
+        })
+    }
+
+    async fn of_tenant(
+        &self,
+        request: &ListDestinationsRequest,
+        filter: &ListDestinationsRequest,
+        page_request: &PageRequest,
+    ) -> Result<Answered<Found>, ApiError> {
+        let tenant: TenantId = parse::id("tenant", &request.tenant)?;
+        let freshness = parse::freshness(request.consistency.as_ref())?;
+        let after: Option<DestinationId> = match page_request.after_text()? {
+            Some(text) => Some(text.parse().map_err(|_| ApiError::PageToken)?),
+            None => None,
+        };
+        let (rows, filter) = (page_request.rows, filter.clone());
+        let now = self.operations.replica().lease().state_now();
+        let query = move |view: &dyn Read, tenant: &Tenant| {
+            // If few destinations match, the page ends after this many reads.
+            let reads = limits::LIST_READS_MAX.max(rows + 1);
+            let now = now.max(clock(view)?);
+            let read = config::destinations(view, tenant, after.as_ref(), reads)?;
+            let end = read.last().filter(|_| read.len() == reads);
+            let end = end.map(|last| last.id.as_str().as_bytes().to_vec());
+            let partition = Partition::of(&tenant.id);
+            let read = read.iter().map(|one| (partition, tenant.number, one));
+            let mut found = Vec::new();
+            for (_, _, one) in wanted(view, &filter, read, now)?.into_iter().take(rows + 1) {
+                let row = message(view, tenant, one, now)?;
+                found.push((one.id.as_str().as_bytes().to_vec(), row));
+            }
+            Ok((found, end))
+        };
+        self.operations.query_tenant(freshness, &tenant, query).await
+    }
+
+    async fn of_all(
+        &self,
+        request: &ListDestinationsRequest,
+        filter: &ListDestinationsRequest,
+        page_request: &PageRequest,
+    ) -> Result<Answered<Found>, ApiError> {
+        let freshness = parse::freshness(request.consistency.as_ref())?;
+        let (rows, filter, after) = (page_request.rows, filter.clone(), page_request.after.clone());
+        let now = self.operations.replica().lease().state_now();
+        let query = move |view: &dyn Read| {
+            let reads = limits::LIST_READS_MAX.max(rows + 1);
+            let now = now.max(clock(view)?);
+            let (read, end) = config::all_destinations(view, after.as_deref(), reads)?;
+            let mut found = Vec::new();
+            let mut owner: Option<(Partition, Tenant)> = None;
+            let read = read
+                .iter()
+                .map(|(partition, number, one)| (*partition, *number, one));
+            for (partition, number, one) in wanted(view, &filter, read, now)? {
+                // They stand tenant by tenant.
+                let same = owner
+                    .take()
+                    .filter(|(at, tenant)| (*at, tenant.number) == (partition, number));
+                let tenant = match same {
+                    Some((_, tenant)) => tenant,
+                    None => match config::tenant_by_number(view, partition, number)? {
+                        Some(tenant) => tenant,
+                        None => continue,
+                    },
+                };
+                let row = message(view, &tenant, one, now)?;
+                owner = Some((partition, tenant));
+                found.push((config::place_of(partition, number, one), row));
+                if found.len() > rows {
+                    break;
+                }
+            }
+            Ok((found, end))
+        };
+        self.operations.query(freshness, query).await
+    }
+}
+
+/// Keeps the destinations that the filter asks for. Most are healthy, and cost only their counters if it asks for others.
+fn wanted<'d>(
+    view: &dyn Read,
+    filter: &ListDestinationsRequest,
+    destinations: impl Iterator<Item = OfTenant<'d>>,
+    now: Timestamp,
+) -> Result<Vec<OfTenant<'d>>, StoreError> {
+    let fitting = destinations.filter(|(_, _, one)| convert::destination::fits(filter, one));
+    let fitting: Vec<_> = fitting.collect();
+    if filter.health.is_empty() {
+        return Ok(fitting);
+    }
+    let health = health::of_all(view, &fitting, now)?;
+    let wanted = fitting
+        .into_iter()
+        .zip(health)
+        .filter(|(_, health)| filter.health.contains(&convert::health::status(*health).into()));
+    Ok(wanted.map(|(one, _)| one).collect())
+}
+
+/// Reads what a destination's row does not have. `now` is the lease's time: the state's own stands still without writes.
+pub(super) fn message(
+    view: &dyn Read,
+    tenant: &Tenant,
+    destination: &destination::Destination,
+    now: Timestamp,
+) -> Result<Destination, StoreError> {
+    let partition = Partition::of(&tenant.id);
+    let counts = counts::destination(view, partition, tenant.number, destination.number)?;
+    let owner = assignment::of(view, destination.shard)?.map(|ownership| ownership.owner);
+    let signs = health::signs(view, partition, tenant.number, destination, now.max(clock(view)?))?;
+    Ok(convert::destination::message(
+        &tenant.id,
+        destination,
+        counts,
+        owner,
+        Some(convert::health::message(&signs, &destination.state)),
+    ))
+}

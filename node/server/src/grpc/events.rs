@@ -1,0 +1,205 @@
+//! `pushrail.v1.Events`: lists and reads events, explains their deliveries, and sends them again.
+
+pub(super) mod explain;
+mod list;
+
+use pushrail_api::v1::events_server;
+use pushrail_api::v1::{
+    ExplainEventRequest, ExplainEventResponse, ExpungeEventRequest, ExpungeEventResponse, GetEventRequest,
+    GetEventResponse, ListEventsRequest, ListEventsResponse, ReplayEventRequest, ReplayEventResponse,
+};
+use pushrail_machine::query::{self, assignment, config, counts, event};
+use pushrail_machine::store::{Read, StoreError};
+use pushrail_model::destination::Destination;
+use pushrail_model::ids::{EventId, TenantId};
+use pushrail_model::route::Route;
+use pushrail_model::shard::Partition;
+use pushrail_model::tenant::Tenant;
+use pushrail_model::time::Timestamp;
+use tonic::{Request, Response, Status};
+
+use crate::convert;
+use crate::grpc::deliveries::chosen;
+use crate::grpc::events::explain::{DestinationContext, ExplainInput};
+use crate::grpc::{caller, deadline, service};
+use crate::operations::error::{ApiError, ObjectType};
+use crate::operations::parse;
+use crate::operations::status;
+
+service!(
+    /// Lists, reads, explains and replays events.
+    Events
+);
+
+#[tonic::async_trait]
+impl events_server::Events for Events {
+    async fn list(
+        &self,
+        request: Request<ListEventsRequest>,
+    ) -> Result<Response<ListEventsResponse>, Status> {
+        let wait = list::wait(request.get_ref()).map_err(status::read)?;
+        let until = deadline::deadline(&request, wait);
+        list::list(&self.operations, request.get_ref(), until)
+            .await
+            .map(Response::new)
+            .map_err(status::read)
+    }
+
+    async fn expunge(
+        &self,
+        request: Request<ExpungeEventRequest>,
+    ) -> Result<Response<ExpungeEventResponse>, Status> {
+        let deadline = deadline::call_deadline(&request);
+        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
+        self.operations
+            .expunge_event(request.into_inner(), actor, deadline)
+            .await
+            .map(Response::new)
+            .map_err(status::write)
+    }
+
+    async fn get(&self, request: Request<GetEventRequest>) -> Result<Response<GetEventResponse>, Status> {
+        self.find(request.into_inner())
+            .await
+            .map(Response::new)
+            .map_err(status::read)
+    }
+
+    async fn explain(
+        &self,
+        request: Request<ExplainEventRequest>,
+    ) -> Result<Response<ExplainEventResponse>, Status> {
+        self.explain_event(request.into_inner())
+            .await
+            .map(Response::new)
+            .map_err(status::read)
+    }
+
+    async fn replay(
+        &self,
+        request: Request<ReplayEventRequest>,
+    ) -> Result<Response<ReplayEventResponse>, Status> {
+        let deadline = deadline::call_deadline(&request);
+        let failed = status::keyed_write(&request.get_ref().request_id);
+        let actor = caller::actor(&self.operations, &request).map_err(failed)?;
+        chosen::replay_event(&self.operations, request.into_inner(), actor, deadline)
+            .await
+            .map(Response::new)
+            .map_err(failed)
+    }
+}
+
+impl Events {
+    async fn find(&self, request: GetEventRequest) -> Result<GetEventResponse, ApiError> {
+        let tenant: TenantId = parse::id("tenant", &request.tenant)?;
+        let id: EventId = parse::id("event", &request.event)?;
+        let freshness = parse::freshness(request.consistency.as_ref())?;
+        let query = move |view: &dyn Read, tenant: &Tenant| match of_tenant(tenant, id) {
+            true => event::event(view, tenant.number, id),
+            false => Ok(None),
+        };
+        let answered = self.operations.query_tenant(freshness, &tenant, query).await?;
+        let found = answered.value.ok_or_else(|| not_found(id))?;
+        let payload = convert::payload(&found.new.payload).ok_or_else(|| unreadable(id))?;
+        Ok(GetEventResponse {
+            event: Some(convert::event(&tenant, &found, payload)),
+            applied: answered.token.to_string(),
+            age: answered.age.and_then(convert::length),
+        })
+    }
+
+    async fn explain_event(&self, request: ExplainEventRequest) -> Result<ExplainEventResponse, ApiError> {
+        let tenant: TenantId = parse::id("tenant", &request.tenant)?;
+        let id: EventId = parse::id("event", &request.event)?;
+        let freshness = parse::freshness(request.consistency.as_ref())?;
+        // The state's clock stands still without writes; the lease's goes on.
+        let state_now = self.operations.replica().lease().state_now();
+        let query = move |view: &dyn Read, tenant: &Tenant| input(view, tenant, id, state_now);
+        let answered = self.operations.query_tenant(freshness, &tenant, query).await?;
+        let mut input = answered.value.ok_or_else(|| not_found(id))?;
+        for (one, context) in input.explained.deliveries.iter().zip(&mut input.contexts) {
+            context.locked = self
+                .operations
+                .locked(&tenant, &one.destination)
+                .unwrap_or_default();
+        }
+        let mut explanation = explain::explain(&tenant, &input);
+        explanation.applied = answered.token.to_string();
+        explanation.age = answered.age.and_then(convert::length);
+        Ok(explanation)
+    }
+}
+
+/// Whether an event can belong to a tenant: its id names its partition.
+fn of_tenant(tenant: &Tenant, id: EventId) -> bool {
+    Partition::of(&tenant.id) == id.partition
+}
+
+fn unreadable(id: EventId) -> ApiError {
+    ApiError::Unreadable {
+        why: format!("the payload of {id} cannot be unpacked"),
+    }
+}
+
+fn not_found(id: EventId) -> ApiError {
+    ApiError::NotFound {
+        object_type: ObjectType::Event,
+        id: id.to_string(),
+    }
+}
+
+/// Returns the routes that routed an event, as they were then.
+fn routes(
+    view: &dyn Read,
+    tenant: &Tenant,
+    event: &pushrail_model::event::Event,
+) -> Result<Vec<Route>, StoreError> {
+    let mut routes = config::routes(view, tenant)?;
+    for decision in &event.new.decisions {
+        if !routes.iter().any(|route| route.number == decision.route) {
+            routes.extend(config::former_route(view, tenant, decision.route)?);
+        }
+    }
+    Ok(routes)
+}
+
+/// Reads everything that an explanation needs from one view.
+fn input(
+    view: &dyn Read,
+    tenant: &Tenant,
+    id: EventId,
+    state_now: Timestamp,
+) -> Result<Option<ExplainInput>, StoreError> {
+    if !of_tenant(tenant, id) {
+        return Ok(None);
+    }
+    let Some(explained) = event::explain(view, tenant.number, id, explain::ATTEMPTS_MAX)? else {
+        return Ok(None);
+    };
+    let contexts = explained
+        .deliveries
+        .iter()
+        .map(|one| destination_context(view, tenant, &one.destination))
+        .collect::<Result<Vec<_>, StoreError>>()?;
+    Ok(Some(ExplainInput {
+        routes: routes(view, tenant, &explained.event)?,
+        now: query::clock(view)?.max(state_now),
+        explained,
+        contexts,
+    }))
+}
+
+/// Reads what an explanation says about a destination.
+pub(super) fn destination_context(
+    view: &dyn Read,
+    tenant: &Tenant,
+    destination: &Destination,
+) -> Result<DestinationContext, StoreError> {
+    let partition = Partition::of(&tenant.id);
+    Ok(DestinationContext {
+        counts: counts::destination(view, partition, tenant.number, destination.number)?,
+        ownership: assignment::of(view, destination.shard)?,
+        retention: tenant.retention,
+        locked: String::new(),
+    })
+}

@@ -1,0 +1,381 @@
+//! Explains an event from the state: its routing, deliveries, attempts and next steps. Pure, so that every case can
+//! be tested.
+
+use pushrail_api::v1::next_step::{self, Step};
+use pushrail_api::v1::{
+    self, DecisionReason as Reason, ExplainEventResponse, ExplainedDelivery, NextStep, Owner, RoutingDecision,
+};
+use pushrail_machine::query::counts::DestinationCounts;
+use pushrail_machine::query::event::{self, Explained};
+use pushrail_model::delivery::{Delivery, DeliveryState};
+use pushrail_model::destination::{Destination, DestinationState};
+use pushrail_model::ids::{DeliveryId, EventId, TenantId};
+use pushrail_model::limits;
+use pushrail_model::retention::Retention;
+use pushrail_model::route::{DecisionReason, Route};
+use pushrail_model::shard::Ownership;
+use pushrail_model::time::Timestamp;
+
+use crate::convert;
+
+/// Largest number of attempts in an explanation, which keeps it below the limit of gRPC clients.
+pub(in crate::grpc) const ATTEMPTS_MAX: usize = 1000;
+/// Approximate bytes of responses in an explanation; with few attempts they are complete.
+const EXCERPTS_BYTES_WANTED: usize = 2 * 1024 * 1024;
+/// Each response shows at least this many bytes, if it has them.
+const EXCERPT_BYTES_MIN: usize = 1024;
+
+/// Everything that an explanation needs.
+pub(super) struct ExplainInput {
+    pub(super) explained: Explained,
+    /// The routes that decided, as they were then.
+    pub(super) routes: Vec<Route>,
+    /// The context of each delivery's destination, in order.
+    pub(super) contexts: Vec<DestinationContext>,
+    /// The state's time.
+    pub(super) now: Timestamp,
+}
+
+/// What an explanation says about a destination besides its settings.
+pub(in crate::grpc) struct DestinationContext {
+    pub(in crate::grpc) counts: DestinationCounts,
+    pub(in crate::grpc) ownership: Option<Ownership>,
+    /// The tenant's retention.
+    pub(in crate::grpc) retention: Retention,
+    /// Why this node cannot read its credential; empty if it can.
+    pub(in crate::grpc) locked: String,
+}
+
+/// Explains an event; the caller adds the state that was read.
+pub(super) fn explain(tenant: &TenantId, input: &ExplainInput) -> ExplainEventResponse {
+    let event = &input.explained.event;
+    let deliveries = &input.explained.deliveries;
+    let attempts = deliveries.iter().map(|one| one.attempts.len()).sum();
+    ExplainEventResponse {
+        event: Some(convert::event(tenant, event, bytes::Bytes::new())),
+        payload_bytes: event.new.payload.plain_bytes,
+        decisions: decisions(input),
+        deliveries: deliveries
+            .iter()
+            .zip(&input.contexts)
+            .map(|(one, context)| delivery(tenant, event.id, one, context, attempts))
+            .collect(),
+        now: convert::moment(input.now),
+        applied: String::new(),
+        age: None,
+    }
+}
+
+fn decisions(input: &ExplainInput) -> Vec<RoutingDecision> {
+    let decisions = input.explained.event.new.decisions_with_errors();
+    decisions
+        .map(|(decision, error)| {
+            let route = input.routes.iter().find(|route| route.number == decision.route);
+            let reason = match decision.reason {
+                DecisionReason::Matched => Reason::Matched,
+                DecisionReason::AlreadyChosen => Reason::AlreadyChosen,
+                DecisionReason::TypeDiffers => Reason::TypeDiffers,
+                DecisionReason::FilterFalse => Reason::FilterFalse,
+                DecisionReason::FilterFailed => Reason::FilterFailed,
+            };
+            RoutingDecision {
+                route: route.map(|route| route.id.to_string()).unwrap_or_default(),
+                pattern: route.map(|route| route.pattern.to_string()).unwrap_or_default(),
+                destination: route
+                    .map(|route| route.destination_id.to_string())
+                    .unwrap_or_default(),
+                reason: i32::from(reason),
+                filter: route
+                    .map(|route| format!("{:.1024}", route.filter))
+                    .unwrap_or_default(),
+                filter_error: error.unwrap_or_default().to_owned(),
+            }
+        })
+        .collect()
+}
+
+/// Explains one delivery of an event. `attempts` is the number of attempts in the whole explanation.
+pub(in crate::grpc) fn delivery(
+    tenant: &TenantId,
+    event: EventId,
+    one: &event::ExplainedDelivery,
+    context: &DestinationContext,
+    attempts: usize,
+) -> ExplainedDelivery {
+    let id = DeliveryId {
+        event,
+        place: one.delivery.place,
+    };
+    let destination = one.destination.id.as_str();
+    let share = EXCERPTS_BYTES_WANTED / attempts.max(1);
+    let excerpt_bytes = share.clamp(EXCERPT_BYTES_MIN, limits::EXCERPT_FAILED_BYTES_MAX);
+    let owner = context.ownership;
+    ExplainedDelivery {
+        delivery: Some(convert::delivery(id, destination, &one.delivery)),
+        destination: Some(convert::destination::message(
+            tenant,
+            &one.destination,
+            context.counts,
+            owner.map(|ownership| ownership.owner),
+            None,
+        )),
+        attempts: one
+            .attempts
+            .iter()
+            .map(|record| convert::attempt(record, id, destination, excerpt_bytes))
+            .collect(),
+        next: Some(NextStep {
+            step: Some(match one.behind {
+                Some(event) => Step::Waiting(next_step::Waiting {
+                    event: event.to_string(),
+                }),
+                None => next(&one.delivery, &one.destination, context),
+            }),
+        }),
+        owner: Some(Owner {
+            shard: u32::from(one.destination.shard.number()),
+            node: owner.map_or(0, |ownership| ownership.owner.0),
+            epoch: owner.map_or(0, |ownership| ownership.epoch.0),
+            moving_to: owner
+                .and_then(|ownership| ownership.moving_to)
+                .map_or(0, |node| node.0),
+        }),
+    }
+}
+
+/// Returns the next step, from the state of the delivery and of its destination.
+fn next(delivery: &Delivery, destination: &Destination, context: &DestinationContext) -> Step {
+    let due = match delivery.state {
+        DeliveryState::Scheduled { due } => due,
+        DeliveryState::Delivered { at } => {
+            return Step::Delivered(next_step::Delivered {
+                at: convert::moment(at),
+            });
+        }
+        DeliveryState::Discarded { at } => {
+            return Step::Discarded(next_step::Discarded {
+                at: convert::moment(at),
+                by: delivery.discarded_by.clone(),
+            });
+        }
+        DeliveryState::Dead { at, reason } => {
+            return Step::Dead(next_step::Dead {
+                at: convert::moment(at),
+                reason: i32::from(convert::death(reason)),
+                kept_until: convert::moment(at.plus(context.retention.dead_letters())),
+            });
+        }
+        DeliveryState::Expired { at, died, reason } => {
+            return Step::Expired(next_step::Expired {
+                at: convert::moment(at),
+                died: convert::moment(died),
+                reason: i32::from(convert::death(reason)),
+            });
+        }
+        DeliveryState::Cancelled { at } if delivery.cancelled_by_transform => {
+            return Step::Cancelled(next_step::Cancelled {
+                at: convert::moment(at),
+                by_transform: true,
+                ..Default::default()
+            });
+        }
+        DeliveryState::Cancelled { at } => {
+            return match &destination.state {
+                DestinationState::Removed { at: removed, by } => cancelled(Some(at), *removed, by),
+                DestinationState::Active | DestinationState::Paused | DestinationState::Disabled { .. } => {
+                    cancelled(Some(at), at, "")
+                }
+            };
+        }
+    };
+    if let DestinationState::Removed { at, by } = &destination.state {
+        return cancelled(None, *at, by);
+    }
+    let attempt = next_step::Attempt {
+        due: convert::moment(due),
+        // The first attempt is no retry: after one attempt comes retry 1.
+        retry: delivery.attempts_made,
+        retries_max: destination.spec.retry.retries_max(),
+        locked: context.locked.clone(),
+    };
+    let (state, why) = match &destination.state {
+        DestinationState::Active => return Step::Attempt(attempt),
+        DestinationState::Paused => (v1::DestinationState::Paused, String::new()),
+        DestinationState::Disabled { why } => (v1::DestinationState::Disabled, why.clone()),
+        DestinationState::Removed { .. } => (v1::DestinationState::Removed, String::new()),
+    };
+    Step::Held(next_step::Held {
+        state: i32::from(state),
+        why,
+        since: destination.held_since.and_then(convert::moment),
+        then: Some(attempt),
+    })
+}
+
+fn cancelled(at: Option<Timestamp>, removed: Timestamp, by: &str) -> Step {
+    Step::Cancelled(next_step::Cancelled {
+        at: at.and_then(convert::moment),
+        removed: convert::moment(removed),
+        by: by.to_owned(),
+        by_transform: false,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use pushrail_model::delivery::Content;
+    use pushrail_model::destination::DestinationSpec;
+    use pushrail_model::ids::{DestinationNo, Run};
+    use pushrail_model::retry::RetryPolicy;
+    use pushrail_model::shard::ShardId;
+    use pushrail_model::time::Span;
+    use pushrail_model::verdict::DeathReason;
+
+    use super::*;
+
+    const DUE: Timestamp = Timestamp(5_000_000);
+
+    fn scheduled(attempts_made: u32) -> Delivery {
+        Delivery {
+            place: 0,
+            state: DeliveryState::Scheduled { due: DUE },
+            run: Run(1),
+            attempts_made,
+            first_due: Timestamp::ZERO,
+            held_before: Span::ZERO,
+            retries_max: 0,
+            marks: Vec::new(),
+            discarded_by: String::new(),
+            order_group: None,
+            cancelled_by_transform: false,
+            content: Content::Plain,
+            transformed_by: None,
+        }
+    }
+
+    fn destination(state: DestinationState) -> Destination {
+        Destination {
+            id: "hook".parse().unwrap(),
+            number: DestinationNo(1),
+            shard: ShardId::default(),
+            spec: DestinationSpec {
+                kind: "webhook".to_owned(),
+                settings: bytes::Bytes::new(),
+                credential: bytes::Bytes::new(),
+                retry: RetryPolicy::default(),
+                concurrency: 1,
+                ..DestinationSpec::default()
+            },
+            held_since: state.holds().then_some(Timestamp(1_000_000)),
+            state,
+            held: Span::ZERO,
+            version: 1,
+            created: Timestamp::ZERO,
+            credential_version: 1,
+            credential_revision: 0,
+            previous: Vec::new(),
+        }
+    }
+
+    fn context() -> DestinationContext {
+        DestinationContext {
+            counts: DestinationCounts::default(),
+            ownership: None,
+            retention: Retention::default(),
+            locked: String::new(),
+        }
+    }
+
+    #[test]
+    fn two_attempts_are_followed_by_the_second_retry() {
+        let step = next(&scheduled(2), &destination(DestinationState::Active), &context());
+
+        assert_eq!(
+            step,
+            Step::Attempt(next_step::Attempt {
+                due: convert::moment(DUE),
+                retry: 2,
+                retries_max: 10,
+                locked: String::new(),
+            })
+        );
+    }
+
+    #[test]
+    fn what_waits_for_a_key_says_so() {
+        let context = DestinationContext {
+            locked: "no such key".to_owned(),
+            ..context()
+        };
+
+        let step = next(&scheduled(0), &destination(DestinationState::Active), &context);
+
+        assert!(matches!(step, Step::Attempt(attempt) if attempt.locked == "no such key"));
+    }
+
+    #[test]
+    fn while_a_destination_is_held_nothing_comes_next() {
+        let disabled = DestinationState::Disabled {
+            why: "gone".to_owned(),
+        };
+
+        let step = next(&scheduled(0), &destination(disabled), &context());
+
+        let Step::Held(held) = step else {
+            panic!("{step:?}");
+        };
+        assert_eq!(held.state(), v1::DestinationState::Disabled);
+        assert_eq!(held.why, "gone");
+        assert_eq!(held.since, convert::moment(Timestamp(1_000_000)));
+        assert_eq!(held.then.unwrap().retry, 0);
+    }
+
+    #[test]
+    fn a_dead_letter_stays_for_its_tenants_retention() {
+        let mut delivery = scheduled(1);
+        delivery.state = DeliveryState::Dead {
+            at: DUE,
+            reason: DeathReason::Permanent,
+        };
+
+        let kept = Span(3 * Span::DAY.0);
+        let retention = Retention {
+            dead_letters: Some(kept),
+            ..Retention::default()
+        };
+        let context = DestinationContext {
+            retention,
+            ..context()
+        };
+
+        let step = next(&delivery, &destination(DestinationState::Active), &context);
+
+        let Step::Dead(dead) = step else {
+            panic!("{step:?}");
+        };
+        assert_eq!(dead.reason(), v1::DeathReason::Permanent);
+        assert_eq!(dead.kept_until, convert::moment(DUE.plus(kept)));
+    }
+
+    #[test]
+    fn an_expired_dead_letter_says_when_it_died_and_why() {
+        let mut delivery = scheduled(1);
+        let at = DUE.plus(Span::DAY);
+        delivery.state = DeliveryState::Expired {
+            at,
+            died: DUE,
+            reason: DeathReason::WindowExhausted,
+        };
+
+        let step = next(&delivery, &destination(DestinationState::Active), &context());
+
+        let Step::Expired(expired) = step else {
+            panic!("{step:?}");
+        };
+        assert_eq!(
+            (expired.at, expired.died),
+            (convert::moment(at), convert::moment(DUE))
+        );
+        assert_eq!(expired.reason(), v1::DeathReason::WindowExhausted);
+    }
+}

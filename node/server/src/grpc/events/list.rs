@@ -1,0 +1,241 @@
+//! `Events.List`: pages of a tenant's events, and the wait for the next ones.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bytes::Bytes;
+use prost::Message as _;
+use pushrail_api::v1;
+use pushrail_api::v1::{ListEventsRequest, ListEventsResponse};
+use pushrail_machine::query::events::{self, End};
+use pushrail_machine::query::page::{Budget, Page};
+use pushrail_machine::store::{Direction, Read, StoreError};
+use pushrail_model::event::Event;
+use pushrail_model::ids::{EventId, EventSeq, TenantId};
+use pushrail_model::limits;
+use pushrail_model::route::Pattern;
+use pushrail_model::shard::Partition;
+use pushrail_model::tenant::Tenant;
+use pushrail_model::time::Timestamp;
+use pushrail_raft::view::Freshness;
+use tokio::time::Instant;
+
+use crate::convert;
+use crate::grpc::filter;
+use crate::grpc::page::{PAGE_BYTES_WANTED, PageRequest};
+use crate::operations::error::{ApiError, FieldError};
+use crate::operations::parse;
+use crate::operations::settings::validator::check_texts;
+use crate::operations::{Operations, follow};
+
+/// What a page shows.
+#[derive(Clone)]
+struct Selection {
+    filter: events::Filter,
+    direction: Direction,
+    payloads: bool,
+    rows: usize,
+}
+
+/// Returns a page. Where there is nothing to show, it waits for that until `until`, if the request asks for it.
+pub(super) async fn list(
+    operations: &Operations,
+    request: &ListEventsRequest,
+    until: Instant,
+) -> Result<ListEventsResponse, ApiError> {
+    let tenant: TenantId = parse::id("tenant", &request.tenant)?;
+    let mut freshness = parse::freshness(request.consistency.as_ref())?;
+    let page_request = page_request(request)?;
+    let selection = selection(&tenant, request, page_request.rows)?;
+    let follower = match wait(request)? {
+        Duration::ZERO => None,
+        _ => Some(operations.follower()?),
+    };
+    let mut after = page_request.after.clone();
+    let mut has_waited = false;
+    loop {
+        let looked = Instant::now();
+        let query = {
+            let (selection, after) = (selection.clone(), after.clone());
+            move |view: &dyn Read, tenant: &Tenant| page(view, tenant, &selection, after.as_deref())
+        };
+        let answered = operations.query_tenant(freshness, &tenant, query).await?;
+        let Found {
+            page,
+            end: state_end,
+            reached,
+        } = answered.value;
+        let is_at_end = page.next.is_none();
+        // Everything that this state holds has been looked at; what follows has a higher place on every node.
+        let end = || follower.is_some().then(|| state_end.place(answered.token.index));
+        let next = page.next.or_else(end);
+        if !page.rows.is_empty() || follower.is_none() || Instant::now() >= until {
+            return Ok(ListEventsResponse {
+                events: page.rows.into_iter().collect::<Result<_, _>>()?,
+                searched_to: reached.and_then(convert::moment),
+                next_page_token: page_request.next(next.as_deref()),
+                applied: answered.token.to_string(),
+                age: answered.age.and_then(convert::length),
+            });
+        }
+        if is_at_end {
+            if has_waited {
+                follow::check_age(answered.age)?;
+            }
+            operations.await_more(answered.token.index, looked, until).await?;
+            has_waited = true;
+        }
+        (after, freshness) = (next, Freshness::Local);
+    }
+}
+
+/// How long a request waits.
+pub(super) fn wait(request: &ListEventsRequest) -> Result<Duration, ApiError> {
+    let Some(wait) = &request.wait else {
+        return Ok(Duration::ZERO);
+    };
+    let wait = convert::span_of(wait).ok_or_else(|| ApiError::invalid("wait", "must not be negative"))?;
+    if wait.as_duration().is_zero() {
+        return Ok(Duration::ZERO);
+    }
+    if filter::direction(request.order)? != Direction::Ascending {
+        return Err(ApiError::invalid(
+            "order",
+            "must be the oldest first where `wait` is given",
+        ));
+    }
+    if request.until.is_some() {
+        return Err(ApiError::invalid(
+            "until",
+            "must be left out where `wait` is given: new events come after it",
+        ));
+    }
+    Ok(wait.min(limits::LIST_WAIT_MAX).as_duration())
+}
+
+fn selection(tenant: &TenantId, request: &ListEventsRequest, rows: usize) -> Result<Selection, ApiError> {
+    let (since, until) = filter::span(request.since.as_ref(), request.until.as_ref());
+    Ok(Selection {
+        filter: events::Filter {
+            patterns: patterns(&request.event_types)?,
+            attributes: attributes(request)?,
+            idempotency_key: idempotency_key(&request.idempotency_key)?,
+            unrouted: request.unrouted,
+            after: after(tenant, &request.after)?,
+            since,
+            until,
+        },
+        direction: filter::direction(request.order)?,
+        payloads: request.payloads,
+        rows,
+    })
+}
+
+fn patterns(given: &[String]) -> Result<Vec<Pattern>, ApiError> {
+    if given.len() > limits::LIST_PATTERNS_MAX {
+        let why = format!("at most {}", limits::LIST_PATTERNS_MAX);
+        return Err(ApiError::invalid("event_types", why));
+    }
+    let invalid = |invalid| ApiError::Invalid(vec![FieldError::id("event_types", &invalid)]);
+    given.iter().map(|text| text.parse().map_err(invalid)).collect()
+}
+
+fn attributes(request: &ListEventsRequest) -> Result<BTreeMap<String, String>, ApiError> {
+    let mut errors = Vec::new();
+    check_texts("attributes", &request.attributes, &mut errors);
+    match errors.is_empty() {
+        true => Ok(request.attributes.clone()),
+        false => Err(ApiError::Invalid(errors)),
+    }
+}
+
+fn idempotency_key(key: &str) -> Result<Option<String>, ApiError> {
+    if key.len() > limits::IDEMPOTENCY_KEY_BYTES_MAX {
+        let why = format!(
+            "{} bytes; at most {}",
+            key.len(),
+            limits::IDEMPOTENCY_KEY_BYTES_MAX
+        );
+        return Err(ApiError::invalid("idempotency_key", why));
+    }
+    Ok((!key.is_empty()).then(|| key.to_owned()))
+}
+
+fn after(tenant: &TenantId, id: &str) -> Result<Option<EventSeq>, ApiError> {
+    let after: Option<EventId> = filter::named("after", id)?;
+    match after {
+        Some(id) if id.partition != Partition::of(tenant) => {
+            Err(ApiError::invalid("after", "is no event of this tenant"))
+        }
+        Some(id) => Ok(Some(id.seq)),
+        None => Ok(None),
+    }
+}
+
+/// A token goes on whether payloads are shown or not, and whether the call waits or not.
+fn page_request(request: &ListEventsRequest) -> Result<PageRequest, ApiError> {
+    let filter = ListEventsRequest {
+        payloads: false,
+        order: filter::order(request.order),
+        wait: None,
+        page_size: 0,
+        page_token: String::new(),
+        consistency: None,
+        ..request.clone()
+    };
+    PageRequest::of(request.page_size, &request.page_token, "events", &filter)
+}
+
+type Shown = Result<v1::Event, ApiError>;
+
+/// What a look at the state has found.
+struct Found {
+    page: Page<Shown>,
+    /// Where the tenant's events end.
+    end: End,
+    /// When the last event was accepted that was looked at; `None`: all were.
+    reached: Option<Timestamp>,
+}
+
+/// Reads a page, which ends before it has too many bytes.
+fn page(
+    view: &dyn Read,
+    tenant: &Tenant,
+    selection: &Selection,
+    after: Option<&[u8]>,
+) -> Result<Found, StoreError> {
+    let of = (Partition::of(&tenant.id), tenant.number);
+    let mut budget = Budget {
+        rows: selection.rows,
+        reads: limits::LIST_READS_MAX,
+    };
+    let mut bytes = 0;
+    let show = |event: Event| {
+        let shown = shown(&tenant.id, &event, selection.payloads);
+        let is_first = bytes == 0;
+        bytes += shown.as_ref().map_or(1, v1::Event::encoded_len);
+        (is_first || bytes <= PAGE_BYTES_WANTED).then_some(shown)
+    };
+    let (filter, direction) = (&selection.filter, selection.direction);
+    let page = events::list(view, of, filter, direction, after, &mut budget, show)?;
+    let reached = match &page.next {
+        Some(next) => events::reached(view, of, next)?,
+        None => None,
+    };
+    Ok(Found {
+        page,
+        end: End::of(view, of)?,
+        reached,
+    })
+}
+
+fn shown(tenant: &TenantId, event: &Event, payloads: bool) -> Shown {
+    let payload = match payloads {
+        true => convert::payload(&event.new.payload).ok_or_else(|| super::unreadable(event.id))?,
+        false => Bytes::new(),
+    };
+    Ok(convert::event(tenant, event, payload))
+}
+
+#[cfg(test)]
+mod tests;

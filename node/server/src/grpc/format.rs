@@ -1,0 +1,68 @@
+//! Raises the cluster's data format when all members support the next one.
+
+use pushrail_api::v1::RaiseFormatResponse;
+use pushrail_machine::command::{Command, RaiseFormat};
+use pushrail_machine::query;
+use pushrail_model::format;
+use pushrail_model::response::Response;
+use pushrail_raft::config::LEASE;
+use pushrail_raft::error::Unfit;
+use pushrail_raft::status::MemberStatus;
+
+use crate::operations::Operations;
+use crate::operations::error::ApiError;
+
+/// Raises the format to the newest that all members support.
+pub(super) async fn raise(operations: &Operations) -> Result<RaiseFormatResponse, ApiError> {
+    let replica = operations.replica();
+    let view = replica.view();
+    if query::cluster(&view)?.is_none() {
+        return Err(ApiError::NotFormed);
+    }
+    let present = query::format(&view)?;
+    if present >= format::NEWEST {
+        return Ok(answer(present, view.token().to_string()));
+    }
+    let members = replica.cluster_status().await?.members;
+    let outdated: Vec<Unfit> = members
+        .iter()
+        .filter_map(|member| outdated(member, present))
+        .collect();
+    if !outdated.is_empty() {
+        return Err(ApiError::MembersOutdated(outdated));
+    }
+    let readable = members.iter().filter_map(newest);
+    let format = readable.min().unwrap_or(present).min(format::NEWEST);
+    let proposed = replica
+        .propose(Command::RaiseFormat(RaiseFormat { format }))
+        .await?;
+    let Response::Done = proposed.response else {
+        return Err(ApiError::unexpected(&proposed.response));
+    };
+    tracing::info!(format, "the format of the data was raised");
+    Ok(answer(format, proposed.token.to_string()))
+}
+
+/// Returns the newest format that a member supports, if it reported recently.
+fn newest(member: &MemberStatus) -> Option<u32> {
+    let (report, ago) = member.report.as_ref()?;
+    (*ago < LEASE).then_some(report.format)
+}
+
+/// Returns why a member does not support a newer format, if it does not.
+fn outdated(member: &MemberStatus, present: u32) -> Option<Unfit> {
+    let why = match newest(member) {
+        Some(newest) if newest > present => return None,
+        Some(newest) => format!("reads formats up to {newest}: start it on the new version"),
+        None => "has not been heard from: start it".to_owned(),
+    };
+    Some(Unfit {
+        node: member.node,
+        address: member.addresses.peer.clone(),
+        why,
+    })
+}
+
+fn answer(format: u32, token: String) -> RaiseFormatResponse {
+    RaiseFormatResponse { format, token }
+}

@@ -1,0 +1,146 @@
+//! `pushrail.v1.Kinds`: lists the kinds of destinations, from the specs that the adapters themselves use.
+
+use pushrail_adapters::form::Form;
+use pushrail_adapters::registry;
+use pushrail_adapters::rules::{Class, Effects, Rule};
+use pushrail_adapters::spec::{Field, Presence, Spec};
+use pushrail_api::v1::kinds_server;
+use pushrail_api::v1::{
+    self, FieldType, GetKindRequest, GetKindResponse, Kind, KindField, KindRule, ListKindsRequest,
+    ListKindsResponse, RuleClass,
+};
+use tonic::{Request, Response, Status};
+
+use crate::convert;
+use crate::operations::error::{ApiError, ObjectType};
+use crate::operations::status;
+
+/// Lists kinds.
+pub(super) struct Kinds;
+
+#[tonic::async_trait]
+impl kinds_server::Kinds for Kinds {
+    async fn get(&self, request: Request<GetKindRequest>) -> Result<Response<GetKindResponse>, Status> {
+        let name = request.into_inner().kind;
+        match registry::adapter(&name) {
+            Some(adapter) => Ok(Response::new(GetKindResponse {
+                kind: Some(message(adapter.spec())),
+            })),
+            None => Err(status::read(ApiError::NotFound {
+                object_type: ObjectType::Kind,
+                id: name,
+            })),
+        }
+    }
+
+    async fn list(&self, _: Request<ListKindsRequest>) -> Result<Response<ListKindsResponse>, Status> {
+        let mut kinds: Vec<Kind> = registry::all()
+            .iter()
+            .map(|adapter| message(adapter.spec()))
+            .collect();
+        kinds.sort_by(|one, other| one.kind.cmp(&other.kind));
+        Ok(Response::new(ListKindsResponse { kinds }))
+    }
+}
+
+fn message(spec: &Spec) -> Kind {
+    Kind {
+        kind: spec.kind.to_owned(),
+        family: spec.family.name().to_owned(),
+        description: spec.summary.to_owned(),
+        settings: spec.settings.iter().map(field).collect(),
+        credential: spec.credential.iter().map(field).collect(),
+        rules: spec.rules().map(rule).collect(),
+        repeats: spec.repeat.to_owned(),
+        batch_events_max: u32::try_from(spec.batch.events_max).unwrap_or(u32::MAX),
+    }
+}
+
+fn field(field: &Field) -> KindField {
+    let (presence, default_value) = match field.presence {
+        Presence::Required => (v1::Presence::Required, ""),
+        Presence::Made => (v1::Presence::Made, ""),
+        Presence::Default(value) => (v1::Presence::Default, value),
+    };
+    KindField {
+        name: field.name.to_owned(),
+        presence: i32::from(presence),
+        default_value: default_value.to_owned(),
+        form: field.form.to_string(),
+        description: field.docs.to_owned(),
+        example: field.example.to_owned(),
+        ..typed(&field.form)
+    }
+}
+
+/// Converts a field's type and limits.
+fn typed(form: &Form) -> KindField {
+    let of = |r#type: FieldType| KindField {
+        r#type: i32::from(r#type),
+        ..KindField::default()
+    };
+    match form {
+        Form::Text(_) => of(FieldType::Text),
+        Form::Secret(_) => of(FieldType::Secret),
+        Form::Url => of(FieldType::Url),
+        Form::Server { .. } | Form::Servers { .. } => of(FieldType::Server),
+        Form::Number { min, max } => KindField {
+            min: *min,
+            max: *max,
+            ..of(FieldType::Number)
+        },
+        Form::Choice(choices) => KindField {
+            choices: choices.iter().map(|choice| (*choice).to_owned()).collect(),
+            ..of(FieldType::Choice)
+        },
+        Form::Flag => of(FieldType::Flag),
+        Form::Duration { max } => KindField {
+            longest: convert::length(*max),
+            ..of(FieldType::Duration)
+        },
+        Form::Size { max } => KindField {
+            max: u64::try_from(*max).unwrap_or(u64::MAX),
+            ..of(FieldType::Size)
+        },
+        Form::Map(_) => of(FieldType::Map),
+        Form::Group(fields) => KindField {
+            fields: fields.iter().map(field).collect(),
+            ..of(FieldType::Group)
+        },
+    }
+}
+
+fn rule(rule: &Rule) -> KindRule {
+    let (class, cause) = match rule.class {
+        Class::Delivered => (RuleClass::Delivered, v1::Cause::Unspecified),
+        Class::Transient(cause) => (RuleClass::Transient, convert::cause(cause)),
+        Class::Permanent(cause) => (RuleClass::Permanent, convert::cause(cause)),
+    };
+    KindRule {
+        on: rule.on.to_string(),
+        class: i32::from(class),
+        cause: i32::from(cause),
+        disables_destination: rule.effects == Effects::Disables,
+        floors: rule.effects == Effects::Floors,
+        why: rule.why.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_kind_shows_every_rule_in_the_order_in_which_it_is_tried() {
+        let spec = registry::adapter("webhook").unwrap().spec();
+
+        let kind = message(spec);
+
+        let shown: Vec<&str> = kind.rules.iter().map(|rule| rule.on.as_str()).collect();
+        let tried: Vec<String> = spec.rules().map(|rule| rule.on.to_string()).collect();
+        assert_eq!(shown, tried);
+        let gone = kind.rules.iter().find(|rule| rule.on == "status 410").unwrap();
+        assert_eq!(gone.class(), RuleClass::Permanent);
+        assert!(gone.disables_destination);
+    }
+}

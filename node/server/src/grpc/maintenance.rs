@@ -1,0 +1,144 @@
+//! `pushrail.v1.Maintenance`: backups, the end of a restore, and comparisons of the nodes' states.
+
+mod backups;
+mod preview;
+
+use pushrail_api::v1::{self, VerificationOutcome, maintenance_server};
+use pushrail_machine::command::{Command, ResumeCluster, VerifyState};
+use pushrail_raft::replica::Proposed;
+use pushrail_raft::verification::{Comparison, Outcome};
+use pushrail_raft::view::Freshness;
+use tokio::time::Instant;
+use tonic::{Request, Response, Status};
+
+use crate::grpc::caller;
+use crate::grpc::maintenance::backups::Backups;
+use crate::operations::Operations;
+use crate::operations::error::applied_but;
+use crate::operations::settings::ANSWER_WITHIN;
+use crate::operations::status;
+
+type Answer<T> = Result<Response<T>, Status>;
+
+/// Backs up, resumes and verifies the cluster.
+pub(super) struct Maintenance {
+    operations: Operations,
+    backups: Backups,
+}
+
+impl Maintenance {
+    /// Creates the service.
+    pub(super) fn new(operations: &Operations) -> Self {
+        Self {
+            operations: operations.clone(),
+            backups: Backups::new(),
+        }
+    }
+
+    /// Proposes a command, and waits until this node has applied it.
+    async fn carry_out(&self, command: Command) -> Result<Proposed, Status> {
+        let deadline = Instant::now() + ANSWER_WITHIN;
+        let proposed = self
+            .operations
+            .propose(command, deadline)
+            .await
+            .map_err(status::write)?;
+        let left = deadline.saturating_duration_since(Instant::now());
+        let applied = self
+            .operations
+            .replica()
+            .await_applied(proposed.index, left)
+            .await;
+        applied.map_err(|error| status::write(applied_but(error.into())))?;
+        Ok(proposed)
+    }
+}
+
+#[tonic::async_trait]
+impl maintenance_server::Maintenance for Maintenance {
+    async fn start_backup(
+        &self,
+        request: Request<v1::StartBackupRequest>,
+    ) -> Answer<v1::StartBackupResponse> {
+        let actor = caller::actor(&self.operations, &request).map_err(status::read)?;
+        let started = self.backups.start(&self.operations).await.map_err(status::read)?;
+        tracing::info!(actor = actor.name, address = actor.address, "a backup is taken");
+        Ok(Response::new(started))
+    }
+
+    async fn read_backup(&self, request: Request<v1::ReadBackupRequest>) -> Answer<v1::ReadBackupResponse> {
+        self.backups
+            .read(request.into_inner())
+            .await
+            .map(Response::new)
+            .map_err(status::read)
+    }
+
+    async fn finish_backup(
+        &self,
+        request: Request<v1::FinishBackupRequest>,
+    ) -> Answer<v1::FinishBackupResponse> {
+        self.backups
+            .finish(request.get_ref(), self.operations.replica().lease().wall_now());
+        Ok(Response::new(v1::FinishBackupResponse {}))
+    }
+
+    async fn preview_resume(
+        &self,
+        _: Request<v1::PreviewResumeRequest>,
+    ) -> Answer<v1::PreviewResumeResponse> {
+        let now = self.operations.replica().lease().wall_now();
+        let answered = self
+            .operations
+            .query(Freshness::Linearizable, move |view| preview::of(view, now))
+            .await;
+        Ok(Response::new(answered.map_err(status::read)?.value))
+    }
+
+    async fn resume(&self, request: Request<v1::ResumeClusterRequest>) -> Answer<v1::ResumeClusterResponse> {
+        let actor = Some(caller::actor(&self.operations, &request).map_err(status::write)?);
+        let proposed = self
+            .carry_out(Command::ResumeCluster(ResumeCluster { actor }))
+            .await?;
+        Ok(Response::new(v1::ResumeClusterResponse {
+            token: proposed.token.to_string(),
+        }))
+    }
+
+    async fn verify(&self, _: Request<v1::VerifyClusterRequest>) -> Answer<v1::VerifyClusterResponse> {
+        let proposed = self.carry_out(Command::VerifyState(VerifyState)).await?;
+        Ok(Response::new(v1::VerifyClusterResponse {
+            index: proposed.index.0,
+        }))
+    }
+
+    async fn get_verification(
+        &self,
+        _: Request<v1::GetVerificationRequest>,
+    ) -> Answer<v1::GetVerificationResponse> {
+        let latest = self.operations.replica().comparison();
+        Ok(Response::new(
+            latest.as_ref().map(verification).unwrap_or_default(),
+        ))
+    }
+}
+
+fn verification(comparison: &Comparison) -> v1::GetVerificationResponse {
+    let outcome = match comparison.outcome() {
+        Outcome::Running => VerificationOutcome::Running,
+        Outcome::Agreed => VerificationOutcome::Agreed,
+        Outcome::Incomplete => VerificationOutcome::Incomplete,
+        Outcome::Diverged => VerificationOutcome::Diverged,
+        Outcome::NoMajority => VerificationOutcome::NoMajority,
+    };
+    let digests = comparison.digests.iter().map(|(node, digest)| v1::MemberDigest {
+        node: node.0,
+        digest: digest.map(|digest| digest.to_string()),
+        differs: comparison.differs(*node),
+    });
+    v1::GetVerificationResponse {
+        index: comparison.index.0,
+        outcome: outcome.into(),
+        digests: digests.collect(),
+    }
+}

@@ -1,0 +1,139 @@
+//! `pushrail.v1.Nodes`: drains and resumes this node. The replica hands over shards and leadership; this reports
+//! the progress.
+
+use pushrail_api::v1::nodes_server;
+use pushrail_api::v1::{DrainNodeRequest, DrainNodeResponse, ResumeNodeRequest, ResumeNodeResponse};
+use pushrail_machine::query::assignment;
+use pushrail_raft::config::LEASE;
+use pushrail_raft::error::Unfit;
+use pushrail_raft::status::{MemberStatus, Role};
+use pushrail_raft::view::Freshness;
+use tonic::{Request, Response, Status};
+use tracing::info;
+
+use crate::grpc::service;
+use crate::operations::error::ApiError;
+use crate::operations::status;
+
+service!(
+    /// Drains and resumes this node.
+    Nodes
+);
+
+#[tonic::async_trait]
+impl nodes_server::Nodes for Nodes {
+    async fn drain(&self, request: Request<DrainNodeRequest>) -> Result<Response<DrainNodeResponse>, Status> {
+        let drained = self.drain_node(request.get_ref().node).await;
+        drained.map(Response::new).map_err(status::write)
+    }
+
+    async fn resume(
+        &self,
+        request: Request<ResumeNodeRequest>,
+    ) -> Result<Response<ResumeNodeResponse>, Status> {
+        self.check_node(request.get_ref().node).map_err(status::write)?;
+        let replica = self.operations.replica();
+        if replica.is_drained() {
+            info!("this node is resumed");
+            replica.resume();
+        }
+        let node = replica.node().0;
+        Ok(Response::new(ResumeNodeResponse { node }))
+    }
+}
+
+impl Nodes {
+    /// Refuses a request for another node, which a balancer may have sent here.
+    fn check_node(&self, node: u64) -> Result<(), ApiError> {
+        let this = self.operations.replica().node();
+        if node == 0 || node == this.0 {
+            return Ok(());
+        }
+        Err(ApiError::invalid(
+            "node",
+            format!("this is node {this}, not node {node}"),
+        ))
+    }
+
+    async fn drain_node(&self, node: u64) -> Result<DrainNodeResponse, ApiError> {
+        self.check_node(node)?;
+        let replica = self.operations.replica();
+        if !replica.status().initialised {
+            return Err(ApiError::NotFormed);
+        }
+        if !replica.is_drained() {
+            let members = replica.cluster_status().await?.members;
+            let others = members.iter().filter(|member| member.node != replica.node());
+            let unfit: Vec<Option<Unfit>> = others.map(unfit).collect();
+            if unfit.iter().all(Option::is_some) {
+                return Err(ApiError::LastInService(unfit.into_iter().flatten().collect()));
+            }
+            info!("this node is drained: its shards and its leadership go to others");
+            replica.drain();
+        }
+        self.progress().await
+    }
+
+    /// Reports what is still to be handed over, from this node's state.
+    async fn progress(&self) -> Result<DrainNodeResponse, ApiError> {
+        let replica = self.operations.replica();
+        let node = replica.node();
+        let owned = replica.read(Freshness::Local, move |view| {
+            let rows = assignment::all(view)?.into_iter().map(|(_, ownership)| ownership);
+            Ok::<_, ApiError>(
+                rows.filter(|ownership| ownership.owner == node)
+                    .collect::<Vec<_>>(),
+            )
+        });
+        let owned = owned.await?.value?;
+        let asked = owned.iter().filter(|ownership| ownership.moving_to.is_some());
+        let asked = asked.count();
+        let leader = replica.status().role == Role::Leader;
+        let mut waits = Vec::new();
+        if leader {
+            waits.push("another node that is level with it and can lead".to_owned());
+        }
+        if owned.len() > asked {
+            let left = owned.len() - asked;
+            waits.push(format!("the leader, to give {} to other nodes", shards(left)));
+        }
+        if asked > 0 {
+            waits.push(format!("attempts under way in {}", shards(asked)));
+        }
+        Ok(DrainNodeResponse {
+            node: node.0,
+            done: waits.is_empty(),
+            leader,
+            shards_owned: u32::try_from(owned.len()).unwrap_or(u32::MAX),
+            waits_for: waits.join("; "),
+        })
+    }
+}
+
+fn shards(count: usize) -> String {
+    let s = if count == 1 { "" } else { "s" };
+    format!("{count} shard{s}")
+}
+
+/// Returns why a member cannot take over, if it cannot.
+fn unfit(member: &MemberStatus) -> Option<Unfit> {
+    let why = match &member.report {
+        Some((report, ago)) if *ago < LEASE => {
+            if report.drained {
+                "is drained: resume it"
+            } else if report.leaving {
+                "is stopping"
+            } else if report.behind || !member.voter {
+                "has yet to catch up"
+            } else {
+                return None;
+            }
+        }
+        Some(_) | None => "has not been heard from: start it",
+    };
+    Some(Unfit {
+        node: member.node,
+        address: member.addresses.peer.clone(),
+        why: why.to_owned(),
+    })
+}

@@ -1,0 +1,174 @@
+//! `pushrail.v1.Publisher`: accepts events.
+
+use std::time::Instant;
+
+use pushrail_api::failure;
+use pushrail_api::v1::publisher_server;
+use pushrail_api::v1::{
+    NewEvent, PublishBatchRequest, PublishBatchResponse, PublishRequest, PublishResponse, PublishResult,
+    Receipt, publish_result,
+};
+use pushrail_model::limits;
+use tonic::{Request, Response, Status};
+
+use crate::grpc::deadline::deadline;
+use crate::grpc::service;
+use crate::metrics::{PUBLISH_ACK_DURATION_SECONDS, PUBLISH_ACKNOWLEDGED_TOTAL, PUBLISH_REJECTED_TOTAL};
+use crate::operations::error::{ApiError, FieldError};
+use crate::operations::publish::{ANSWER_WITHIN, Accepted};
+use crate::operations::status;
+
+service!(
+    /// Accepts events.
+    Publisher
+);
+
+#[tonic::async_trait]
+impl publisher_server::Publisher for Publisher {
+    async fn publish(&self, request: Request<PublishRequest>) -> Result<Response<PublishResponse>, Status> {
+        let until = deadline(&request, ANSWER_WITHIN);
+        let event = request.into_inner().event;
+        let event = event.ok_or_else(|| status::write(ApiError::invalid("event", "required")))?;
+        let failed = status::keyed_write(&event.idempotency_key);
+        let mut results = self.publish_events(vec![event], until).await;
+        let result = results.pop().unwrap_or(Err(ApiError::RoutingUnsettled));
+        match result {
+            Ok(accepted) => Ok(Response::new(PublishResponse {
+                receipt: Some(receipt(accepted)),
+            })),
+            Err(error) => Err(failed(prefix_fields("event", error))),
+        }
+    }
+
+    async fn publish_batch(
+        &self,
+        request: Request<PublishBatchRequest>,
+    ) -> Result<Response<PublishBatchResponse>, Status> {
+        let until = deadline(&request, ANSWER_WITHIN);
+        let events = request.into_inner().events;
+        check_batch(&events).map_err(status::write)?;
+        let failed: Vec<_> = events
+            .iter()
+            .map(|event| status::keyed_write(&event.idempotency_key))
+            .collect();
+        let results = self.publish_events(events, until).await;
+        let results = results
+            .into_iter()
+            .zip(failed)
+            .enumerate()
+            .map(|(at, (result, failed))| {
+                let result = match result {
+                    Ok(accepted) => publish_result::Result::Accepted(receipt(accepted)),
+                    Err(error) => {
+                        let status = failed(prefix_fields(&format!("events[{at}]"), error));
+                        publish_result::Result::Error(failure::to_message(&status))
+                    }
+                };
+                PublishResult { result: Some(result) }
+            })
+            .collect();
+        Ok(Response::new(PublishBatchResponse { results }))
+    }
+}
+
+impl Publisher {
+    /// Publishes events and updates the metrics.
+    async fn publish_events(
+        &self,
+        events: Vec<NewEvent>,
+        until: tokio::time::Instant,
+    ) -> Vec<Result<Accepted, ApiError>> {
+        let begun = Instant::now();
+        let results = self.operations.publish(events, until).await;
+        for result in &results {
+            match result {
+                Ok(accepted) => {
+                    let outcome = if accepted.duplicate {
+                        "duplicate"
+                    } else {
+                        "accepted"
+                    };
+                    metrics::counter!(PUBLISH_ACKNOWLEDGED_TOTAL, "outcome" => outcome).increment(1);
+                    metrics::histogram!(PUBLISH_ACK_DURATION_SECONDS).record(begun.elapsed());
+                }
+                Err(error) => {
+                    let reason = status::reason(error).name;
+                    metrics::counter!(PUBLISH_REJECTED_TOTAL, "reason" => reason).increment(1);
+                }
+            }
+        }
+        results
+    }
+}
+
+/// Checks a batch as a whole; each event is checked later.
+fn check_batch(events: &[NewEvent]) -> Result<(), ApiError> {
+    let max = limits::PUBLISH_BATCH_EVENTS_MAX;
+    if events.is_empty() || events.len() > max {
+        return Err(ApiError::invalid(
+            "events",
+            format!("{} events; 1 to {max}", events.len()),
+        ));
+    }
+    let bytes: usize = events.iter().map(prost::Message::encoded_len).sum();
+    let max = limits::PUBLISH_BATCH_BYTES_MAX;
+    if bytes > max {
+        return Err(ApiError::invalid(
+            "events",
+            format!("{bytes} bytes together; at most {max}"),
+        ));
+    }
+    Ok(())
+}
+
+fn receipt(accepted: Accepted) -> Receipt {
+    Receipt {
+        event: accepted.event.to_string(),
+        duplicate: accepted.duplicate,
+        deliveries: accepted.deliveries,
+        token: accepted.token.to_string(),
+    }
+}
+
+/// Prefixes field names with their path in the request.
+fn prefix_fields(path: &str, error: ApiError) -> ApiError {
+    let ApiError::Invalid(errors) = error else {
+        return error;
+    };
+    let errors = errors.into_iter().map(|one| FieldError {
+        field: format!("{path}.{}", one.field),
+        why: one.why,
+    });
+    ApiError::Invalid(errors.collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn event(bytes: usize) -> NewEvent {
+        NewEvent {
+            payload: vec![0; bytes].into(),
+            ..NewEvent::default()
+        }
+    }
+
+    #[test]
+    fn a_batch_has_bounds_as_a_whole() {
+        assert_eq!(check_batch(&[event(1)]), Ok(()));
+        assert!(check_batch(&[]).is_err());
+        assert!(check_batch(&vec![event(1); 501]).is_err());
+        assert!(
+            check_batch(&vec![event(1024 * 1024); 4]).is_err(),
+            "envelopes count too"
+        );
+        assert_eq!(check_batch(&vec![event(1024 * 1024 - 1024); 4]), Ok(()));
+    }
+
+    #[test]
+    fn a_wrong_field_is_named_by_its_place_in_the_batch() {
+        let error = prefix_fields("events[3]", ApiError::invalid("payload", "too large"));
+
+        assert_eq!(error, ApiError::invalid("events[3].payload", "too large"));
+    }
+}

@@ -1,0 +1,187 @@
+//! `pushrail.v1.Routes`: manages routes.
+
+use pushrail_api::v1::routes_server;
+use pushrail_api::v1::{
+    CreateRouteRequest, CreateRouteResponse, DeleteRouteRequest, DeleteRouteResponse, GetRouteRequest,
+    GetRouteResponse, ListRoutesRequest, ListRoutesResponse, Route, TestRouteRequest, TestRouteResponse,
+    UpdateRouteRequest, UpdateRouteResponse,
+};
+use pushrail_machine::query::config;
+use pushrail_model::ids::{RouteId, TenantId};
+use pushrail_model::route;
+use tonic::{Request, Response, Status};
+
+use crate::convert;
+use crate::grpc::deadline::call_deadline;
+use crate::grpc::page::{PageRequest, fit_page};
+use crate::grpc::{caller, service};
+use crate::operations::error::{ApiError, ObjectType};
+use crate::operations::parse;
+use crate::operations::settings::Removal;
+use crate::operations::status;
+
+service!(
+    /// Manages routes.
+    Routes
+);
+
+#[tonic::async_trait]
+impl routes_server::Routes for Routes {
+    async fn create(
+        &self,
+        request: Request<CreateRouteRequest>,
+    ) -> Result<Response<CreateRouteResponse>, Status> {
+        let deadline = call_deadline(&request);
+        let failed = status::keyed_write(&request.get_ref().request_id);
+        let actor = caller::actor(&self.operations, &request).map_err(failed)?;
+        let request = request.into_inner();
+        let tenant = request.tenant.clone();
+        let (made, token) = self
+            .operations
+            .create_route(request, actor, deadline)
+            .await
+            .map_err(failed)?;
+        Ok(Response::new(CreateRouteResponse {
+            route: Some(message(&tenant, &made)),
+            token: token.to_string(),
+        }))
+    }
+
+    async fn test(&self, request: Request<TestRouteRequest>) -> Result<Response<TestRouteResponse>, Status> {
+        self.operations
+            .test_route(request.into_inner())
+            .await
+            .map(Response::new)
+            .map_err(status::read)
+    }
+
+    async fn get(&self, request: Request<GetRouteRequest>) -> Result<Response<GetRouteResponse>, Status> {
+        self.find(request.into_inner())
+            .await
+            .map(Response::new)
+            .map_err(status::read)
+    }
+
+    async fn list(
+        &self,
+        request: Request<ListRoutesRequest>,
+    ) -> Result<Response<ListRoutesResponse>, Status> {
+        self.list_page(request.into_inner())
+            .await
+            .map(Response::new)
+            .map_err(status::read)
+    }
+
+    async fn update(
+        &self,
+        request: Request<UpdateRouteRequest>,
+    ) -> Result<Response<UpdateRouteResponse>, Status> {
+        let deadline = call_deadline(&request);
+        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
+        let request = request.into_inner();
+        let tenant = request.tenant.clone();
+        let (current, token) = self
+            .operations
+            .update_route(request, actor, deadline)
+            .await
+            .map_err(status::write)?;
+        Ok(Response::new(UpdateRouteResponse {
+            route: Some(message(&tenant, &current)),
+            token: token.to_string(),
+        }))
+    }
+
+    async fn delete(
+        &self,
+        request: Request<DeleteRouteRequest>,
+    ) -> Result<Response<DeleteRouteResponse>, Status> {
+        let deadline = call_deadline(&request);
+        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
+        let request = request.into_inner();
+        let removal = Removal {
+            tenant: request.tenant,
+            object: request.route,
+            version: request.version,
+            request_id: request.request_id,
+            actor,
+        };
+        let token = self
+            .operations
+            .delete_route(removal, deadline)
+            .await
+            .map_err(status::write)?;
+        Ok(Response::new(DeleteRouteResponse {
+            token: token.to_string(),
+        }))
+    }
+}
+
+impl Routes {
+    async fn find(&self, request: GetRouteRequest) -> Result<GetRouteResponse, ApiError> {
+        let tenant: TenantId = parse::id("tenant", &request.tenant)?;
+        let id: RouteId = parse::id("route", &request.route)?;
+        let freshness = parse::freshness(request.consistency.as_ref())?;
+        let answered = self
+            .operations
+            .query_tenant(freshness, &tenant, move |view, tenant| {
+                config::route(view, tenant, &id)
+            })
+            .await?;
+        let route = answered.value.ok_or(ApiError::NotFound {
+            object_type: ObjectType::Route,
+            id: request.route,
+        })?;
+        Ok(GetRouteResponse {
+            route: Some(message(&request.tenant, &route)),
+            applied: answered.token.to_string(),
+            age: answered.age.and_then(convert::length),
+        })
+    }
+
+    async fn list_page(&self, request: ListRoutesRequest) -> Result<ListRoutesResponse, ApiError> {
+        let tenant: TenantId = parse::id("tenant", &request.tenant)?;
+        let freshness = parse::freshness(request.consistency.as_ref())?;
+        let page_request = PageRequest::read(
+            request.page_size,
+            &request.page_token,
+            &["routes", &request.tenant],
+        )?;
+        let answered = self
+            .operations
+            .query_tenant(freshness, &tenant, config::routes)
+            .await?;
+        // A tenant has few enough routes to read them all.
+        let after = page_request.after_text()?.unwrap_or_default();
+        let rest: Vec<route::Route> = answered
+            .value
+            .into_iter()
+            .filter(|route| route.id.as_str() > after)
+            .collect();
+        let (routes, more) = fit_page(rest, page_request.rows, |route| 1024 + route.filter.len());
+        let last = routes
+            .last()
+            .filter(|_| more)
+            .map(|route| route.id.as_str().as_bytes());
+        Ok(ListRoutesResponse {
+            next_page_token: page_request.next(last),
+            routes: routes
+                .iter()
+                .map(|route| message(&request.tenant, route))
+                .collect(),
+            applied: answered.token.to_string(),
+            age: answered.age.and_then(convert::length),
+        })
+    }
+}
+
+fn message(tenant: &str, route: &route::Route) -> Route {
+    Route {
+        tenant: tenant.to_owned(),
+        route: route.id.to_string(),
+        filter: route.filter.clone(),
+        pattern: route.pattern.to_string(),
+        destination: route.destination_id.to_string(),
+        version: route.version,
+        created: convert::moment(route.created),
+    }
+}

@@ -1,0 +1,299 @@
+//! `pushrail.v1.Stats`: counts what came of attempts, from the counters that are kept by the minute.
+
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+
+use pushrail_adapters::registry;
+use pushrail_api::v1::{GetStatsRequest, GetStatsResponse, StatsGroup, StatsRow, stats_server};
+use pushrail_machine::query::config;
+use pushrail_machine::query::stats::{self, Minute, Scope};
+use pushrail_machine::store::{Read, StoreError};
+use pushrail_model::health::Counted;
+use pushrail_model::ids::{DestinationId, DestinationNo, TenantId, TenantNo};
+use pushrail_model::limits;
+use pushrail_model::shard::Partition;
+use pushrail_model::time::{Span, Timestamp};
+use tonic::{Request, Response, Status};
+
+use crate::convert;
+use crate::grpc::service;
+use crate::operations::error::{ApiError, ObjectType};
+use crate::operations::parse;
+use crate::operations::status;
+
+service!(
+    /// Counts what came of attempts.
+    Stats
+);
+
+const MINUTE: Span = Span::from_secs(60);
+/// Rows of an answer.
+const ROWS_MAX: usize = 10_000;
+/// Minutes of destinations that one call reads: about a second's work.
+const MINUTES_MAX: usize = 1_000_000;
+
+#[tonic::async_trait]
+impl stats_server::Stats for Stats {
+    async fn get(&self, request: Request<GetStatsRequest>) -> Result<Response<GetStatsResponse>, Status> {
+        self.count(request.into_inner())
+            .await
+            .map(Response::new)
+            .map_err(status::read)
+    }
+}
+
+/// Who is counted, with the names that rows show.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Names {
+    tenant: String,
+    destination: String,
+    kind: String,
+}
+
+/// What was counted.
+enum Counting {
+    Done(Vec<(Names, Timestamp, Counted)>, Counted),
+    NoTenant,
+    NoDestination,
+    TooManyRows,
+    TooManyMinutes,
+}
+
+/// What is counted, checked.
+#[derive(Clone)]
+struct Wanted {
+    tenant: Option<TenantId>,
+    destination: Option<DestinationId>,
+    kind: String,
+    by: StatsGroup,
+    since: Timestamp,
+    until: Timestamp,
+    every: Option<Span>,
+}
+
+impl Stats {
+    async fn count(&self, request: GetStatsRequest) -> Result<GetStatsResponse, ApiError> {
+        let freshness = parse::freshness(request.consistency.as_ref())?;
+        let wanted = Wanted::of(&request, self.operations.replica().lease().state_now())?;
+        let asked = wanted.clone();
+        let answered = self
+            .operations
+            .query(freshness, move |view| asked.count(view))
+            .await?;
+        let (rows, total) = match answered.value {
+            Counting::Done(rows, total) => (rows, total),
+            Counting::NoTenant => {
+                return Err(ApiError::NotFound {
+                    object_type: ObjectType::Tenant,
+                    id: request.tenant,
+                });
+            }
+            Counting::NoDestination => {
+                return Err(ApiError::NotFound {
+                    object_type: ObjectType::Destination,
+                    id: request.destination,
+                });
+            }
+            Counting::TooManyRows => {
+                let why = format!("gives more than {ROWS_MAX} rows; make it longer, or the time shorter");
+                return Err(ApiError::invalid("every", why));
+            }
+            Counting::TooManyMinutes => {
+                let why = format!(
+                    "more than {MINUTES_MAX} minutes of destinations lie in this time; begin later, or name a tenant"
+                );
+                return Err(ApiError::invalid("since", why));
+            }
+        };
+        Ok(GetStatsResponse {
+            total: Some(message(Names::default(), wanted.since, total)),
+            rows: rows
+                .into_iter()
+                .map(|(names, begins, counted)| message(names, begins, counted))
+                .collect(),
+            until: convert::moment(wanted.until),
+            applied: answered.token.to_string(),
+            age: answered.age.and_then(convert::length),
+        })
+    }
+}
+
+impl Wanted {
+    fn of(request: &GetStatsRequest, now: Timestamp) -> Result<Self, ApiError> {
+        let tenant = match request.tenant.as_str() {
+            "" => None,
+            text => Some(parse::id("tenant", text)?),
+        };
+        let destination = match request.destination.as_str() {
+            "" => None,
+            _ if tenant.is_none() => {
+                return Err(ApiError::invalid("destination", "needs its tenant beside it"));
+            }
+            text => Some(parse::id("destination", text)?),
+        };
+        let until = request.until.as_ref().map_or(now, convert::moment_of);
+        let since = match &request.since {
+            Some(since) => convert::moment_of(since),
+            None => until.minus(Span::HOUR),
+        };
+        if since >= until {
+            return Err(ApiError::invalid("since", "must lie before the end"));
+        }
+        let kept = now.minus(limits::MINUTES_KEPT);
+        if until <= kept {
+            return Err(ApiError::invalid(
+                "until",
+                "attempts are counted for the last 30 days only",
+            ));
+        }
+        // The answer names what was counted: whole minutes that are still kept.
+        let minute = Span::from_secs(60).0;
+        let since = Timestamp(since.max(kept).0 / minute * minute);
+        let until = Timestamp(until.0.div_ceil(minute).saturating_mul(minute)).min(until.max(now));
+        if !request.kind.is_empty() && registry::adapter(&request.kind).is_none() {
+            return Err(ApiError::NotFound {
+                object_type: ObjectType::Kind,
+                id: request.kind.clone(),
+            });
+        }
+        let every = match &request.every {
+            None => None,
+            Some(every) => {
+                let whole = convert::span_of(every).filter(|every| every.0 > 0 && every.0 % MINUTE.0 == 0);
+                Some(whole.ok_or_else(|| ApiError::invalid("every", "must be whole minutes"))?)
+            }
+        };
+        Ok(Self {
+            tenant,
+            destination,
+            kind: request.kind.clone(),
+            by: request.by(),
+            // Nothing older is there.
+            since: since.max(until.min(now).minus(limits::MINUTES_KEPT.plus(Span::HOUR))),
+            until,
+            every,
+        })
+    }
+
+    fn count(&self, view: &dyn Read) -> Result<Counting, StoreError> {
+        let mut scope = Scope::default();
+        if let Some(id) = &self.tenant {
+            let Some(tenant) = config::tenant(view, id)? else {
+                return Ok(Counting::NoTenant);
+            };
+            scope.tenant = Some((Partition::of(&tenant.id), tenant.number));
+            if let Some(id) = &self.destination {
+                let Some(destination) = config::destination(view, &tenant, id)? else {
+                    return Ok(Counting::NoDestination);
+                };
+                scope.destination = Some(destination.number);
+            }
+        }
+        let mut sums: BTreeMap<(Partition, TenantNo, DestinationNo, Timestamp), Counted> = BTreeMap::new();
+        let mut minutes = 0;
+        stats::minutes(view, scope, self.since, self.until, |minute| {
+            minutes += 1;
+            let Minute {
+                partition,
+                tenant,
+                destination,
+                ..
+            } = minute;
+            let sum = sums.entry((partition, tenant, destination, self.begins(minute.begins)));
+            let sum = sum.or_default();
+            *sum = sum.plus(minute.counted);
+            match minutes >= MINUTES_MAX {
+                true => ControlFlow::Break(()),
+                false => ControlFlow::Continue(()),
+            }
+        })?;
+        if minutes >= MINUTES_MAX {
+            return Ok(Counting::TooManyMinutes);
+        }
+        self.group(view, sums)
+    }
+
+    /// When the row begins that a minute belongs to.
+    fn begins(&self, minute: Timestamp) -> Timestamp {
+        let first = Timestamp(self.since.0 / MINUTE.0 * MINUTE.0);
+        match self.every {
+            None => first,
+            Some(every) => first.plus(Span(minute.since(first).0 / every.0 * every.0)),
+        }
+    }
+
+    fn group(
+        &self,
+        view: &dyn Read,
+        sums: BTreeMap<(Partition, TenantNo, DestinationNo, Timestamp), Counted>,
+    ) -> Result<Counting, StoreError> {
+        let mut total = Counted::default();
+        let mut rows: BTreeMap<(Names, Timestamp), Counted> = BTreeMap::new();
+        let mut known: Option<((Partition, TenantNo, DestinationNo), Names)> = None;
+        for ((partition, tenant, destination, begins), counted) in sums {
+            let place = (partition, tenant, destination);
+            let names = match known.take().filter(|(at, _)| *at == place) {
+                Some((_, names)) => names,
+                None if self.kind.is_empty() && self.by == StatsGroup::Unspecified => Names::default(),
+                None => names(view, place)?,
+            };
+            let names = &known.insert((place, names)).1;
+            if !self.kind.is_empty() && self.kind != names.kind {
+                continue;
+            }
+            total = total.plus(counted);
+            let shown = match self.by {
+                StatsGroup::Unspecified if self.every.is_none() => continue,
+                StatsGroup::Unspecified => Names::default(),
+                StatsGroup::Tenant => Names {
+                    tenant: names.tenant.clone(),
+                    ..Names::default()
+                },
+                StatsGroup::Destination => names.clone(),
+                StatsGroup::Kind => Names {
+                    kind: names.kind.clone(),
+                    ..Names::default()
+                },
+            };
+            let row = rows.entry((shown, begins)).or_default();
+            *row = row.plus(counted);
+            if rows.len() > ROWS_MAX {
+                return Ok(Counting::TooManyRows);
+            }
+        }
+        let rows = rows
+            .into_iter()
+            .map(|((names, begins), counted)| (names, begins, counted));
+        Ok(Counting::Done(rows.collect(), total))
+    }
+}
+
+/// The names under which a destination is, or was, known.
+fn names(
+    view: &dyn Read,
+    (partition, tenant, destination): (Partition, TenantNo, DestinationNo),
+) -> Result<Names, StoreError> {
+    let of = config::tenant_by_number(view, partition, tenant)?;
+    let at = config::destination_by_number(view, partition, tenant, destination)?;
+    Ok(Names {
+        tenant: of.map(|tenant| tenant.id.to_string()).unwrap_or_default(),
+        destination: at.as_ref().map(|at| at.id.to_string()).unwrap_or_default(),
+        kind: at.map(|at| at.spec.kind).unwrap_or_default(),
+    })
+}
+
+fn message(names: Names, begins: Timestamp, counted: Counted) -> StatsRow {
+    let attempts = counted.delivered + counted.failed;
+    let mean = counted.took.0.checked_div(attempts).map(Span);
+    StatsRow {
+        tenant: names.tenant,
+        destination: names.destination,
+        kind: names.kind,
+        begins: convert::moment(begins),
+        delivered: counted.delivered,
+        dead: counted.dead,
+        failed_attempts: counted.failed,
+        mean: mean.and_then(convert::span),
+        slowest: mean.and_then(|_| convert::span(counted.slowest)),
+    }
+}

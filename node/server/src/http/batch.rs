@@ -1,0 +1,112 @@
+//! `POST /v1/tenants/{tenant}/events:batch`: events as lines of JSON, in the form of the command line's batch files. Each gets a
+//! line of result.
+
+use axum::http::header::CONTENT_TYPE;
+use axum::http::request::Parts;
+use axum::response::{IntoResponse as _, Response};
+use bytes::Bytes;
+use prost::Message as _;
+use pushrail_api::failure;
+use pushrail_api::json;
+use pushrail_api::v1::{PublishBatchRequest, PublishBatchResponse, PublishResult, publish_result};
+use tonic::Status;
+
+use crate::event_lines::outcome::{Refusal, as_json};
+use crate::event_lines::{self, Defaults, Fault, Numbered};
+use crate::http::problem::Problem;
+use crate::http::{HttpApi, IDEMPOTENCY_KEY, text_of};
+
+const NDJSON: &str = "application/x-ndjson";
+
+/// Publishes all events of the body, or none if one of them cannot be read.
+pub(super) async fn publish(
+    operations: &HttpApi,
+    tenant: &str,
+    parts: &Parts,
+    body: &Bytes,
+) -> Result<Response, Problem> {
+    if let Some(query) = parts.uri.query().filter(|query| !query.is_empty()) {
+        return Err(Problem::invalid(
+            query,
+            "unknown; each event says all about itself",
+        ));
+    }
+    let key = text_of(&parts.headers, &IDEMPOTENCY_KEY)?;
+    let events = read(tenant, key.as_deref(), body)?;
+    let request = PublishBatchRequest {
+        events: events.iter().map(|one| one.event.clone()).collect(),
+    };
+    let path = "/pushrail.v1.Publisher/PublishBatch";
+    let answer = operations
+        .ask(path, request.encode_to_vec().into(), parts)
+        .await?;
+    let answer = PublishBatchResponse::decode(answer).map_err(|_| Problem::unreadable_answer())?;
+    let mut results = answer.results.into_iter();
+    let lines = events
+        .iter()
+        .enumerate()
+        .map(|(index, numbered)| format!("{}\n", line(numbered, index, results.next())));
+    let lines: String = lines.collect();
+    Ok(([(CONTENT_TYPE, NDJSON)], lines).into_response())
+}
+
+fn read(tenant: &str, key: Option<&str>, body: &[u8]) -> Result<Vec<Numbered>, Problem> {
+    let text = std::str::from_utf8(body).map_err(|_| Problem::invalid("", "the body must be UTF-8"))?;
+    let defaults = Defaults {
+        tenant: Some(tenant),
+        content_type: "application/json",
+        key,
+    };
+    let batch = event_lines::read(text, defaults).map_err(|Fault { place, wrong, .. }| match place {
+        Some(place) => Problem::invalid(&place, &wrong),
+        None => Problem::invalid("", &format!("the body must have a JSON object a line: {wrong}")),
+    })?;
+    let foreign = batch.events.iter().find(|one| one.event.tenant != tenant);
+    match foreign {
+        None => Ok(batch.events),
+        Some(one) => {
+            let why = format!("tenant is {}, and the path names {tenant}", one.event.tenant);
+            Err(Problem::invalid(&format!("{} {}", batch.unit, one.number), &why))
+        }
+    }
+}
+
+fn line(numbered: &Numbered, index: usize, result: Option<PublishResult>) -> serde_json::Value {
+    let refusal = match result.and_then(|result| result.result) {
+        Some(publish_result::Result::Accepted(receipt)) => {
+            return as_json(numbered, index, Ok(json::of(&receipt)));
+        }
+        Some(publish_result::Result::Error(error)) => Refusal::of(&failure::from_message(&error), index),
+        None => Refusal::of(&Status::unknown("the node gave no result"), index),
+    };
+    as_json(numbered, index, Err(&refusal))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lines_are_events_of_the_paths_tenant_with_keys_from_the_header() {
+        let body =
+            b"{\"type\":\"a\",\"data\":1}\n\n{\"type\":\"b\",\"text\":\"x\",\"idempotency_key\":\"own\"}\n";
+        let keys = |key| {
+            let events = read("acme", key, body).unwrap().into_iter();
+            let keys = events.map(|one| (one.event.tenant, one.event.idempotency_key));
+            keys.collect::<Vec<_>>()
+        };
+        let acme = |key: &str| ("acme".to_owned(), key.to_owned());
+
+        assert_eq!(keys(Some("k")), [acme("k.1"), acme("own")]);
+        assert_eq!(keys(None), [acme(""), acme("own")]);
+        for wrong in [
+            "",
+            "{}",
+            "{\"type\":\"a\",\"data\":1,\"tenant\":\"globex\"}",
+            "\u{0}",
+        ] {
+            assert!(read("acme", None, wrong.as_bytes()).is_err(), "{wrong}");
+        }
+        assert!(read("acme", None, b"\xff").is_err());
+    }
+}

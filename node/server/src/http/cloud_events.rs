@@ -1,0 +1,219 @@
+//! CloudEvents as events, in the forms that their HTTP binding has. Their data stays as it is written. Pure.
+
+use std::collections::BTreeMap;
+
+use axum::http::request::Parts;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
+use percent_encoding::percent_decode_str;
+use pushrail_api::v1::NewEvent;
+use serde_json::value::RawValue;
+
+use crate::http::problem::Problem;
+use crate::http::publish::{JSON, moment};
+
+/// Attributes of a CloudEvent.
+const VERSION: &str = "specversion";
+const ENCODING: &str = "datacontentencoding";
+
+/// A CloudEvent's fields, as they are written.
+pub(super) type CloudEvent = BTreeMap<String, Box<RawValue>>;
+
+/// Reads an object.
+pub(super) fn object(body: &[u8]) -> Result<CloudEvent, Problem> {
+    serde_json::from_slice(body)
+        .map_err(|error| Problem::invalid("", &format!("the body is no CloudEvent: {error}")))
+}
+
+/// All but the data stands in headers.
+pub(super) fn of_headers(parts: &Parts, content_type: &str, body: Bytes) -> Result<NewEvent, Problem> {
+    let mut context = BTreeMap::new();
+    for (name, value) in &parts.headers {
+        let value = value.to_str().ok();
+        if let (Some(name), Some(value)) = (name.as_str().strip_prefix("ce-"), value) {
+            let value = percent_decode_str(value).decode_utf8_lossy().into_owned();
+            context.insert(name.to_owned(), value);
+        }
+    }
+    let content_type = if content_type.is_empty() {
+        JSON
+    } else {
+        content_type
+    };
+    let encoding = context.get(ENCODING).map(String::as_str);
+    let body = match is_encoded(context.get(VERSION).map(String::as_str), encoding)? {
+        true => {
+            context.remove(ENCODING);
+            decoded("body", Some(&body))?
+        }
+        false => body,
+    };
+    of_context(context, content_type.to_owned(), body)
+}
+
+/// All stands in one object. Its data stays as it is written, to the last digit.
+pub(super) fn of_object(mut object: CloudEvent) -> Result<NewEvent, Problem> {
+    let text = |raw: &RawValue| serde_json::from_str::<String>(raw.get()).ok();
+    object.retain(|_, raw| raw.get() != "null");
+    let said = |name: &str| object.get(name).and_then(|raw| text(raw));
+    let is_encoded = is_encoded(said(VERSION).as_deref(), said(ENCODING).as_deref())?;
+    if is_encoded {
+        object.remove(ENCODING);
+    }
+    let content_type = object.remove("datacontenttype").and_then(|raw| text(&raw));
+    let content_type = content_type.unwrap_or_else(|| JSON.to_owned());
+    let of_text = |field: &str, raw: &RawValue| decoded(field, text(raw).as_deref().map(str::as_bytes));
+    let data = match (object.remove("data"), object.remove("data_base64")) {
+        (_, Some(encoded)) => of_text("data_base64", &encoded)?,
+        (Some(data), None) if is_encoded => of_text("data", &data)?,
+        (Some(data), None) => match text(&data) {
+            Some(text) if !is_json(&content_type) => text.into(),
+            Some(_) | None => data.get().to_owned().into(),
+        },
+        (None, None) => Bytes::new(),
+    };
+    let context = object.into_iter().map(|(name, raw)| {
+        let text = text(&raw);
+        (name, text.unwrap_or_else(|| raw.get().to_owned()))
+    });
+    of_context(context.collect(), content_type, data)
+}
+
+fn is_json(content_type: &str) -> bool {
+    let media = content_type.split(';').next().unwrap_or_default().trim();
+    media.ends_with("/json") || media.ends_with("+json")
+}
+
+/// `source` and `id` make a repeat known; all that has no field of its own is an attribute.
+fn of_context(
+    mut context: BTreeMap<String, String>,
+    content_type: String,
+    payload: Bytes,
+) -> Result<NewEvent, Problem> {
+    context.remove(VERSION);
+    let mut part = |name: &str| {
+        let value = context.remove(name);
+        value.ok_or_else(|| Problem::invalid(name, "required of a CloudEvent"))
+    };
+    let (id, event_type) = (part("id")?, part("type")?);
+    let time = context
+        .remove("time")
+        .map(|time| moment("time", &time))
+        .transpose()?;
+    let source = context.get("source").cloned();
+    let source = source.ok_or_else(|| Problem::invalid("source", "required of a CloudEvent"))?;
+    Ok(NewEvent {
+        event_type,
+        content_type,
+        payload,
+        idempotency_key: format!("{source} {id}"),
+        ordering_key: context.remove("partitionkey").unwrap_or_default(),
+        time,
+        attributes: context,
+        ..NewEvent::default()
+    })
+}
+
+/// Whether the data is in base64 by an attribute that version 0.3 has. Later versions have a field of its own for such data.
+fn is_encoded(version: Option<&str>, encoding: Option<&str>) -> Result<bool, Problem> {
+    match encoding.filter(|_| version == Some("0.3")) {
+        None => Ok(false),
+        Some(encoding) if encoding.eq_ignore_ascii_case("base64") => Ok(true),
+        Some(_) => Err(Problem::invalid(ENCODING, "must be base64, or absent")),
+    }
+}
+
+/// What stands in base64 in this field, perhaps in lines.
+fn decoded(field: &str, encoded: Option<&[u8]>) -> Result<Bytes, Problem> {
+    let bytes = encoded.and_then(|encoded| {
+        let letters = encoded.iter().copied().filter(|byte| !byte.is_ascii_whitespace());
+        STANDARD.decode(letters.collect::<Vec<u8>>()).ok()
+    });
+    bytes
+        .map(Bytes::from)
+        .ok_or_else(|| Problem::invalid(field, "must be standard base64 with padding"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cloud_events_data_stays_as_it_is_written() {
+        for (fields, payload, content_type) in [
+            (
+                r#""data": {"price": 12.10, "id": 123456789012345678901}"#,
+                r#"{"price": 12.10, "id": 123456789012345678901}"#,
+                JSON,
+            ),
+            (r#""data": "hi""#, r#""hi""#, JSON),
+            (
+                r#""datacontenttype":"text/plain","data":"\u00fc""#,
+                "ü",
+                "text/plain",
+            ),
+            (
+                r#""datacontenttype":"image/png","data_base64":"aGk=""#,
+                "hi",
+                "image/png",
+            ),
+            (r#""data": null"#, "", JSON),
+        ] {
+            let body = format!(
+                r#"{{"specversion":"1.0","id":"7","source":"/shop","type":"order.paid","n":1,{fields}}}"#
+            );
+
+            let event = of_object(object(body.as_bytes()).unwrap()).unwrap();
+
+            assert_eq!(
+                (&event.payload[..], event.content_type.as_str()),
+                (payload.as_bytes(), content_type)
+            );
+            assert_eq!(
+                (event.idempotency_key.as_str(), event.attributes["n"].as_str()),
+                ("/shop 7", "1")
+            );
+        }
+    }
+
+    #[test]
+    fn data_in_base64_is_decoded_as_its_version_says() {
+        let taken = |version: &str, fields: &str| {
+            let body = format!(
+                r#"{{"specversion":"{version}","id":"7","source":"/shop","type":"order.paid",{fields}}}"#
+            );
+            of_object(object(body.as_bytes()).unwrap()).map(|event| (event.payload, event.attributes.len()))
+        };
+        let encoded = r#""datacontentencoding":"Base64","datacontenttype":"application/json","data":"eyJh\r\nIjoxfQ==""#;
+
+        // The source is an attribute, too.
+        assert_eq!(taken("0.3", encoded).unwrap(), (r#"{"a":1}"#.into(), 1));
+        let (payload, attributes) = taken("1.0", encoded).unwrap();
+        assert_eq!((&payload[..6], attributes), (&b"\"eyJh\\"[..], 2));
+        for wrong in [
+            r#""datacontentencoding":"base64","data":{"a":1}"#,
+            r#""datacontentencoding":"base64","data":"a""#,
+            r#""datacontentencoding":"quoted-printable","data":"a""#,
+            r#""data_base64":5"#,
+        ] {
+            assert!(taken("0.3", wrong).is_err(), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn a_body_in_base64_is_decoded_where_a_header_says_so() {
+        let taken = |version: &str| {
+            let request = axum::http::Request::post("/")
+                .header("ce-specversion", version)
+                .header("ce-datacontentencoding", "base64")
+                .header("ce-id", "7")
+                .header("ce-source", "/shop")
+                .header("ce-type", "order.paid");
+            let (parts, ()) = request.body(()).unwrap().into_parts();
+            of_headers(&parts, "image/png", "aGk=\n".into()).unwrap().payload
+        };
+
+        assert_eq!((taken("0.3"), taken("1.0")), ("hi".into(), "aGk=\n".into()));
+    }
+}

@@ -1,0 +1,72 @@
+//! Calls a gRPC method of this process.
+
+use axum::Router;
+use axum::body::Body;
+use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, TE};
+use axum::http::request::Parts;
+use axum::http::{HeaderValue, Method, Request};
+use bytes::{BufMut as _, Bytes, BytesMut};
+use http_body_util::BodyExt as _;
+use pushrail_api::{ACTOR, ACTOR_BIN};
+use tonic::transport::server::TcpConnectInfo;
+use tonic::{Code, Status};
+use tower_service::Service as _;
+
+use crate::auth::sessions::SessionToken;
+use crate::http::caller;
+
+/// Before a message: whether it is compressed, and its length.
+const HEAD_BYTES: usize = 5;
+
+/// The encoded answer to an encoded message.
+pub(crate) async fn call(
+    mut services: Router,
+    path: &str,
+    message: Bytes,
+    from: &Parts,
+) -> Result<Bytes, Status> {
+    let mut framed = BytesMut::with_capacity(HEAD_BYTES + message.len());
+    framed.put_u8(0);
+    framed.put_u32(u32::try_from(message.len()).map_err(|_| Status::out_of_range("too large"))?);
+    framed.put(message);
+    let mut request = Request::new(Body::from(framed.freeze()));
+    *request.method_mut() = Method::POST;
+    *request.uri_mut() = path
+        .parse()
+        .map_err(|_| Status::internal("a path of the contract"))?;
+    let headers = request.headers_mut();
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
+    headers.insert(TE, HeaderValue::from_static("trailers"));
+    for name in [ACTOR, ACTOR_BIN, AUTHORIZATION.as_str()] {
+        if let Some(value) = from.headers.get(name) {
+            headers.insert(name, value.clone());
+        }
+    }
+    request.extensions_mut().insert(TcpConnectInfo {
+        local_addr: None,
+        remote_addr: caller(from),
+    });
+    if let Some(session) = from.extensions.get::<SessionToken>() {
+        request.extensions_mut().insert(session.clone());
+    }
+    let response = services.call(request).await;
+    let (head, body) = match response {
+        Ok(response) => response.into_parts(),
+        Err(never) => match never {},
+    };
+    let failed = |status: Option<Status>| status.filter(|status| status.code() != Code::Ok);
+    if let Some(status) = failed(Status::from_header_map(&head.headers)) {
+        return Err(status);
+    }
+    let collected = body.collect().await;
+    let collected = collected.map_err(|error| Status::internal(error.to_string()))?;
+    let trailers = collected.trailers().cloned().unwrap_or_default();
+    if let Some(status) = failed(Status::from_header_map(&trailers)) {
+        return Err(status);
+    }
+    let answer = collected.to_bytes();
+    match answer.len() {
+        ..HEAD_BYTES => Err(Status::internal("the answer has no message")),
+        _ => Ok(answer.slice(HEAD_BYTES..)),
+    }
+}

@@ -1,0 +1,78 @@
+//! Any web page can make a browser send requests to this machine: those of foreign pages are refused. Pure.
+
+use axum::http::header::{HOST, ORIGIN};
+use axum::http::{HeaderMap, Uri};
+use url::{Host, Url};
+
+use crate::http::problem::Problem;
+
+/// Refuses a request of a page of another origin, and on a port of this machine alone one for another host: its name was
+/// made to point here.
+pub(crate) fn check(headers: &HeaderMap, uri: &Uri, is_local: bool) -> Result<(), Problem> {
+    let text = |name| headers.get(name).and_then(|value| value.to_str().ok());
+    let host = uri.authority().map(|authority| authority.as_str()).or(text(HOST));
+    let host = host.unwrap_or_default();
+    if let Some(origin) = headers.get(ORIGIN) {
+        let origin = origin.to_str().ok().and_then(|origin| Url::parse(origin).ok());
+        let own = ["http", "https"]
+            .iter()
+            .filter_map(|scheme| Url::parse(&format!("{scheme}://{host}")).ok());
+        let same = origin.is_some_and(|origin| own.into_iter().any(|own| own.origin() == origin.origin()));
+        if !same {
+            return Err(Problem::foreign(
+                "requests of web pages of other origins are refused",
+            ));
+        }
+    }
+    if is_local && !host.is_empty() && !is_this_machine(host) {
+        return Err(Problem::foreign(
+            "this node listens on its machine alone, and answers to localhost and to addresses, not to other names: \
+             otherwise web pages could reach it",
+        ));
+    }
+    Ok(())
+}
+
+fn is_this_machine(host: &str) -> bool {
+    let url = Url::parse(&format!("http://{host}")).ok();
+    match url.as_ref().and_then(Url::host) {
+        Some(Host::Domain(name)) => name == "localhost" || name.ends_with(".localhost"),
+        Some(Host::Ipv4(_) | Host::Ipv6(_)) => true,
+        None => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn checked(host: &str, origin: Option<&str>, is_local: bool) -> bool {
+        let mut headers = HeaderMap::new();
+        headers.insert(HOST, host.parse().unwrap());
+        if let Some(origin) = origin {
+            headers.insert(ORIGIN, origin.parse().unwrap());
+        }
+        check(&headers, &Uri::from_static("/v1/tenants"), is_local).is_ok()
+    }
+
+    #[test]
+    fn foreign_pages_and_names_are_refused() {
+        for (host, origin, is_local) in [
+            ("localhost:7402", None, true),
+            ("127.0.0.1:7402", Some("http://127.0.0.1:7402"), true),
+            ("[::1]:7402", None, true),
+            ("events.example.com", Some("https://events.example.com"), false),
+        ] {
+            assert!(checked(host, origin, is_local), "{host} {origin:?}");
+        }
+        for (host, origin, is_local) in [
+            ("localhost:7402", Some("https://evil.example"), true),
+            ("localhost:7402", Some("http://localhost:3000"), true),
+            ("localhost:7402", Some("null"), true),
+            ("rebound.evil.example:7402", None, true),
+            ("events.example.com", Some("https://evil.example"), false),
+        ] {
+            assert!(!checked(host, origin, is_local), "{host} {origin:?}");
+        }
+    }
+}

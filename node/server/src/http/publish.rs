@@ -1,0 +1,191 @@
+//! `POST /v1/tenants/{tenant}/events?type=order.paid`: the body is the payload, byte for byte. CloudEvents are taken in the three
+//! forms that their HTTP binding has.
+
+use std::collections::BTreeSet;
+
+use axum::http::header::CONTENT_TYPE;
+use axum::http::request::Parts;
+use axum::response::Response;
+use bytes::Bytes;
+use percent_encoding::percent_decode_str;
+use prost::Message as _;
+use pushrail_api::http::{self, Found};
+use pushrail_api::v1::{NewEvent, PublishBatchRequest, PublishRequest};
+use serde_json::value::RawValue;
+use url::form_urlencoded;
+
+use crate::http::cloud_events::{self, CloudEvent};
+use crate::http::problem::Problem;
+use crate::http::{HttpApi, IDEMPOTENCY_KEY, respond, text_of};
+
+pub(super) const JSON: &str = "application/json";
+const FORM: &str = "application/x-www-form-urlencoded";
+const CLOUD_EVENT: &str = "application/cloudevents+json";
+const CLOUD_EVENTS: &str = "application/cloudevents-batch+json";
+
+/// The form of events that are not the API's own message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Form {
+    /// One payload, or CloudEvents.
+    Event,
+    /// Lines of JSON.
+    Lines,
+}
+
+/// What a `POST` to this path takes, and for which tenant.
+pub(super) fn form_of(path: &str) -> Option<(Form, String)> {
+    let (path, form) = match path.strip_suffix(":batch") {
+        Some(path) => (path, Form::Lines),
+        None => (path, Form::Event),
+    };
+    let tenant = path.strip_prefix("/v1/tenants/")?.strip_suffix("/events")?;
+    let name = percent_decode_str(tenant).decode_utf8().ok()?;
+    (!tenant.contains('/')).then(|| (form, name.into_owned()))
+}
+
+/// Publishes what the body holds.
+pub(super) async fn event(
+    operations: &HttpApi,
+    tenant: &str,
+    parts: &Parts,
+    body: Bytes,
+) -> Result<Response, Problem> {
+    let header = |name: &str| parts.headers.get(name).and_then(|value| value.to_str().ok());
+    let content_type = header(CONTENT_TYPE.as_str()).unwrap_or_default();
+    let media = content_type
+        .split(';')
+        .next()
+        .unwrap_or_default()
+        .trim()
+        .to_ascii_lowercase();
+    let key = text_of(&parts.headers, &IDEMPOTENCY_KEY)?.unwrap_or_default();
+    let event = match media.as_str() {
+        CLOUD_EVENT => cloud_events::of_object(cloud_events::object(&body)?)?,
+        CLOUD_EVENTS => {
+            let events: Vec<CloudEvent> = serde_json::from_slice(&body).map_err(|error| {
+                Problem::invalid("", &format!("the body is no list of CloudEvents: {error}"))
+            })?;
+            let events = events.into_iter().map(cloud_events::of_object);
+            let events = events.map(|event| {
+                Ok(NewEvent {
+                    tenant: tenant.to_owned(),
+                    ..event?
+                })
+            });
+            let request = PublishBatchRequest {
+                events: events.collect::<Result<_, Problem>>()?,
+            };
+            return call(
+                operations,
+                "/v1/events:publish",
+                request.encode_to_vec().into(),
+                parts,
+            )
+            .await;
+        }
+        _ if header("ce-specversion").is_some() => cloud_events::of_headers(parts, content_type, body)?,
+        _ => plain(parts, content_type, &media, body)?,
+    };
+    let request = PublishRequest {
+        event: Some(NewEvent {
+            tenant: tenant.to_owned(),
+            idempotency_key: if key.is_empty() {
+                event.idempotency_key
+            } else {
+                key
+            },
+            ..event
+        }),
+    };
+    call(
+        operations,
+        "/v1/tenants/-/events:publish",
+        request.encode_to_vec().into(),
+        parts,
+    )
+    .await
+}
+
+async fn call(operations: &HttpApi, path: &str, message: Bytes, parts: &Parts) -> Result<Response, Problem> {
+    let Found::Method(binding, _) = http::find("POST", path) else {
+        return Err(Problem::no_such_path(path));
+    };
+    let answer = operations.call(binding, message, parts).await?;
+    Ok(respond(answer.get("receipt").unwrap_or(&answer)))
+}
+
+/// The payload as it is; the query says the rest.
+fn plain(parts: &Parts, content_type: &str, media: &str, body: Bytes) -> Result<NewEvent, Problem> {
+    let query = parts.uri.query().unwrap_or_default().as_bytes();
+    let mut event = NewEvent::default();
+    let mut named = BTreeSet::new();
+    for (name, value) in form_urlencoded::parse(query) {
+        // An attribute has two spellings.
+        let spelled = attribute(&name).map_or_else(|| name.to_string(), |name| format!("attribute[{name}]"));
+        if !named.insert(spelled) {
+            return Err(Problem::invalid(&name, "takes one value, not several"));
+        }
+        let value = value.into_owned();
+        match name.as_ref() {
+            "type" => event.event_type = value,
+            "ordering_key" => event.ordering_key = value,
+            "time" => event.time = Some(moment("time", &value)?),
+            "deliver_at" => event.deliver_at = Some(moment("deliver_at", &value)?),
+            "expires_at" => event.expires_at = Some(moment("expires_at", &value)?),
+            name => match attribute(name) {
+                Some(attribute) => drop(event.attributes.insert(attribute.to_owned(), value)),
+                None => {
+                    let known = "type, ordering_key, time, deliver_at, expires_at and attribute[NAME]";
+                    return Err(Problem::invalid(name, &format!("unknown; known are {known}")));
+                }
+            },
+        }
+    }
+    if event.event_type.is_empty() {
+        return Err(Problem::invalid("type", "required, such as ?type=order.paid"));
+    }
+    // `curl -d` calls everything a form.
+    let is_unsaid = matches!(media, "" | FORM);
+    let is_json = || serde_json::from_slice::<&RawValue>(&body).is_ok();
+    event.content_type = match is_unsaid {
+        true if is_json() => JSON.to_owned(),
+        true if media.is_empty() => "application/octet-stream".to_owned(),
+        _ => content_type.to_owned(),
+    };
+    event.payload = body;
+    Ok(event)
+}
+
+/// The name in `attribute[NAME]`, or `attribute.NAME`.
+fn attribute(name: &str) -> Option<&str> {
+    let rest = name.strip_prefix("attribute")?;
+    let in_brackets = rest.strip_prefix('[').and_then(|name| name.strip_suffix(']'));
+    in_brackets.or_else(|| rest.strip_prefix('.'))
+}
+
+pub(super) fn moment(name: &str, text: &str) -> Result<prost_types::Timestamp, Problem> {
+    text.parse()
+        .map_err(|_| Problem::invalid(name, "must be a time such as 2026-03-01T09:30:00Z"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_the_query_says_twice_is_refused() {
+        let taken = |query: &str| {
+            let request = axum::http::Request::post(format!("/?{query}")).body(()).unwrap();
+            plain(&request.into_parts().0, JSON, JSON, Bytes::new())
+        };
+
+        assert!(taken("type=a&attribute[a]=1&attribute[b]=1").is_ok());
+        for twice in [
+            "type=a&type=b",
+            "type=a&time=2026-03-01T09:30:00Z&type=a",
+            "type=a&attribute[a]=1&attribute.a=1",
+        ] {
+            assert!(taken(twice).is_err(), "{twice}");
+        }
+    }
+}

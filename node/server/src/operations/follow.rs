@@ -1,0 +1,60 @@
+//! Waits for what is applied next, on behalf of callers that follow a list. Invariant: a caller never waits on a node that
+//! cannot learn of new entries, because another one can.
+
+use std::time::Duration;
+
+use pushrail_model::ids::LogIndex;
+use pushrail_raft::error::ReadError;
+use tokio::sync::SemaphorePermit;
+use tokio::time::{Instant, sleep_until};
+
+use crate::operations::Operations;
+use crate::operations::error::ApiError;
+
+/// Largest number of calls that wait on one node: each looks at the state again and again.
+pub(crate) const FOLLOWERS_MAX: usize = 256;
+/// Shortest time between two looks of a call: what other tenants do wakes it, too.
+const LOOK_PAUSE: Duration = Duration::from_millis(50);
+/// Longest time between two looks: so soon it learns that this node stops, or falls behind.
+const LOOK_INTERVAL: Duration = Duration::from_millis(500);
+/// Age of a state beyond which its node counts as cut off from its cluster: a lease, and some delay.
+const AGE_MAX: Duration = Duration::from_secs(3);
+
+impl Operations {
+    /// Takes the place of a call that waits.
+    pub(crate) fn follower(&self) -> Result<SemaphorePermit<'_>, ApiError> {
+        let place = self.inner.followers.try_acquire();
+        place.map_err(|_| ApiError::Busy {
+            with: "calls that wait for events",
+        })
+    }
+
+    /// Waits until this node may have applied more than `seen`, which was looked at at `looked`, or until `until`.
+    pub(crate) async fn await_more(
+        &self,
+        seen: LogIndex,
+        looked: Instant,
+        until: Instant,
+    ) -> Result<(), ApiError> {
+        sleep_until((looked + LOOK_PAUSE).min(until)).await;
+        let left = until.saturating_duration_since(Instant::now());
+        let next = LogIndex(seen.0.saturating_add(1));
+        let applied = self.replica().await_applied(next, left.min(LOOK_INTERVAL)).await;
+        match applied {
+            _ if self.replica().is_leaving() => Err(ApiError::Stopping),
+            Err(error) if !matches!(error, ReadError::Behind { .. }) => Err(error.into()),
+            Ok(()) | Err(_) => Ok(()),
+        }
+    }
+}
+
+/// Refuses to wait on a state of this age.
+pub(crate) fn check_age(age: Option<Duration>) -> Result<(), ApiError> {
+    match age {
+        Some(age) if age <= AGE_MAX => Ok(()),
+        Some(_) | None => Err(ApiError::Behind {
+            why: "this node does not hear from its cluster, or is behind it: another one may know of more"
+                .to_owned(),
+        }),
+    }
+}

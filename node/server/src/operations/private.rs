@@ -1,0 +1,83 @@
+//! What the API does about private payloads: checks recipients, seals new events, and takes the key for a replay.
+
+use pushrail_machine::query::event;
+use pushrail_machine::store::Read;
+use pushrail_model::ids::{EventId, TenantId, TenantNo};
+use pushrail_model::payload::{Payload, WorkingKey};
+use pushrail_model::shard::Partition;
+use pushrail_model::tenant::Tenant;
+use pushrail_raft::view::Freshness;
+
+use crate::keyring::Keyring;
+use crate::operations::Operations;
+use crate::operations::error::ApiError;
+use crate::private::{self, EventKey};
+
+impl Operations {
+    /// Checks a tenant's recipients.
+    pub(super) fn recipients(&self, given: &[String]) -> Result<Vec<String>, ApiError> {
+        let recipients = private::recipients(given).map_err(|why| ApiError::invalid("recipients", why))?;
+        if !recipients.is_empty() && !self.inner.keyring.seals() {
+            let why = "private payloads need the cluster's key ring: set credentials.keys_file on every node";
+            return Err(ApiError::invalid("recipients", why));
+        }
+        Ok(recipients)
+    }
+
+    /// Checks that a caller's key opens an event of its tenant, and seals it for the cluster. `None`: it brought none.
+    pub(crate) async fn brought_key(
+        &self,
+        tenant: &TenantId,
+        id: EventId,
+        key: &[u8],
+    ) -> Result<Option<WorkingKey>, ApiError> {
+        if key.is_empty() {
+            return Ok(None);
+        }
+        let query = move |view: &dyn Read, tenant: &Tenant| {
+            Ok((event::event(view, tenant.number, id)?, tenant.clone()))
+        };
+        let (event, tenant) = self.query_tenant(Freshness::Local, tenant, query).await?.value;
+        let opens = |key: &EventKey| {
+            event.is_some_and(|event| private::open(&event.new.payload.bytes, key).is_some())
+        };
+        let key = key.try_into().ok().map(EventKey).filter(opens);
+        let key = key
+            .ok_or_else(|| ApiError::invalid("event_key", format!("it does not open the payload of {id}")))?;
+        working_key(
+            &self.inner.keyring,
+            (id.partition, tenant.number),
+            &tenant.recipients,
+            key,
+        )
+        .map(Some)
+    }
+}
+
+/// Seals the payload of a new event.
+pub(super) fn seal(
+    keyring: &Keyring,
+    tenant: (Partition, TenantNo),
+    recipients: &[String],
+    plain: &[u8],
+) -> Result<(Payload, WorkingKey), ApiError> {
+    let (payload, key) = private::seal_payload(recipients, plain).ok_or_else(|| ApiError::Unreadable {
+        why: "this version does not know the tenant's recipients".to_owned(),
+    })?;
+    Ok((payload, working_key(keyring, tenant, recipients, key)?))
+}
+
+fn working_key(
+    keyring: &Keyring,
+    tenant: (Partition, TenantNo),
+    recipients: &[String],
+    key: EventKey,
+) -> Result<WorkingKey, ApiError> {
+    let sealed = keyring.seal_event_key(tenant, key);
+    Ok(WorkingKey {
+        sealed: sealed.map_err(|locked| ApiError::Locked {
+            why: locked.to_string(),
+        })?,
+        recipients: recipients.to_vec(),
+    })
+}

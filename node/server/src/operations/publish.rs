@@ -1,0 +1,340 @@
+//! Publishes events: prepare, filter, route, seal, pack, propose. Repeats this for events whose tenant's routes changed
+//! meanwhile, on a state that has the change.
+//!
+//! Invariant: an error says *not accepted* only if that is certain.
+
+use std::collections::HashMap;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use futures::future::join_all;
+use pushrail_api::v1;
+use pushrail_machine::command::Command;
+use pushrail_machine::query;
+use pushrail_machine::store::Read;
+use pushrail_model::event::NewEvent;
+use pushrail_model::ids::{EventId, LogIndex, NodeId, TenantId};
+use pushrail_model::response::{EventAnswer, Response};
+use pushrail_model::shard::Partition;
+use pushrail_model::token::Token;
+use tokio::time::{Instant, timeout_at};
+
+use crate::keyring::Keyring;
+use crate::operations::OperationLimits;
+use crate::operations::error::{ApiError, ObjectType};
+use crate::operations::log::Log;
+use crate::operations::pack::{Packed, pack};
+use crate::operations::prepare::{Prepared, prepare};
+use crate::operations::query::check_format;
+use crate::operations::quotas::Quotas;
+use crate::operations::routing::{Filtered, Routing, RoutingTables};
+use crate::operations::{filters, private};
+use crate::scripts::Scripts;
+
+/// How often an event is routed before publishing fails.
+const ROUNDS: usize = 3;
+/// Time for all rounds: callers are promised an answer within 5 s.
+pub(crate) const ANSWER_WITHIN: Duration = Duration::from_millis(4_900);
+
+/// The receipt of an accepted event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Accepted {
+    pub(crate) event: EventId,
+    pub(crate) deliveries: u32,
+    pub(crate) duplicate: bool,
+    pub(crate) token: Token,
+}
+
+/// KiB of events that one node accepts at a time; it refuses more instead of buffering them.
+pub(super) const PUBLISHING_KIB_MAX: usize = 256 * 1024;
+
+/// KiB that events take while they are being accepted: their payloads, and a fixed amount for each.
+pub(super) fn kib(events: &[v1::NewEvent]) -> u32 {
+    let kib: usize = events.iter().map(|event| event.payload.len() / 1024 + 1).sum();
+    u32::try_from(kib).unwrap_or(u32::MAX)
+}
+
+/// What publishing needs of the node.
+pub(crate) struct Publisher<'a, L> {
+    pub(crate) log: &'a L,
+    pub(crate) node: NodeId,
+    pub(crate) limits: OperationLimits,
+    pub(crate) routing: &'a RoutingTables,
+    pub(crate) quotas: &'a Quotas,
+    pub(crate) hash_key: &'a OnceLock<u64>,
+    pub(crate) scripts: &'a Scripts,
+    pub(crate) keyring: &'a Keyring,
+    /// Whether these are notices of Pushrail itself: they use up no quota.
+    pub(crate) are_notices: bool,
+}
+
+/// The result of each event by its position; `None` while it is pending.
+type Results = Vec<Option<Result<Accepted, ApiError>>>;
+
+impl<L: Log> Publisher<'_, L> {
+    /// Publishes events; returns one result for each, in order, no later than `until`.
+    pub(crate) async fn publish(
+        &self,
+        events: Vec<v1::NewEvent>,
+        until: Instant,
+    ) -> Vec<Result<Accepted, ApiError>> {
+        let hash_key = match self.hash_key() {
+            Ok(hash_key) => hash_key,
+            Err(error) => return events.iter().map(|_| Err(error.clone())).collect(),
+        };
+        let now = self.log.now();
+        let mut results: Results = Vec::new();
+        let mut waiting: Vec<(usize, Prepared)> = Vec::new();
+        for (place, incoming) in events.into_iter().enumerate() {
+            match prepare(incoming, self.limits.payload_bytes_max, hash_key, now) {
+                Ok(prepared) => {
+                    results.push(None);
+                    waiting.push((place, prepared));
+                }
+                Err(errors) => results.push(Some(Err(ApiError::Invalid(errors)))),
+            }
+        }
+        for round in 1..=ROUNDS {
+            let Some(moved) = self.round(&waiting, &mut results, until).await else {
+                break;
+            };
+            waiting.retain(|(place, _)| results.get(*place).is_some_and(Option::is_none));
+            if round == ROUNDS {
+                break;
+            }
+            let left = until.saturating_duration_since(Instant::now());
+            if let Err(error) = self.log.await_applied(moved, left).await {
+                tracing::debug!(%error, "routes moved, and the state did not follow in time");
+                break;
+            }
+        }
+        // This is certain: the state refused these because of their routes.
+        let unsettled = || Err(ApiError::RoutingUnsettled);
+        results
+            .into_iter()
+            .map(|result| result.unwrap_or_else(unsettled))
+            .collect()
+    }
+
+    /// Routes and proposes the pending events. If routes changed meanwhile, returns the index of the last change.
+    async fn round(
+        &self,
+        waiting: &[(usize, Prepared)],
+        results: &mut Results,
+        until: Instant,
+    ) -> Option<LogIndex> {
+        let tenants = self.tenants(waiting, until).await;
+        let (mut places, mut known) = (Vec::new(), Vec::new());
+        for (place, prepared) in waiting {
+            match tenants.get(&prepared.tenant) {
+                Some(Ok(routing)) => {
+                    places.push(*place);
+                    known.push((prepared, routing.as_ref()));
+                }
+                Some(Err(error)) => set(results, *place, Err(error.clone())),
+                None => set(results, *place, Err(unknown_tenant(&prepared.tenant))),
+            }
+        }
+        let filtered = filters::evaluate(self.scripts, self.log, &known, self.are_notices, until).await;
+        let mut events = Vec::with_capacity(known.len());
+        for ((place, (prepared, routing)), filtered) in places.into_iter().zip(known).zip(filtered) {
+            match filtered.and_then(|filtered| self.route(prepared, routing, filtered)) {
+                Ok(event) => events.push((place, Partition::of(&prepared.tenant), event)),
+                Err(error) => set(results, place, Err(error)),
+            }
+        }
+        let packed = pack(events);
+        let proposals = packed.into_iter().map(|packed| self.propose(packed, until));
+        let mut moved = None;
+        for (places, outcome) in join_all(proposals).await {
+            moved = moved.max(settle(&places, outcome, waiting, results));
+        }
+        moved
+    }
+
+    /// Returns the routes of every tenant in `waiting`. An unknown tenant may be too new for this node, so the node
+    /// catches up with the leader once.
+    async fn tenants(
+        &self,
+        waiting: &[(usize, Prepared)],
+        until: Instant,
+    ) -> HashMap<TenantId, Result<Arc<Routing>, ApiError>> {
+        let mut tenants = self.look_up(waiting.iter().map(|(_, prepared)| &prepared.tenant));
+        let missing =
+            |error: &Result<Arc<Routing>, ApiError>| matches!(error, Err(ApiError::NotFound { .. }));
+        let unknown: Vec<TenantId> = tenants
+            .iter()
+            .filter(|(_, routing)| missing(routing))
+            .map(|(id, _)| id.clone())
+            .collect();
+        if unknown.is_empty() {
+            return tenants;
+        }
+        let caught_up = timeout_at(until, self.log.catch_up()).await;
+        let again: HashMap<_, _> = match caught_up {
+            Ok(Ok(())) => self.look_up(unknown.iter()),
+            Ok(Err(error)) => {
+                let why = error.to_string();
+                let error = || Err(ApiError::NotAccepted { why: why.clone() });
+                unknown.into_iter().map(|id| (id, error())).collect()
+            }
+            Err(_) => {
+                let why = "no leader said in time whether there is such a tenant";
+                let error = || Err(ApiError::NotAccepted { why: why.to_owned() });
+                unknown.into_iter().map(|id| (id, error())).collect()
+            }
+        };
+        tenants.extend(again);
+        tenants
+    }
+
+    /// Reads rows that every event needs: they are in memory, so this stays on the thread.
+    fn look_up<'t>(
+        &self,
+        tenants: impl Iterator<Item = &'t TenantId>,
+    ) -> HashMap<TenantId, Result<Arc<Routing>, ApiError>> {
+        let view = self.log.view();
+        let mut found = HashMap::new();
+        for id in tenants {
+            if !found.contains_key(id) {
+                found.insert(id.clone(), self.admit(&view, id));
+            }
+        }
+        found
+    }
+
+    /// Returns the routes of a tenant that exists and is within its quota.
+    fn admit(&self, view: &dyn Read, id: &TenantId) -> Result<Arc<Routing>, ApiError> {
+        let tenant = query::config::tenant(view, id)?.ok_or_else(|| unknown_tenant(id))?;
+        if !self.are_notices {
+            self.quotas.check(view, &tenant, self.log.now())?;
+        }
+        Ok(self.routing.of_tenant(view, &tenant)?)
+    }
+
+    fn route(
+        &self,
+        prepared: &Prepared,
+        routing: &Routing,
+        filtered: Filtered,
+    ) -> Result<NewEvent, ApiError> {
+        let routed = routing.decide(&prepared.event_type, self.are_notices, filtered);
+        let (payload, working_key) = if routing.recipients.is_empty() {
+            (prepared.payload.clone(), None)
+        } else {
+            let tenant = (Partition::of(&prepared.tenant), routing.tenant);
+            let (payload, key) = private::seal(self.keyring, tenant, &routing.recipients, &prepared.plain)?;
+            (payload, Some(key).filter(|_| !routed.destinations.is_empty()))
+        };
+        Ok(NewEvent {
+            tenant: routing.tenant,
+            event_type: prepared.event_type.clone(),
+            content_type: prepared.content_type.clone(),
+            payload,
+            working_key,
+            filter_errors: routed.filter_errors,
+            idempotency: prepared.idempotency.clone(),
+            routing_revision: routing.revision,
+            decisions: routed.decisions,
+            destinations: routed.destinations,
+            received_by: self.node,
+            details: prepared.details.clone(),
+        })
+    }
+
+    async fn propose(
+        &self,
+        packed: Packed,
+        until: Instant,
+    ) -> (Vec<usize>, Result<(Response, Token), ApiError>) {
+        let command = Command::AcceptEvents(packed.command);
+        if let Err(error) = check_format(&command, &self.log.view()) {
+            return (packed.places, Err(error));
+        }
+        let outcome = match timeout_at(until, self.log.propose(command)).await {
+            Ok(Ok(proposed)) => Ok((proposed.response, proposed.token)),
+            Ok(Err(error)) => Err(error.into()),
+            Err(_) => Err(ApiError::Unknown {
+                why: "no answer in time".to_owned(),
+            }),
+        };
+        (packed.places, outcome)
+    }
+
+    fn hash_key(&self) -> Result<u64, ApiError> {
+        if let Some(hash_key) = self.hash_key.get() {
+            return Ok(*hash_key);
+        }
+        let row = query::cluster(&self.log.view())?.ok_or(ApiError::NotFormed)?;
+        Ok(*self.hash_key.get_or_init(|| row.hash_key))
+    }
+}
+
+/// Assigns the answers of one command to its events. Events whose routes changed stay pending.
+fn settle(
+    places: &[usize],
+    outcome: Result<(Response, Token), ApiError>,
+    waiting: &[(usize, Prepared)],
+    results: &mut Results,
+) -> Option<LogIndex> {
+    let (answers, token) = match outcome {
+        Ok((Response::Events(answers), token)) if answers.len() == places.len() => (answers, token),
+        Ok((response, _)) => {
+            let error = ApiError::unexpected(&response);
+            places
+                .iter()
+                .for_each(|place| set(results, *place, Err(error.clone())));
+            return None;
+        }
+        Err(error) => {
+            places
+                .iter()
+                .for_each(|place| set(results, *place, Err(error.clone())));
+            return None;
+        }
+    };
+    let mut moved = None;
+    for (place, answer) in places.iter().zip(answers) {
+        let result = match answer {
+            EventAnswer::Accepted {
+                event,
+                deliveries,
+                duplicate,
+            } => Ok(Accepted {
+                event,
+                deliveries,
+                duplicate,
+                token,
+            }),
+            EventAnswer::KeyConflict { event } => Err(ApiError::KeyConflict { event }),
+            EventAnswer::RoutingMoved(index) => {
+                moved = moved.max(Some(index));
+                continue;
+            }
+            EventAnswer::UnknownTenant => {
+                let prepared = waiting.iter().find(|(at, _)| at == place);
+                Err(prepared.map_or(ApiError::RoutingUnsettled, |(_, prepared)| {
+                    unknown_tenant(&prepared.tenant)
+                }))
+            }
+        };
+        set(results, *place, result);
+    }
+    moved
+}
+
+fn set(results: &mut Results, place: usize, result: Result<Accepted, ApiError>) {
+    if let Some(at) = results.get_mut(place) {
+        *at = Some(result);
+    }
+}
+
+fn unknown_tenant(id: &TenantId) -> ApiError {
+    ApiError::NotFound {
+        object_type: ObjectType::Tenant,
+        id: id.to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,148 @@
+//! Queries the state with the requested freshness, and turns the errors of the store into those of the API.
+
+use std::time::Duration;
+
+use pushrail_machine::command::Command;
+use pushrail_machine::query;
+use pushrail_machine::query::{cluster, config};
+use pushrail_machine::store::{Read, StoreError};
+use pushrail_model::format::FIRST;
+use pushrail_model::ids::TenantId;
+use pushrail_model::tenant::Tenant;
+use pushrail_raft::error::ReadError;
+use pushrail_raft::view::{Answered, Freshness};
+use tokio::time::Instant;
+
+use crate::operations::Operations;
+use crate::operations::error::{ApiError, ObjectType};
+
+/// How long a read may wait for the leader and for this node's state.
+const ANSWER_WITHIN: Duration = Duration::from_secs(4);
+
+impl Operations {
+    /// Runs a query on a view as fresh as requested. Fails if this node knows no cluster yet, because its empty
+    /// state says nothing.
+    pub(crate) async fn query<T: Send + 'static>(
+        &self,
+        freshness: Freshness,
+        query: impl FnOnce(&dyn Read) -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<Answered<T>, ApiError> {
+        self.query_by(freshness, Instant::now() + ANSWER_WITHIN, query)
+            .await
+    }
+
+    /// As [`Api::query`], waiting no longer than until `deadline`.
+    pub(crate) async fn query_by<T: Send + 'static>(
+        &self,
+        freshness: Freshness,
+        deadline: Instant,
+        query: impl FnOnce(&dyn Read) -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<Answered<T>, ApiError> {
+        let known = move |view: &dyn Read| match cluster(view)? {
+            Some(_) => query(view).map(Some),
+            None => Ok(None),
+        };
+        let answered = self.query_unformed(freshness, deadline, known).await?;
+        let value = answered.value.ok_or_else(|| self.unknown())?;
+        Ok(Answered {
+            value,
+            token: answered.token,
+            age: answered.age,
+        })
+    }
+
+    fn unknown(&self) -> ApiError {
+        if self.replica().status().initialised {
+            return ApiError::Behind {
+                why: "this node has heard nothing from its cluster yet".to_owned(),
+            };
+        }
+        ApiError::NotFormed
+    }
+
+    /// Runs a query on a view as fresh as requested, even if there is no cluster yet.
+    pub(crate) async fn query_unformed<T: Send + 'static>(
+        &self,
+        freshness: Freshness,
+        deadline: Instant,
+        query: impl FnOnce(&dyn Read) -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<Answered<T>, ApiError> {
+        let reading = self.replica().read_by(freshness, deadline, |view| query(view));
+        let answered = Box::pin(reading).await;
+        let answered = answered.map_err(|error| match error {
+            // Without a cluster there is no leader; the error names the cause.
+            ReadError::NoLeader { .. } if !self.replica().status().initialised => ApiError::NotFormed,
+            ReadError::NoLeader { .. }
+            | ReadError::Behind { .. }
+            | ReadError::Fence { .. }
+            | ReadError::ForeignToken
+            | ReadError::State(_)
+            | ReadError::Removed
+            | ReadError::Stopped => error.into(),
+        })?;
+        Ok(Answered {
+            value: answered.value?,
+            token: answered.token,
+            age: answered.age,
+        })
+    }
+
+    /// Runs a query about one tenant. If this node does not know the tenant, it asks the leader once, because the
+    /// tenant may be new.
+    pub(crate) async fn query_tenant<T: Send + 'static>(
+        &self,
+        freshness: Freshness,
+        id: &TenantId,
+        query: impl Fn(&dyn Read, &Tenant) -> Result<T, StoreError> + Clone + Send + 'static,
+    ) -> Result<Answered<T>, ApiError> {
+        let deadline = Instant::now() + ANSWER_WITHIN;
+        self.query_tenant_by(freshness, deadline, id, query).await
+    }
+
+    /// As [`Api::query_tenant`], waiting no longer than until `deadline`.
+    pub(crate) async fn query_tenant_by<T: Send + 'static>(
+        &self,
+        freshness: Freshness,
+        deadline: Instant,
+        id: &TenantId,
+        query: impl Fn(&dyn Read, &Tenant) -> Result<T, StoreError> + Clone + Send + 'static,
+    ) -> Result<Answered<T>, ApiError> {
+        let find = {
+            let id = id.clone();
+            move |view: &dyn Read| match config::tenant(view, &id)? {
+                Some(tenant) => query(view, &tenant).map(Some),
+                None => Ok(None),
+            }
+        };
+        let mut answered = self.query_by(freshness, deadline, find.clone()).await?;
+        if answered.value.is_none() && freshness == Freshness::Local {
+            answered = self.query_by(Freshness::Linearizable, deadline, find).await?;
+        }
+        let Some(value) = answered.value else {
+            return Err(ApiError::NotFound {
+                object_type: ObjectType::Tenant,
+                id: id.to_string(),
+            });
+        };
+        Ok(Answered {
+            value,
+            token: answered.token,
+            age: answered.age,
+        })
+    }
+}
+
+/// Checks that the cluster's data format supports a command. Order: this comes before the proposal. The format only
+/// rises, so it still suffices when the command is applied.
+pub(super) fn check_format(command: &Command, view: &dyn Read) -> Result<(), ApiError> {
+    let needed = command.format();
+    // Every cluster has the first format.
+    if needed == FIRST {
+        return Ok(());
+    }
+    let present = query::format(view)?;
+    if needed > present {
+        return Err(ApiError::FormatNeeded { needed, present });
+    }
+    Ok(())
+}

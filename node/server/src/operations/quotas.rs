@@ -1,0 +1,83 @@
+//! Refuses events of tenants that have used up their quota, before they enter the log. What was accepted is counted by the state,
+//! so all nodes decide alike; events that are on their way to it may exceed a quota by as many.
+
+use std::collections::HashMap;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use pushrail_machine::query::quota;
+use pushrail_machine::store::Read;
+use pushrail_model::ids::TenantId;
+use pushrail_model::quota::Quota;
+use pushrail_model::tenant::Tenant;
+use pushrail_model::time::{Span, Timestamp};
+
+use crate::operations::error::ApiError;
+
+/// What may come at once, in time at the quota's rate.
+const BURST: Span = Span::from_secs(1);
+/// How long a number of waiting deliveries is believed, and how long their tenant waits.
+const WAITING_VALID: Span = Span::from_secs(1);
+/// Largest number of tenants whose waiting deliveries are remembered; beyond it they are forgotten.
+const TENANTS_MAX: usize = 4096;
+
+/// What is known of tenants whose waiting deliveries are limited.
+#[derive(Default)]
+pub(crate) struct Quotas {
+    waiting: Mutex<HashMap<TenantId, (u64, Timestamp)>>,
+}
+
+impl Quotas {
+    /// Refuses a tenant that has used up its quota at `now`.
+    pub(crate) fn check(&self, view: &dyn Read, tenant: &Tenant, now: Timestamp) -> Result<(), ApiError> {
+        if tenant.quota == Quota::default() {
+            return Ok(());
+        }
+        let used = quota::used(view, tenant)?;
+        for (until, limit, what) in [
+            (
+                used.events_until,
+                tenant.quota.events_per_second.into(),
+                "events a second",
+            ),
+            (used.bytes_until, tenant.quota.bytes_per_second, "bytes a second"),
+        ] {
+            let beyond = until.since(now.plus(BURST));
+            if limit > 0 && beyond > Span::ZERO {
+                let wait = beyond.as_duration();
+                return Err(ApiError::OverQuota { what, limit, wait });
+            }
+        }
+        let limit = tenant.quota.deliveries_waiting;
+        if limit > 0 {
+            let known = self.lock().get(&tenant.id).copied();
+            let waiting = match known.filter(|(_, at)| now.since(*at) < WAITING_VALID) {
+                Some((waiting, _)) => waiting,
+                None => self.count(view, tenant, now)?,
+            };
+            if waiting >= limit {
+                return Err(ApiError::OverQuota {
+                    what: "waiting deliveries",
+                    limit,
+                    wait: Duration::from_secs(1),
+                });
+            }
+        }
+        Ok(())
+    }
+
+    fn count(&self, view: &dyn Read, tenant: &Tenant, now: Timestamp) -> Result<u64, ApiError> {
+        let waiting = quota::waiting(view, tenant)?;
+        let mut known = self.lock();
+        if known.len() >= TENANTS_MAX {
+            known.clear();
+        }
+        known.insert(tenant.id.clone(), (waiting, now));
+        Ok(waiting)
+    }
+
+    fn lock(&self) -> std::sync::MutexGuard<'_, HashMap<TenantId, (u64, Timestamp)>> {
+        // Entries are complete or absent, so they stay valid after a panic.
+        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

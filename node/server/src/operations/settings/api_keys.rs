@@ -1,0 +1,152 @@
+//! Makes and revokes API keys.
+
+use std::time::Duration;
+
+use pushrail_api::v1::{self, CreateApiKeyRequest};
+use pushrail_machine::command::{Command, PutApiKey, RemoveApiKey};
+use pushrail_machine::query::api_keys;
+use pushrail_model::api_key::{ApiKey, Role};
+use pushrail_model::change::Actor;
+use pushrail_model::ids::{ApiKeyId, LogIndex, TenantId};
+use pushrail_model::response::Response;
+use pushrail_model::time::Timestamp;
+use pushrail_model::token::Token;
+use pushrail_raft::view::Freshness;
+use tokio::time::Instant;
+
+use crate::convert;
+use crate::keyring::api_secret::Secret;
+use crate::operations::Operations;
+use crate::operations::error::{ApiError, ObjectType};
+use crate::operations::parse;
+use crate::operations::settings::validator::Validator;
+use crate::operations::settings::{FENCE_WITHIN, read_back};
+
+/// How often the nodes are asked whether they know of a revocation.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+impl Operations {
+    /// Makes a key; returns it with its secret, which nobody has but the caller.
+    pub(crate) async fn create_api_key(
+        &self,
+        request: CreateApiKeyRequest,
+        actor: Actor,
+        deadline: Instant,
+    ) -> Result<(ApiKey, Secret, Token), ApiError> {
+        let mut validator = Validator::default();
+        let chance = format!("{:016x}", rand::random::<u64>());
+        let id: Option<ApiKeyId> =
+            validator.id_or_derived("api_key", &request.api_key, &["api key", &chance]);
+        let role = convert::role(request.role());
+        if role.is_none() {
+            validator.reject("role", "required: admin, operator, tenant, publisher or reader");
+        }
+        let is_of_tenant = role.is_some_and(Role::is_of_tenant);
+        let tenant: Option<TenantId> = match (is_of_tenant, request.tenant.as_str()) {
+            (true, tenant) => validator.id("tenant", tenant),
+            (false, "") => None,
+            (false, _) => {
+                validator.reject("tenant", "must be empty: this role is for all tenants");
+                None
+            }
+        };
+        let description = validator.description(&request.description);
+        let ttl = validator.span("ttl", request.ttl.as_ref());
+        if ttl.is_some_and(|ttl| ttl.0 == 0) {
+            validator.reject("ttl", "must be longer than nothing");
+        }
+        let (id, role) = validator.finish(id.zip(role))?;
+        let secret = Secret::generate(&id);
+        let now = self.replica().lease().state_now();
+        let command = Command::PutApiKey(PutApiKey {
+            key: ApiKey {
+                id: id.clone(),
+                secret_hash: secret.hash(),
+                role,
+                tenant,
+                description,
+                created: Timestamp::ZERO,
+                expires: ttl.map(|ttl| now.plus(ttl)),
+            },
+            actor: Some(actor),
+        });
+        let proposed = self.propose(command, deadline).await?;
+        if proposed.response != Response::Done {
+            return Err(ApiError::unexpected(&proposed.response));
+        }
+        let answered = self
+            .query(Freshness::AtLeast(proposed.token), move |view| {
+                api_keys::find(view, &id)
+            })
+            .await
+            .map_err(|error| read_back(error, "API key"))?;
+        let key = answered.value.ok_or(ApiError::Removed { what: "API key" })?;
+        // Then it opens every node at once. One that is late lets its owner in a moment later.
+        self.fence_everywhere(proposed.index, deadline).await.ok();
+        Ok((key, secret, proposed.token))
+    }
+
+    /// Revokes a key. Returns once no node lets anybody in by it.
+    pub(crate) async fn revoke_api_key(
+        &self,
+        id: &str,
+        actor: Actor,
+        deadline: Instant,
+    ) -> Result<Token, ApiError> {
+        let command = Command::RemoveApiKey(RemoveApiKey {
+            id: parse::id("api_key", id)?,
+            actor: Some(actor),
+        });
+        let proposed = self.propose(command, deadline).await?;
+        if proposed.response != Response::Done {
+            return Err(ApiError::unexpected(&proposed.response));
+        }
+        self.fence_everywhere(proposed.index, deadline).await?;
+        Ok(proposed.token)
+    }
+
+    /// Waits until each node knows this, or may let nobody in.
+    async fn fence_everywhere(&self, index: LogIndex, deadline: Instant) -> Result<(), ApiError> {
+        let until = deadline.min(Instant::now() + FENCE_WITHIN);
+        loop {
+            let status = self.replica().cluster_status().await;
+            let late = match status {
+                Ok(status) => status
+                    .members
+                    .into_iter()
+                    .find(|member| {
+                        let knows = member.report.is_some_and(|(report, _)| report.fence >= index);
+                        !member.lease_over && !knows
+                    })
+                    .map(|member| format!("node {} has not confirmed it yet", member.node)),
+                Err(error) => Some(error.to_string()),
+            };
+            let Some(why) = late else { return Ok(()) };
+            if Instant::now() + POLL_INTERVAL >= until {
+                return Err(ApiError::FencePending { why });
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// The key of this id.
+    pub(crate) fn missing_api_key(id: &str) -> ApiError {
+        ApiError::NotFound {
+            object_type: ObjectType::ApiKey,
+            id: id.to_owned(),
+        }
+    }
+}
+
+/// Converts a key, without its secret.
+pub(crate) fn message(key: &ApiKey, now: Timestamp) -> v1::ApiKey {
+    v1::ApiKey {
+        api_key: key.id.to_string(),
+        role: convert::role_message(key.role).into(),
+        tenant: key.tenant.as_ref().map(ToString::to_string).unwrap_or_default(),
+        description: key.description.clone(),
+        created: convert::moment(key.created),
+        expires: key.expires.and_then(convert::moment),
+        expired: key.is_expired(now),
+    }
+}

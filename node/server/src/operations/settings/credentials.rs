@@ -1,0 +1,143 @@
+//! Opens credentials: to use them, to check new settings against them, and to return them once.
+
+use bytes::Bytes;
+use pushrail_adapters::registry;
+use pushrail_model::destination::{Destination, DestinationSpec};
+use pushrail_model::ids::{DestinationId, TenantId};
+use pushrail_model::response::Response;
+use pushrail_raft::replica::Proposed;
+use tokio::time::Instant;
+
+use crate::operations::Operations;
+use crate::operations::error::{ApiError, applied_but};
+use crate::operations::settings::lookup::Change;
+use crate::operations::settings::validator::Validator;
+
+/// The credential of a request, with its request id.
+pub(super) struct GivenCredential<'a> {
+    pub(super) credential: &'a [u8],
+    pub(super) request_id: &'a str,
+    /// Whether it has all fields; a rotation keeps those that it omits.
+    pub(super) complete: bool,
+}
+
+impl Operations {
+    /// Decrypts a destination's present and previous credentials.
+    pub(in crate::operations) fn unlock(
+        &self,
+        tenant: &TenantId,
+        destination: &Destination,
+    ) -> Result<(DestinationSpec, Vec<Bytes>), ApiError> {
+        let now = self.replica().lease().state_now();
+        let unlocked = self.inner.keyring.unlock(tenant, destination, now);
+        unlocked.map_err(|locked| ApiError::Locked {
+            why: locked.to_string(),
+        })
+    }
+
+    /// Returns why this node cannot decrypt the destination's credentials.
+    pub(crate) fn locked(&self, tenant: &TenantId, destination: &Destination) -> Option<String> {
+        let now = self.replica().lease().state_now();
+        let locked = self.inner.keyring.unlock(tenant, destination, now).err()?;
+        Some(format!("on node {}, {locked}", self.replica().node()))
+    }
+
+    /// Checks new settings together with the present credential.
+    pub(super) fn check_settings(
+        &self,
+        tenant: &TenantId,
+        present: &Destination,
+        patched: &DestinationSpec,
+    ) -> Result<(), ApiError> {
+        let spec = DestinationSpec {
+            credential: self.open_credential(tenant, present)?,
+            ..patched.clone()
+        };
+        let mut validator = Validator::default();
+        validator.adapter_result(registry::open(&spec, &self.inner.net).map(|_| ()));
+        validator.finish(Some(()))
+    }
+
+    /// Returns the fields of the present credential that this request set. Returns nothing if a later request
+    /// replaced it, even for a repeat: the newer values belong to another caller. Fails if the request id was used
+    /// with another credential, which the state cannot detect, because it keeps no hash of one.
+    pub(super) fn visible_credential(
+        &self,
+        proposed: &Proposed,
+        tenant: &TenantId,
+        destination: &Destination,
+        given: &GivenCredential<'_>,
+    ) -> Result<Bytes, ApiError> {
+        let Response::Destination { version, .. } = proposed.response else {
+            return Err(ApiError::unexpected(&proposed.response));
+        };
+        if version != destination.credential_version {
+            return Ok(Bytes::new());
+        }
+        // The credential was stored; only this node cannot show it.
+        let kept = self.open_credential(tenant, destination).map_err(applied_but)?;
+        let mut validator = Validator::default();
+        let shown = registry::brought_credential(&destination.spec.kind, given.credential, &kept);
+        let shown = validator.adapter_result(shown);
+        let shown = validator.finish(shown)?;
+        let same = shown.filter(|shown| !given.complete || *shown == kept);
+        same.ok_or_else(|| ApiError::AlreadyExists {
+            object_type: "request".to_owned(),
+            id: given.request_id.to_owned(),
+        })
+    }
+
+    /// Returns the error of a change that this node cannot carry out. If the change was carried out before, the
+    /// error says so. `content` is the hash of the request without its credential, `given`.
+    pub(super) async fn error_unless_applied(
+        &self,
+        error: ApiError,
+        change: &Change,
+        content: u128,
+        given: &[u8],
+        deadline: Instant,
+    ) -> ApiError {
+        if !matches!(error, ApiError::Locked { .. }) {
+            return error;
+        }
+        match self.remembered(change, deadline).await {
+            Ok(Some(request)) if content != request.content_hash => ApiError::AlreadyExists {
+                object_type: "request".to_owned(),
+                id: change.request_id.clone(),
+            },
+            Ok(Some(request)) if !request.stands => ApiError::Removed {
+                what: change.object_type().name(),
+            },
+            Ok(Some(_)) if given.is_empty() => applied_but(error),
+            Ok(None) => error,
+            // This node can neither tell whether the change was made with this credential, nor make it.
+            Ok(Some(_)) | Err(_) => ApiError::Unknown { why: error.cause() },
+        }
+    }
+
+    pub(super) fn seal(
+        &self,
+        tenant: &TenantId,
+        destination: &DestinationId,
+        plain: &[u8],
+    ) -> Result<Bytes, ApiError> {
+        let sealed = self.inner.keyring.seal(tenant, destination, plain);
+        sealed.map_err(|locked| ApiError::Locked {
+            why: locked.to_string(),
+        })
+    }
+
+    pub(super) fn open_credential(
+        &self,
+        tenant: &TenantId,
+        destination: &Destination,
+    ) -> Result<Bytes, ApiError> {
+        let opened = self
+            .inner
+            .keyring
+            .open(tenant, &destination.id, &destination.spec.credential);
+        opened.map_err(|locked| ApiError::Locked {
+            why: locked.to_string(),
+        })
+    }
+}

@@ -1,0 +1,92 @@
+//! Validates the fields that requests to create and to update a destination share, and applies them to its spec.
+
+use pushrail_api::v1;
+use pushrail_model::destination::DestinationSpec;
+use pushrail_model::retry::RetryPolicy;
+
+use crate::operations::settings::validator::Validator;
+
+/// The fields of a request besides kind, settings and credential; absent ones do not change.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(crate) struct DestinationFields<'a> {
+    retry: Option<&'a v1::RetryPolicy>,
+    /// What `retry` does not say is as by default.
+    retry_reset: bool,
+    concurrency: Option<u32>,
+    description: Option<&'a str>,
+    labels: Option<&'a v1::Labels>,
+    rate_limit: Option<u32>,
+    hold_behind_dead: Option<bool>,
+    transform: Option<&'a str>,
+    disable_after: Option<&'a prost_types::Duration>,
+}
+
+impl<'a> From<&'a v1::CreateDestinationRequest> for DestinationFields<'a> {
+    fn from(request: &'a v1::CreateDestinationRequest) -> Self {
+        Self {
+            retry: request.retry.as_ref(),
+            retry_reset: false,
+            concurrency: Some(request.concurrency),
+            description: Some(&request.description),
+            labels: request.labels.as_ref(),
+            rate_limit: Some(request.rate_limit),
+            hold_behind_dead: Some(request.hold_behind_dead),
+            transform: Some(&request.transform),
+            disable_after: request.disable_after.as_ref(),
+        }
+    }
+}
+
+impl<'a> From<&'a v1::UpdateDestinationRequest> for DestinationFields<'a> {
+    fn from(request: &'a v1::UpdateDestinationRequest) -> Self {
+        Self {
+            retry: request
+                .retry
+                .as_ref()
+                .filter(|retry| **retry != v1::RetryPolicy::default()),
+            retry_reset: request.retry_reset,
+            concurrency: request.concurrency,
+            description: request.description.as_deref(),
+            labels: request.labels.as_ref(),
+            rate_limit: request.rate_limit,
+            hold_behind_dead: request.hold_behind_dead,
+            transform: request.transform.as_deref(),
+            disable_after: request.disable_after.as_ref(),
+        }
+    }
+}
+
+impl DestinationFields<'_> {
+    /// Applies the fields to a spec and validates them.
+    pub(crate) fn over(&self, present: DestinationSpec, validator: &mut Validator) -> DestinationSpec {
+        let retry = match self.retry_reset {
+            true => RetryPolicy::default(),
+            false => present.retry,
+        };
+        DestinationSpec {
+            retry: validator.retry_policy(self.retry, retry),
+            concurrency: match self.concurrency {
+                Some(concurrency) => validator.concurrency(concurrency),
+                None => present.concurrency,
+            },
+            description: match self.description {
+                Some(description) => validator.description(description),
+                None => present.description,
+            },
+            labels: match self.labels {
+                Some(labels) => validator.texts("labels", &labels.labels),
+                None => present.labels,
+            },
+            rate_limit: match self.rate_limit {
+                Some(rate_limit) => validator.rate_limit(rate_limit),
+                None => present.rate_limit,
+            },
+            hold_behind_dead: self.hold_behind_dead.unwrap_or(present.hold_behind_dead),
+            disable_after: validator
+                .disable_after(self.disable_after)
+                .or(present.disable_after),
+            transform: self.transform.map_or(present.transform, str::to_owned),
+            ..present
+        }
+    }
+}

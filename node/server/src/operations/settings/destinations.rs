@@ -1,0 +1,311 @@
+//! Creates, changes, pauses, resumes and removes destinations. A credential is sealed before it goes into a
+//! command, and opened once, for the answer to the request that set it.
+
+use bytes::Bytes;
+use pushrail_adapters::registry;
+use pushrail_adapters::settings::Settings;
+use pushrail_api::v1::{CreateDestinationRequest, UpdateDestinationRequest};
+use pushrail_machine::command::{
+    Command, PutDestination, RemoveDestination, SetDestinationState, UpdateDestination, WantedState,
+};
+use pushrail_machine::query::config;
+use pushrail_machine::query::requests::{Act, creation_content};
+use pushrail_machine::store::Read;
+use pushrail_model::change::Actor;
+use pushrail_model::destination::{Destination, DestinationSpec};
+use pushrail_model::ids::{DestinationId, TenantId};
+use pushrail_model::limits;
+use pushrail_model::response::Response;
+use pushrail_model::tenant::Tenant;
+use pushrail_model::token::Token;
+use pushrail_raft::replica::Proposed;
+use pushrail_raft::view::Freshness;
+use tokio::time::Instant;
+
+use crate::convert;
+use crate::operations::Operations;
+use crate::operations::error::ApiError;
+use crate::operations::settings::credentials::GivenCredential;
+use crate::operations::settings::destination_fields::DestinationFields;
+use crate::operations::settings::lookup::{Change, ObjectRef};
+use crate::operations::settings::validator::Validator;
+use crate::operations::settings::{Removal, read_back};
+use crate::scripts::ScriptKind;
+
+/// A destination, with its credential if the caller may see it.
+pub(crate) struct DestinationWithCredential {
+    pub(crate) destination: Destination,
+    /// A JSON object; empty if another credential has replaced it.
+    pub(crate) credential: Bytes,
+    pub(crate) token: Token,
+}
+
+impl Operations {
+    /// Creates a destination.
+    pub(crate) async fn create_destination(
+        &self,
+        mut request: CreateDestinationRequest,
+        actor: Actor,
+        deadline: Instant,
+    ) -> Result<DestinationWithCredential, ApiError> {
+        if let Some((settings, credential)) =
+            registry::separate(&request.kind, &request.settings, &request.credential)
+        {
+            (request.settings, request.credential) = (settings, credential);
+        }
+        let settings = as_kept(&request.settings);
+        let mut validator = Validator::default();
+        let request_id = validator.request_id(std::mem::take(&mut request.request_id));
+        let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
+        let parts = ["destination", &request.tenant, &request_id];
+        let id: Option<DestinationId> = validator.id_or_derived("destination", &request.destination, &parts);
+        validator.size("settings", &settings, limits::SETTINGS_BYTES_MAX);
+        validator.size("credential", &request.credential, limits::CREDENTIAL_BYTES_MAX);
+        let plain = DestinationSpec {
+            credential: validator
+                .adapter_result(registry::fill_credential(
+                    &request.kind,
+                    request.credential.as_bytes(),
+                ))
+                .unwrap_or_default(),
+            kind: request.kind.clone(),
+            settings: Bytes::from(settings),
+            ..DestinationSpec::default()
+        };
+        let plain = DestinationFields::from(&request).over(plain, &mut validator);
+        // An unknown kind has been reported above.
+        if registry::adapter(&plain.kind).is_some() {
+            validator.adapter_result(registry::open(&plain, &self.inner.net).map(|_| ()));
+        }
+        let (tenant, id) = validator.finish(tenant.zip(id))?;
+        self.check_script(&tenant, ScriptKind::Transform, &request.transform)
+            .await?;
+        let credential = match self.seal(&tenant, &id, &plain.credential) {
+            Ok(credential) => credential,
+            Err(error) => {
+                let content = creation_content(&PutDestination {
+                    tenant: tenant.clone(),
+                    id: id.clone(),
+                    spec: plain,
+                    request_id: String::new(),
+                    actor: None,
+                });
+                let change = Change {
+                    tenant,
+                    object: ObjectRef::Destination(id),
+                    act: Act::Create,
+                    request_id,
+                };
+                return Err(self
+                    .error_unless_applied(error, &change, content, request.credential.as_bytes(), deadline)
+                    .await);
+            }
+        };
+        let command = Command::PutDestination(PutDestination {
+            tenant: tenant.clone(),
+            id: id.clone(),
+            spec: DestinationSpec { credential, ..plain },
+            request_id: request_id.clone(),
+            actor: Some(actor),
+        });
+        let proposed = self.propose_for_destination(command, deadline).await?;
+        let made = self.destination_at(&proposed, deadline, &tenant, id).await?;
+        let given = GivenCredential {
+            credential: request.credential.as_bytes(),
+            request_id: &request_id,
+            complete: true,
+        };
+        Ok(DestinationWithCredential {
+            credential: self.visible_credential(&proposed, &tenant, &made, &given)?,
+            destination: made,
+            token: proposed.token,
+        })
+    }
+
+    /// Changes a destination. Returns once every node that may deliver uses the change.
+    pub(crate) async fn update_destination(
+        &self,
+        request: UpdateDestinationRequest,
+        actor: Actor,
+        deadline: Instant,
+    ) -> Result<(Destination, Token), ApiError> {
+        let content_hash = convert::content_hash(&UpdateDestinationRequest {
+            version: 0,
+            request_id: String::new(),
+            settings: request.settings.as_deref().map(as_kept),
+            ..request.clone()
+        });
+        let mut validator = Validator::default();
+        let request_id = validator.request_id(request.request_id.clone());
+        let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
+        let id: Option<DestinationId> = validator.id("destination", &request.destination);
+        validator.version(request.version);
+        if request.settings.is_none() && DestinationFields::from(&request) == DestinationFields::default() {
+            validator.reject("settings", "nothing is to change: give what is");
+        }
+        let (tenant, id) = validator.finish(tenant.zip(id))?;
+        self.check_script(&tenant, ScriptKind::Transform, request.transform())
+            .await?;
+
+        let change = Change {
+            tenant: tenant.clone(),
+            object: ObjectRef::Destination(id.clone()),
+            act: Act::Update,
+            request_id,
+        };
+        let present = self.present_destination(&change, &id, deadline).await?;
+        let spec = match self.changed(&tenant, &present, &request) {
+            Ok(spec) => spec,
+            // The state answers a repeated request, whatever happened to the destination.
+            Err(_) if self.remembered(&change, deadline).await?.is_some() => present.spec,
+            Err(error) => return Err(error),
+        };
+        let command = Command::UpdateDestination(UpdateDestination {
+            tenant: tenant.clone(),
+            id: id.clone(),
+            spec: DestinationSpec {
+                credential: Bytes::new(),
+                ..spec
+            },
+            version: request.version,
+            request_id: change.request_id,
+            content_hash,
+            actor: Some(actor),
+        });
+        let proposed = self.propose_for_destination(command, deadline).await?;
+        self.fence(&proposed, deadline).await?;
+        let current = self.destination_at(&proposed, deadline, &tenant, id).await?;
+        Ok((current, proposed.token))
+    }
+
+    /// Applies the requested changes to the present destination and checks the result.
+    fn changed(
+        &self,
+        tenant: &TenantId,
+        present: &Destination,
+        request: &UpdateDestinationRequest,
+    ) -> Result<DestinationSpec, ApiError> {
+        // The caller saw another version, so errors of the combination would mislead.
+        if request.version != present.version {
+            return Err(ApiError::VersionMoved {
+                present: present.version,
+            });
+        }
+        let mut validator = Validator::default();
+        let mut spec = DestinationFields::from(request).over(present.spec.clone(), &mut validator);
+        if let Some(settings) = &request.settings {
+            let patched = Settings::parse(&spec.settings)
+                .and_then(|present| Ok(present.patched(Settings::parse(settings.as_bytes())?)));
+            if let Some(patched) = validator.adapter_result(patched.map_err(|invalid| vec![invalid])) {
+                // Keeps nulls, so that unknown field names are refused even when they are unset.
+                spec.settings = patched.to_json().into();
+                self.check_settings(tenant, present, &spec)?;
+                let kept = patched.without_nulls().to_json();
+                validator.size("settings", &kept, limits::SETTINGS_BYTES_MAX);
+                spec.settings = kept.into();
+            }
+        }
+        validator.finish(Some(spec))
+    }
+
+    /// Pauses or resumes a destination. A pause returns once every node that may deliver follows it; a repeated
+    /// request waits again.
+    pub(crate) async fn set_state(
+        &self,
+        tenant: &str,
+        destination: &str,
+        wanted: WantedState,
+        request_id: String,
+        actor: Actor,
+        deadline: Instant,
+    ) -> Result<(Destination, Token), ApiError> {
+        let mut validator = Validator::default();
+        let request_id = validator.request_id(request_id);
+        let tenant: Option<TenantId> = validator.id("tenant", tenant);
+        let id: Option<DestinationId> = validator.id("destination", destination);
+        let (tenant, id) = validator.finish(tenant.zip(id))?;
+        let command = Command::SetDestinationState(SetDestinationState {
+            tenant: tenant.clone(),
+            destination: id.clone(),
+            wanted,
+            request_id,
+            actor: Some(actor),
+        });
+        let proposed = self.propose_for_destination(command, deadline).await?;
+        if wanted == WantedState::Paused {
+            self.fence(&proposed, deadline).await?;
+        }
+        let current = self.destination_at(&proposed, deadline, &tenant, id).await?;
+        Ok((current, proposed.token))
+    }
+
+    /// Removes a destination with its routes. Returns once no node starts an attempt any more.
+    pub(crate) async fn delete_destination(
+        &self,
+        removal: Removal,
+        deadline: Instant,
+    ) -> Result<Token, ApiError> {
+        let mut validator = Validator::default();
+        let request_id = validator.request_id(removal.request_id);
+        let tenant: Option<TenantId> = validator.id("tenant", &removal.tenant);
+        let id: Option<DestinationId> = validator.id("destination", &removal.object);
+        let (tenant, id) = validator.finish(tenant.zip(id))?;
+        let command = Command::RemoveDestination(RemoveDestination {
+            tenant,
+            id,
+            version: removal.version,
+            request_id,
+            actor: Some(removal.actor),
+        });
+        let proposed = self.propose_for_destination(command, deadline).await?;
+        self.fence(&proposed, deadline).await?;
+        Ok(proposed.token)
+    }
+
+    pub(super) async fn propose_for_destination(
+        &self,
+        command: Command,
+        deadline: Instant,
+    ) -> Result<Proposed, ApiError> {
+        let proposed = self.propose(command, deadline).await?;
+        if let Response::Destination { .. } = proposed.response {
+            return Ok(proposed);
+        }
+        Err(ApiError::unexpected(&proposed.response))
+    }
+
+    pub(super) async fn present_destination(
+        &self,
+        change: &Change,
+        id: &DestinationId,
+        deadline: Instant,
+    ) -> Result<Destination, ApiError> {
+        let id = id.clone();
+        let query = move |view: &dyn Read, tenant: &Tenant| config::destination(view, tenant, &id);
+        self.present(change, deadline, query).await
+    }
+
+    /// Reads a destination after a change.
+    pub(super) async fn destination_at(
+        &self,
+        proposed: &Proposed,
+        deadline: Instant,
+        tenant: &TenantId,
+        id: DestinationId,
+    ) -> Result<Destination, ApiError> {
+        let Response::Destination { number, .. } = proposed.response else {
+            return Err(ApiError::unexpected(&proposed.response));
+        };
+        let query = move |view: &dyn Read, tenant: &Tenant| config::destination(view, tenant, &id);
+        let read = self.query_tenant_by(Freshness::AtLeast(proposed.token), deadline, tenant, query);
+        let read = read.await.map_err(|error| read_back(error, "destination"))?.value;
+        // The id may belong to a newer object by now.
+        let current = read.filter(|destination| destination.number == number);
+        current.ok_or(ApiError::Removed { what: "destination" })
+    }
+}
+
+/// Normalises settings, so that a repeated request may format them differently. Invalid JSON is refused later.
+fn as_kept(settings: &str) -> String {
+    Settings::parse(settings.as_bytes()).map_or_else(|_| settings.to_owned(), |settings| settings.to_json())
+}

@@ -1,0 +1,121 @@
+//! Reads an object before a change, to fill in what the caller left out. Recognises a repeated request whose object
+//! was removed, so that it does not get *not found*.
+
+use pushrail_machine::query::config;
+use pushrail_machine::query::requests::{self, Act, Asked, Object, Remembered};
+use pushrail_machine::store::{Read, StoreError};
+use pushrail_model::ids::{DestinationId, RouteId, TenantId};
+use pushrail_model::tenant::Tenant;
+use pushrail_raft::view::Freshness;
+use tokio::time::Instant;
+
+use crate::operations::Operations;
+use crate::operations::error::{ApiError, ObjectType};
+
+/// The object to change, within its tenant.
+#[derive(Clone, Debug)]
+pub(super) enum ObjectRef {
+    Tenant,
+    Destination(DestinationId),
+    Route(RouteId),
+}
+
+/// The request for a change.
+#[derive(Clone, Debug)]
+pub(super) struct Change {
+    pub(super) tenant: TenantId,
+    pub(super) object: ObjectRef,
+    pub(super) act: Act,
+    pub(super) request_id: String,
+}
+
+impl Change {
+    fn asked(&self) -> Asked<'_> {
+        Asked {
+            tenant: &self.tenant,
+            object: match &self.object {
+                ObjectRef::Tenant => Object::Tenant,
+                ObjectRef::Destination(id) => Object::Destination(id),
+                ObjectRef::Route(id) => Object::Route(id),
+            },
+            act: self.act,
+            id: &self.request_id,
+        }
+    }
+
+    pub(super) fn object_type(&self) -> ObjectType {
+        match self.object {
+            ObjectRef::Tenant => ObjectType::Tenant,
+            ObjectRef::Destination(_) => ObjectType::Destination,
+            ObjectRef::Route(_) => ObjectType::Route,
+        }
+    }
+
+    fn missing(&self, object_type: ObjectType) -> ApiError {
+        let id = match (&self.object, object_type) {
+            (ObjectRef::Destination(id), ObjectType::Destination) => id.to_string(),
+            (ObjectRef::Route(id), ObjectType::Route) => id.to_string(),
+            (ObjectRef::Tenant | ObjectRef::Destination(_) | ObjectRef::Route(_), _) => {
+                self.tenant.to_string()
+            }
+        };
+        ApiError::NotFound { object_type, id }
+    }
+}
+
+/// The result of a lookup.
+enum Lookup<T> {
+    Found(T),
+    /// The object was removed after this request had changed it.
+    Removed,
+    /// There is no such object.
+    Missing(ObjectType),
+}
+
+impl Operations {
+    /// Returns what the state remembers of an earlier request with this id.
+    pub(super) async fn remembered(
+        &self,
+        change: &Change,
+        deadline: Instant,
+    ) -> Result<Option<Remembered>, ApiError> {
+        let change = change.clone();
+        let find = move |view: &dyn Read| requests::remembered(view, &change.asked());
+        let found = self.query_by(Freshness::Linearizable, deadline, find).await?;
+        Ok(found.value)
+    }
+
+    /// Reads the present object.
+    pub(super) async fn present<T: Send + 'static>(
+        &self,
+        change: &Change,
+        deadline: Instant,
+        query: impl Fn(&dyn Read, &Tenant) -> Result<Option<T>, StoreError> + Send + 'static,
+    ) -> Result<T, ApiError> {
+        let find = {
+            let change = change.clone();
+            move |view: &dyn Read| {
+                let remembered = requests::remembered(view, &change.asked())?;
+                if remembered.is_some_and(|request| !request.stands) {
+                    return Ok(Lookup::Removed);
+                }
+                let Some(tenant) = config::tenant(view, &change.tenant)? else {
+                    return Ok(Lookup::Missing(ObjectType::Tenant));
+                };
+                let found = query(view, &tenant)?;
+                Ok(found.map_or(Lookup::Missing(change.object_type()), Lookup::Found))
+            }
+        };
+        match self
+            .query_by(Freshness::Linearizable, deadline, find)
+            .await?
+            .value
+        {
+            Lookup::Found(object) => Ok(object),
+            Lookup::Removed => Err(ApiError::Removed {
+                what: change.object_type().name(),
+            }),
+            Lookup::Missing(object_type) => Err(change.missing(object_type)),
+        }
+    }
+}

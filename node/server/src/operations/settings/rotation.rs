@@ -1,0 +1,159 @@
+//! Rotates credentials: combines the caller's fields, generated ones and those kept from the present credential.
+//! The answer shows only what the request set.
+
+use bytes::Bytes;
+use pushrail_adapters::registry;
+use pushrail_api::v1::RotateCredentialRequest;
+use pushrail_machine::command::{Command, RotateCredential};
+use pushrail_machine::query::requests::{Act, rotation_content};
+use pushrail_model::change::Actor;
+use pushrail_model::destination::{Destination, DestinationSpec};
+use pushrail_model::ids::{DestinationId, TenantId};
+use pushrail_model::limits;
+use tokio::time::Instant;
+
+use crate::operations::Operations;
+use crate::operations::error::ApiError;
+use crate::operations::settings::credentials::GivenCredential;
+use crate::operations::settings::destinations::DestinationWithCredential;
+use crate::operations::settings::lookup::{Change, ObjectRef};
+use crate::operations::settings::validator::Validator;
+
+/// How often a rotation is repeated when the destination changes meanwhile.
+const TRIES: u32 = 4;
+
+impl Operations {
+    /// Gives a destination a new credential. Returns once every new attempt uses it.
+    pub(crate) async fn rotate_credential(
+        &self,
+        request: RotateCredentialRequest,
+        actor: Actor,
+        deadline: Instant,
+    ) -> Result<DestinationWithCredential, ApiError> {
+        let mut validator = Validator::default();
+        let request_id = validator.request_id(request.request_id);
+        let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
+        let id: Option<DestinationId> = validator.id("destination", &request.destination);
+        validator.size("credential", &request.credential, limits::CREDENTIAL_BYTES_MAX);
+        let overlap = validator.span("overlap", request.overlap.as_ref());
+        let overlap = overlap.unwrap_or(limits::CREDENTIAL_OVERLAP_DEFAULT);
+        if overlap > limits::CREDENTIAL_OVERLAP_MAX {
+            validator.reject("overlap", format!("{overlap}; at most 7 days"));
+        }
+        let (tenant, id) = validator.finish(tenant.zip(id))?;
+
+        let change = Change {
+            tenant: tenant.clone(),
+            object: ObjectRef::Destination(id.clone()),
+            act: Act::Rotate,
+            request_id,
+        };
+        let mut tries = 0;
+        let proposed = loop {
+            let present = self.present_destination(&change, &id, deadline).await?;
+            // A repeated request gets its result, whatever the present version is.
+            if request.version != 0
+                && request.version != present.version
+                && self.remembered(&change, deadline).await?.is_none()
+            {
+                return Err(ApiError::VersionMoved {
+                    present: present.version,
+                });
+            }
+            let sealed = self
+                .next_credential(&tenant, &present, request.credential.as_bytes())
+                .and_then(|plain| self.seal(&tenant, &id, &plain));
+            let credential = match sealed {
+                Ok(credential) => credential,
+                Err(error) => {
+                    let content = rotation_content(overlap);
+                    return Err(self
+                        .error_unless_applied(
+                            error,
+                            &change,
+                            content,
+                            request.credential.as_bytes(),
+                            deadline,
+                        )
+                        .await);
+                }
+            };
+            let command = Command::RotateCredential(RotateCredential {
+                tenant: tenant.clone(),
+                id: id.clone(),
+                credential,
+                overlap,
+                // Fields kept from the present credential must not change meanwhile.
+                version: present.version,
+                request_id: change.request_id.clone(),
+                actor: Some(actor.clone()),
+            });
+            tries += 1;
+            match self.propose_for_destination(command, deadline).await {
+                Err(ApiError::VersionMoved { .. }) if request.version == 0 && tries < TRIES => {}
+                done => break done?,
+            }
+        };
+        self.fence(&proposed, deadline).await?;
+        let current = self.destination_at(&proposed, deadline, &tenant, id).await?;
+        let given = GivenCredential {
+            credential: request.credential.as_bytes(),
+            request_id: &change.request_id,
+            complete: false,
+        };
+        Ok(DestinationWithCredential {
+            credential: self.visible_credential(&proposed, &tenant, &current, &given)?,
+            destination: current,
+            token: proposed.token,
+        })
+    }
+
+    /// Builds the new credential.
+    fn next_credential(
+        &self,
+        tenant: &TenantId,
+        present: &Destination,
+        given: &[u8],
+    ) -> Result<Bytes, ApiError> {
+        let kind = &present.spec.kind;
+        let mut validator = Validator::default();
+        let next_credential = match self.open_credential(tenant, present) {
+            Ok(before) => registry::follow_credential(kind, given, &before),
+            // If the key is lost, a rotation that keeps no field still works.
+            Err(locked) => match validator.adapter_result(registry::kept_fields(kind, given)) {
+                Some(kept) if !kept.is_empty() => return Err(cannot_keep(locked, &kept)),
+                Some(_) | None => registry::fill_credential(kind, given),
+            },
+        };
+        let Some(credential) = validator.adapter_result(next_credential) else {
+            return validator.finish(None);
+        };
+        let plain = DestinationSpec {
+            credential,
+            ..present.spec.clone()
+        };
+        validator.adapter_result(registry::open(&plain, self.net()).map(|_| ()));
+        validator.finish(Some(plain.credential))
+    }
+}
+
+/// Creates the error of a rotation that would keep fields of a credential that this node cannot read; another node
+/// may have the key.
+fn cannot_keep(locked: ApiError, kept: &[(&str, &str)]) -> ApiError {
+    let ApiError::Locked { why } = locked else {
+        return locked;
+    };
+    let fields: Vec<String> = kept
+        .iter()
+        .map(|(name, none)| {
+            let none = if none.is_empty() { "\"\"" } else { none };
+            format!("credential.{name} ({none} for none)")
+        })
+        .collect();
+    ApiError::Locked {
+        why: format!(
+            "{why}; a rotation keeps what it does not name: where the key is lost, name {} as well",
+            fields.join(", ")
+        ),
+    }
+}

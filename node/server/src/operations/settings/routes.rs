@@ -1,0 +1,155 @@
+//! Creates, changes and removes routes.
+
+use pushrail_api::v1::{CreateRouteRequest, UpdateRouteRequest};
+use pushrail_machine::command::{Command, PutRoute, RemoveRoute, UpdateRoute};
+use pushrail_machine::query::config;
+use pushrail_machine::query::requests::Act;
+use pushrail_machine::store::Read;
+use pushrail_model::change::Actor;
+use pushrail_model::ids::{DestinationId, RouteId, TenantId};
+use pushrail_model::response::Response;
+use pushrail_model::route::{Pattern, Route};
+use pushrail_model::tenant::Tenant;
+use pushrail_model::token::Token;
+use pushrail_raft::view::Freshness;
+use tokio::time::Instant;
+
+use crate::convert;
+use crate::operations::Operations;
+use crate::operations::error::ApiError;
+use crate::operations::settings::lookup::{Change, ObjectRef};
+use crate::operations::settings::validator::Validator;
+use crate::operations::settings::{Removal, read_back};
+use crate::scripts::ScriptKind;
+
+impl Operations {
+    /// Creates a route.
+    pub(crate) async fn create_route(
+        &self,
+        request: CreateRouteRequest,
+        actor: Actor,
+        deadline: Instant,
+    ) -> Result<(Route, Token), ApiError> {
+        let mut validator = Validator::default();
+        let request_id = validator.request_id(request.request_id);
+        let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
+        let id = validator.id_or_derived("route", &request.route, &["route", &request.tenant, &request_id]);
+        let pattern = validator.id("pattern", &request.pattern);
+        let destination = validator.id("destination", &request.destination);
+        let all = tenant.zip(id).zip(pattern.zip(destination));
+        let ((tenant, id), (pattern, destination)) = validator.finish(all)?;
+        self.check_script(&tenant, ScriptKind::Filter, &request.filter)
+            .await?;
+        let command = Command::PutRoute(PutRoute {
+            filter: request.filter,
+            tenant: tenant.clone(),
+            id: RouteId::clone(&id),
+            pattern,
+            destination,
+            request_id,
+            actor: Some(actor),
+        });
+        self.route_after(command, &tenant, id, deadline).await
+    }
+
+    /// Changes a route.
+    pub(crate) async fn update_route(
+        &self,
+        request: UpdateRouteRequest,
+        actor: Actor,
+        deadline: Instant,
+    ) -> Result<(Route, Token), ApiError> {
+        let content_hash = convert::content_hash(&UpdateRouteRequest {
+            version: 0,
+            request_id: String::new(),
+            ..request.clone()
+        });
+        let mut validator = Validator::default();
+        let request_id = validator.request_id(request.request_id);
+        let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
+        let id: Option<RouteId> = validator.id("route", &request.route);
+        validator.version(request.version);
+        let pattern: Option<Pattern> = request
+            .pattern
+            .and_then(|pattern| validator.id("pattern", &pattern));
+        let destination: Option<DestinationId> = request
+            .destination
+            .and_then(|destination| validator.id("destination", &destination));
+        let (tenant, id) = validator.finish(tenant.zip(id))?;
+        if pattern.is_none() && destination.is_none() && request.filter.is_none() {
+            return Err(ApiError::invalid("pattern", "nothing is to change: give what is"));
+        }
+        self.check_script(
+            &tenant,
+            ScriptKind::Filter,
+            request.filter.as_deref().unwrap_or_default(),
+        )
+        .await?;
+        let change = Change {
+            tenant: tenant.clone(),
+            object: ObjectRef::Route(id.clone()),
+            act: Act::Update,
+            request_id,
+        };
+        let query = {
+            let id = id.clone();
+            move |view: &dyn Read, tenant: &Tenant| config::route(view, tenant, &id)
+        };
+        let present = self.present(&change, deadline, query).await?;
+        let command = Command::UpdateRoute(UpdateRoute {
+            tenant: tenant.clone(),
+            id: id.clone(),
+            pattern: pattern.unwrap_or(present.pattern),
+            filter: request.filter.unwrap_or(present.filter),
+            destination: destination.unwrap_or(present.destination_id),
+            version: request.version,
+            request_id: change.request_id,
+            content_hash,
+            actor: Some(actor),
+        });
+        self.route_after(command, &tenant, id, deadline).await
+    }
+
+    /// Removes a route.
+    pub(crate) async fn delete_route(&self, removal: Removal, deadline: Instant) -> Result<Token, ApiError> {
+        let mut validator = Validator::default();
+        let request_id = validator.request_id(removal.request_id);
+        let tenant: Option<TenantId> = validator.id("tenant", &removal.tenant);
+        let id: Option<RouteId> = validator.id("route", &removal.object);
+        let (tenant, id) = validator.finish(tenant.zip(id))?;
+        let command = Command::RemoveRoute(RemoveRoute {
+            tenant,
+            id,
+            version: removal.version,
+            request_id,
+            actor: Some(removal.actor),
+        });
+        let proposed = self.propose(command, deadline).await?;
+        let Response::Route { .. } = proposed.response else {
+            return Err(ApiError::unexpected(&proposed.response));
+        };
+        Ok(proposed.token)
+    }
+
+    async fn route_after(
+        &self,
+        command: Command,
+        tenant: &TenantId,
+        id: RouteId,
+        deadline: Instant,
+    ) -> Result<(Route, Token), ApiError> {
+        let proposed = self.propose(command, deadline).await?;
+        let Response::Route { number, .. } = proposed.response else {
+            return Err(ApiError::unexpected(&proposed.response));
+        };
+        let query = move |view: &dyn Read, tenant: &Tenant| config::route(view, tenant, &id);
+        let read = self.query_tenant_by(Freshness::AtLeast(proposed.token), deadline, tenant, query);
+        let read = read.await.map_err(|error| read_back(error, "route"))?.value;
+        // The id may belong to a newer object by now.
+        let current = read.filter(|route| route.first == number);
+        Ok((
+            current.ok_or(ApiError::Removed { what: "route" })?,
+            proposed.token,
+        ))
+    }
+}

@@ -1,0 +1,336 @@
+//! Validates settings. It collects all errors, so that a caller sees them at once.
+
+use std::collections::BTreeMap;
+use std::str::FromStr;
+
+use pushrail_adapters::settings::Invalid;
+use pushrail_api::v1;
+use pushrail_model::ids::InvalidId;
+use pushrail_model::limits;
+use pushrail_model::limits::{TEXT_BYTES_MAX, TEXT_NAME_BYTES_MAX, TEXTS_BYTES_MAX, TEXTS_MAX};
+use pushrail_model::retention::Retention;
+use pushrail_model::retry::{RetryPolicy, Waits};
+use pushrail_model::time::Span;
+use pushrail_model::units::show_duration;
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::convert;
+use crate::operations::error::{ApiError, FieldError};
+use crate::operations::settings::retries;
+
+/// Largest growth factor of retry delays.
+const FACTOR_MAX: u32 = 100;
+
+/// The errors found so far.
+#[derive(Debug, Default)]
+pub(crate) struct Validator {
+    errors: Vec<FieldError>,
+}
+
+impl Validator {
+    /// Adds an error.
+    pub(crate) fn reject(&mut self, field: &str, why: impl Into<String>) {
+        self.errors.push(FieldError::new(field, why));
+    }
+
+    /// Parses an id or a pattern.
+    pub(crate) fn id<T: FromStr<Err = InvalidId>>(&mut self, field: &str, text: &str) -> Option<T> {
+        match text.parse() {
+            Ok(id) => Some(id),
+            Err(invalid) => {
+                self.errors.push(FieldError::id(field, &invalid));
+                None
+            }
+        }
+    }
+
+    /// Parses the caller's id, or derives one from `parts`. They include the request id, so that a repeated request
+    /// creates the same object through any node.
+    pub(crate) fn id_or_derived<T: FromStr<Err = InvalidId>>(
+        &mut self,
+        field: &str,
+        text: &str,
+        parts: &[&str],
+    ) -> Option<T> {
+        if text.is_empty() {
+            let made = format!("{field}-{:016x}", xxh3_64(parts.join("\0").as_bytes()));
+            return self.id(field, &made);
+        }
+        self.id(field, text)
+    }
+
+    /// Returns the caller's request id, or a new one.
+    pub(crate) fn request_id(&mut self, request_id: String) -> String {
+        if request_id.is_empty() {
+            return format!("req-{:032x}", rand::random::<u128>());
+        }
+        if request_id.len() > limits::REQUEST_ID_BYTES_MAX {
+            self.reject("request_id", too_long(&request_id, limits::REQUEST_ID_BYTES_MAX));
+        }
+        request_id
+    }
+
+    /// Checks the version that the caller saw.
+    pub(crate) fn version(&mut self, version: u64) {
+        if version == 0 {
+            self.reject(
+                "version",
+                "the version that you saw, from get, list or the last change",
+            );
+        }
+    }
+
+    /// Checks a description.
+    pub(crate) fn description(&mut self, description: &str) -> String {
+        self.size("description", description, limits::DESCRIPTION_BYTES_MAX);
+        description.to_owned()
+    }
+
+    /// Checks short texts by name.
+    pub(crate) fn texts(
+        &mut self,
+        field: &str,
+        texts: &BTreeMap<String, String>,
+    ) -> BTreeMap<String, String> {
+        check_texts(field, texts, &mut self.errors);
+        texts.clone()
+    }
+
+    /// Checks the length of a text.
+    pub(crate) fn size(&mut self, field: &str, text: &str, bytes_max: usize) {
+        if text.len() > bytes_max {
+            self.reject(field, too_long(text, bytes_max));
+        }
+    }
+
+    /// Checks the events a second; 0 is the kind's own limit.
+    pub(crate) fn rate_limit(&mut self, rate_limit: u32) -> u32 {
+        if rate_limit > limits::DESTINATION_RATE_MAX {
+            let why = format!("{rate_limit}; at most {}", limits::DESTINATION_RATE_MAX);
+            self.reject("rate_limit", why);
+        }
+        rate_limit
+    }
+
+    /// Checks after how long a destination is disabled; zero: never.
+    pub(crate) fn disable_after(&mut self, after: Option<&prost_types::Duration>) -> Option<Span> {
+        let after = self.span("disable_after", after)?;
+        if after > Span::ZERO && !(limits::DISABLE_AFTER_MIN..=limits::DISABLE_AFTER_MAX).contains(&after) {
+            let why = format!("{}; 1h to 30d, or 0: never", show_duration(after.as_duration()));
+            self.reject("disable_after", why);
+        }
+        Some(after)
+    }
+
+    /// Checks the number of attempts at a time; 0 is the default.
+    pub(crate) fn concurrency(&mut self, concurrency: u32) -> u32 {
+        if concurrency == 0 {
+            return limits::DESTINATION_CONCURRENCY_DEFAULT;
+        }
+        if concurrency > limits::DESTINATION_CONCURRENCY_MAX {
+            let why = format!("{concurrency}; 1 to {}", limits::DESTINATION_CONCURRENCY_MAX);
+            self.reject("concurrency", why);
+        }
+        concurrency
+    }
+
+    /// Checks a tenant's retention.
+    pub(crate) fn retention(&mut self, retention: Option<&v1::Retention>) -> Retention {
+        let retention = convert::retention_of(retention);
+        for error in retention.out_of_bounds() {
+            self.reject(&format!("retention.{}", error.field), error.to_string());
+        }
+        retention
+    }
+
+    /// Reads a duration, if there is one.
+    pub(crate) fn span(&mut self, field: &str, length: Option<&prost_types::Duration>) -> Option<Span> {
+        let span = convert::span_of(length?);
+        if span.is_none() {
+            self.reject(field, "below zero");
+        }
+        span
+    }
+
+    /// Applies changes to a retry policy and checks the result.
+    pub(crate) fn retry_policy(
+        &mut self,
+        asked: Option<&v1::RetryPolicy>,
+        present: RetryPolicy,
+    ) -> RetryPolicy {
+        let policy = retries::over(asked, present, self);
+        self.retry(&policy);
+        policy
+    }
+
+    /// Checks a retry policy.
+    fn retry(&mut self, policy: &RetryPolicy) {
+        let bound = |span: Span| span <= limits::RETRY_WINDOW_MAX;
+        match &policy.waits {
+            Waits::Exponential {
+                first,
+                factor,
+                cap,
+                retries,
+            } => {
+                self.wait("retry.exponential.first", *first);
+                if !(1..=FACTOR_MAX).contains(factor) {
+                    self.reject("retry.exponential.factor", format!("{factor}; 1 to {FACTOR_MAX}"));
+                }
+                self.wait("retry.exponential.cap", *cap);
+                if *retries > limits::RETRIES_MAX {
+                    let why = format!("{retries}; at most {}", limits::RETRIES_MAX);
+                    self.reject("retry.exponential.retries", why);
+                }
+            }
+            Waits::Explicit(waits) => {
+                let max = usize::try_from(limits::RETRIES_MAX).unwrap_or(usize::MAX);
+                if waits.len() > max {
+                    self.reject(
+                        "retry.explicit.waits",
+                        format!("{} waits; at most {max}", waits.len()),
+                    );
+                }
+                if let Some(wait) = waits.iter().find(|wait| !bound(**wait)) {
+                    self.reject("retry.explicit.waits", format!("{wait}; each at most 7 days"));
+                }
+            }
+        }
+        self.wait("retry.window", policy.window);
+        if !bound(policy.min_delay) {
+            self.reject("retry.floor", format!("{}; at most 7 days", policy.min_delay));
+        }
+    }
+
+    fn wait(&mut self, field: &str, wait: Span) {
+        if wait == Span::ZERO || wait > limits::RETRY_WINDOW_MAX {
+            self.reject(field, format!("{wait}; more than zero, at most 7 days"));
+        }
+    }
+
+    /// Takes over the errors that the kind's adapter found.
+    pub(crate) fn adapter_result<T>(&mut self, checked: Result<T, Vec<Invalid>>) -> Option<T> {
+        match checked {
+            Ok(value) => Some(value),
+            Err(invalid) => {
+                for Invalid { field, why } in invalid {
+                    let errors = FieldError { field, why };
+                    // Parsing a credential and opening it can find the same error.
+                    if !self.errors.contains(&errors) {
+                        self.errors.push(errors);
+                    }
+                }
+                None
+            }
+        }
+    }
+
+    /// Returns the value if there was no error.
+    pub(crate) fn finish<T>(self, read: Option<T>) -> Result<T, ApiError> {
+        match read {
+            Some(value) if self.errors.is_empty() => Ok(value),
+            _ => Err(ApiError::Invalid(self.errors)),
+        }
+    }
+}
+
+/// The error of a text that is too long, without the text itself.
+pub(crate) fn too_long(text: &str, bytes_max: usize) -> String {
+    format!("{} bytes; at most {bytes_max}", text.len())
+}
+
+/// Checks texts by name, such as attributes and labels: reports each that exceeds a limit, and the field if all
+/// together do.
+pub(crate) fn check_texts(field: &str, texts: &BTreeMap<String, String>, errors: &mut Vec<FieldError>) {
+    let known = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+    let mut bytes = 0;
+    for (name, text) in texts {
+        bytes += name.len() + text.len();
+        let shown: String = name.chars().take(TEXT_NAME_BYTES_MAX).collect();
+        let place = format!("{field}.{}", shown.escape_default());
+        if !(1..=TEXT_NAME_BYTES_MAX).contains(&name.len()) || !name.bytes().all(known) {
+            let why = format!("a name has 1 to {TEXT_NAME_BYTES_MAX} of A-Z, a-z, 0-9, -, _ and .");
+            errors.push(FieldError::new(&place, why));
+        } else if text.len() > TEXT_BYTES_MAX || text.chars().any(char::is_control) {
+            let why = format!(
+                "{} bytes; at most {TEXT_BYTES_MAX}, no control characters",
+                text.len()
+            );
+            errors.push(FieldError::new(&place, why));
+        }
+    }
+    if texts.len() > TEXTS_MAX || bytes > TEXTS_BYTES_MAX {
+        let why = format!(
+            "{} of {bytes} bytes; at most {TEXTS_MAX} of {TEXTS_BYTES_MAX} bytes together",
+            texts.len()
+        );
+        errors.push(FieldError::new(field, why));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use pushrail_model::ids::TenantId;
+
+    use super::*;
+
+    #[test]
+    fn an_id_that_is_made_is_the_same_for_the_same_request() {
+        let made = |request_id: &str| {
+            let mut validator = Validator::default();
+            validator
+                .id_or_derived::<TenantId>("tenant", "", &["tenant", request_id])
+                .unwrap()
+        };
+
+        assert_eq!(made("a"), made("a"));
+        assert_ne!(made("a"), made("b"));
+    }
+
+    #[test]
+    fn everything_wrong_is_said_at_once() {
+        let mut validator = Validator::default();
+        let id: Option<TenantId> = validator.id("tenant", "acme inc");
+        validator.description(&"x".repeat(2000));
+        validator.concurrency(1000);
+        validator.retry(&RetryPolicy {
+            waits: Waits::Exponential {
+                first: Span::ZERO,
+                factor: 0,
+                cap: Span(8 * Span::DAY.0),
+                retries: 51,
+            },
+            window: Span::ZERO,
+            min_delay: Span(8 * Span::DAY.0),
+        });
+
+        let Err(ApiError::Invalid(errors)) = validator.finish(id) else {
+            panic!("it passed");
+        };
+
+        let fields: Vec<&str> = errors.iter().map(|errors| errors.field.as_str()).collect();
+        assert_eq!(
+            fields,
+            [
+                "tenant",
+                "description",
+                "concurrency",
+                "retry.exponential.first",
+                "retry.exponential.factor",
+                "retry.exponential.cap",
+                "retry.exponential.retries",
+                "retry.window",
+                "retry.floor",
+            ]
+        );
+    }
+
+    #[test]
+    fn the_default_policy_is_within_its_own_bounds() {
+        let mut validator = Validator::default();
+
+        validator.retry(&RetryPolicy::default());
+
+        assert_eq!(validator.finish(Some(())), Ok(()));
+    }
+}

@@ -1,0 +1,56 @@
+//! The HTTP endpoints: liveness, readiness and metrics.
+
+use axum::Router;
+use axum::extract::State;
+use axum::http::{HeaderMap, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use axum::routing::get;
+use metrics_exporter_prometheus::PrometheusHandle;
+use pushrail_api::NODE_HEADER;
+
+use crate::auth::Guard;
+use crate::http::problem::Problem;
+use crate::operations::status;
+use crate::readiness::Readiness;
+
+/// What the endpoints need.
+#[derive(Clone)]
+pub(crate) struct Health {
+    pub(crate) readiness: Readiness,
+    pub(crate) metrics_handle: &'static PrometheusHandle,
+    pub(crate) guard: Guard,
+}
+
+/// Builds the router.
+pub(crate) fn router(health: Health) -> Router {
+    Router::new()
+        .route("/healthz", get(alive))
+        .route("/readyz", get(ready))
+        .route("/metrics", get(metrics_handle))
+        .with_state(health)
+}
+
+async fn alive(State(health): State<Health>) -> impl IntoResponse {
+    let (code, text) = match health.readiness.why_dead() {
+        None => (StatusCode::OK, "alive\n".to_owned()),
+        Some(why) => (StatusCode::SERVICE_UNAVAILABLE, format!("failed: {why}\n")),
+    };
+    (code, [(NODE_HEADER, health.readiness.node().to_string())], text)
+}
+
+async fn ready(State(health): State<Health>) -> impl IntoResponse {
+    let (code, text) = match health.readiness.why_not_ready() {
+        None => (StatusCode::OK, "ready\n".to_owned()),
+        Some(why) => (StatusCode::SERVICE_UNAVAILABLE, format!("not ready: {why}\n")),
+    };
+    (code, [(NODE_HEADER, health.readiness.node().to_string())], text)
+}
+
+/// Where callers need an API key, so does whoever reads these.
+async fn metrics_handle(State(health): State<Health>, headers: HeaderMap) -> Response {
+    if let Err(error) = health.guard.allows_metrics(&headers) {
+        return Problem::of(&status::read(error)).into_response();
+    }
+    let text = health.metrics_handle.render();
+    ([(header::CONTENT_TYPE, "text/plain; version=0.0.4")], text).into_response()
+}
