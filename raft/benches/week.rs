@@ -23,9 +23,9 @@ use std::time::Instant;
 
 use pushrail_model::format;
 use pushrail_model::ids::NodeId;
-use pushrail_raft::clock::SystemClock;
 use pushrail_raft::config::ReplicaConfig;
 use pushrail_raft::replica::Replica;
+use pushrail_raft::time::clock::SystemClock;
 use pushrail_raft::types::NodeAddresses;
 use tokio::task::JoinSet;
 

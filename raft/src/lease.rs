@@ -4,6 +4,11 @@
 //! so it is never believed longer than the leader believes it; and whoever comes back, after a start or a lapse, asks for
 //! none before it has caught up, and first applies what was committed when it was let in again.
 
+pub(crate) mod catchup;
+pub(crate) mod leader_client;
+pub(crate) mod leader_service;
+pub(crate) mod table;
+
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -16,16 +21,16 @@ use tokio::sync::{Notify, watch};
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
-use crate::catchup::CatchUp;
-use crate::clock::Clock;
 use crate::config::LEASE_INTERVAL;
-use crate::disk::DiskSpace;
+use crate::directory::disk::DiskSpace;
 use crate::error::ReadError;
 use crate::faulty::{self, Bug};
-use crate::leader_client::LeaderClient;
-use crate::own_state::OwnState;
+use crate::lease::catchup::CatchUp;
+use crate::lease::leader_client::LeaderClient;
+use crate::propose::transport::LeaderSeen;
+use crate::state::own::OwnState;
 use crate::status::{MemberReport, Work};
-use crate::transport::LeaderSeen;
+use crate::time::clock::Clock;
 
 /// Answers remembered, to tell how old a state is: some ten seconds.
 const LEVELS: usize = 32;

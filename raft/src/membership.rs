@@ -1,5 +1,8 @@
 //! Forming a cluster, and who its members are. `steward.rs` changes them.
 
+pub(crate) mod bootstrap;
+pub(crate) mod steward;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -10,8 +13,8 @@ use openraft::storage::StorageHelper;
 use pushrail_model::ids::NodeId;
 
 use crate::error::InitError;
-use crate::log_store::LogStore;
-use crate::state_machine::StateMachine;
+use crate::log::store::LogStore;
+use crate::state::machine::StateMachine;
 use crate::types::{NodeAddresses, Raft, StoredMembership, TypeConfig};
 
 /// Makes these the first members; harmless where they are already.

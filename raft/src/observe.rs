@@ -12,18 +12,18 @@ use tokio::sync::watch;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
-use crate::clock::Clock;
+use crate::directory::local::DataDir;
 use crate::error::{Cause, Failure, REMOVED, StartError, in_full};
 use crate::lease::LeaseKeeper;
-use crate::lease_table::LeaseTable;
-use crate::local::DataDir;
-use crate::log_store::LogStore;
+use crate::lease::table::LeaseTable;
+use crate::log::store::LogStore;
 use crate::metrics;
-use crate::own_state::OwnState;
-use crate::peers::Peers;
+use crate::peer::connections::Peers;
+use crate::propose::transport::LeaderSeen;
+use crate::state::own::OwnState;
 use crate::supervisor::tell_first;
-use crate::timekeeper::Timekeeper;
-use crate::transport::LeaderSeen;
+use crate::time::clock::Clock;
+use crate::time::timekeeper::Timekeeper;
 use crate::types::TypeConfig;
 
 /// How often figures are taken and the core's pulse is felt.

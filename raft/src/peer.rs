@@ -3,7 +3,15 @@
 //! Invariant: responses come back in the order of their requests; an error says *unreachable*, so that the core
 //! waits a moment before it tries again.
 
+pub(crate) mod append_responses;
+pub(crate) mod calls;
+pub(crate) mod connections;
+pub(crate) mod duplicates;
 mod heartbeats;
+pub(crate) mod message_headers;
+pub(crate) mod reachability;
+pub(crate) mod service;
+pub mod wire;
 
 use std::future::Future;
 use std::sync::Arc;
@@ -27,16 +35,15 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status, Streaming};
 
-use crate::append_responses::{self, Appended, malformed, unreachable};
-use crate::calls;
-use crate::history;
-use crate::log_store::LogStore;
+use crate::log::history;
+use crate::log::store::LogStore;
+use crate::peer::append_responses::{Appended, malformed, unreachable};
+use crate::peer::connections::{Peers, Purpose};
 use crate::peer::heartbeats::Heartbeats;
-use crate::peers::{Peers, Purpose};
-use crate::transfer::send;
+use crate::peer::wire::proto;
+use crate::peer::wire::proto::peer_client::PeerClient;
+use crate::snapshot::transfer::send;
 use crate::types::{NodeAddresses, Snapshot, SnapshotData, TypeConfig, Vote};
-use crate::wire::proto;
-use crate::wire::proto::peer_client::PeerClient;
 
 /// How long a call for entries may take to open.
 const OPEN: Duration = Duration::from_secs(1);

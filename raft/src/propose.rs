@@ -3,6 +3,13 @@
 //! A lone command leaves at once. A batch keeps its number: after a change of leader, or where its outcome is
 //! unknown, the same number goes to whoever leads now, and a copy that arrives second finds the first.
 
+pub mod announcements;
+pub(crate) mod batcher;
+pub(crate) mod forward;
+pub(crate) mod load;
+pub(crate) mod proposer;
+pub(crate) mod transport;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,13 +22,13 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 
-use crate::announcements::{Announcement, Announcements};
-use crate::batcher::Batcher;
 use crate::error::ProposeError;
-use crate::load::Load;
 use crate::metrics;
+use crate::propose::announcements::{Announcement, Announcements};
+use crate::propose::batcher::Batcher;
+use crate::propose::load::Load;
+use crate::propose::transport::{LeaderSeen, Transport};
 use crate::replica::Proposed;
-use crate::transport::{LeaderSeen, Transport};
 
 /// Commands that wait at the batcher.
 const QUEUE: usize = 4096;

@@ -17,21 +17,21 @@ use pushrail_model::token::Token;
 pub use pushrail_rocks::Properties;
 use tokio::time::Instant;
 
-use crate::announcements::Announcement;
-use crate::backup::BackupSource;
-use crate::clock::Clock;
 use crate::config::{PROPOSE_DEADLINE, ReplicaConfig};
+use crate::directory::backup::BackupSource;
 use crate::error::{Failure, InitError, ProposeError, ReadError, StartError, Unfit};
 use crate::hints::HintStream;
 use crate::lease::LeaseView;
-pub use crate::lease_table::GivingAway;
+pub use crate::lease::table::GivingAway;
 use crate::membership;
+use crate::membership::steward;
+use crate::propose::announcements::Announcement;
 use crate::start::Parts;
+use crate::state::verification::Comparison;
+use crate::state::view::{Answered, Freshness, View};
 use crate::status::{ClusterStatus, Leadership, MemberView, Role, Status, Work};
-use crate::steward;
+use crate::time::clock::Clock;
 use crate::types::NodeAddresses;
-use crate::verification::Comparison;
-use crate::view::{Answered, Freshness, View};
 
 /// How long a read may wait for the leader and for the state.
 const READ_DEADLINE: Duration = Duration::from_secs(4);

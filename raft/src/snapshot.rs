@@ -4,6 +4,8 @@
 //! it are made when somebody fetches them: a checkpoint of the database, hard links and nearly free. What it says of
 //! itself (applied entry, membership) is read from the checkpoint, never from the live state.
 
+pub(crate) mod transfer;
+
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};

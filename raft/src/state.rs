@@ -3,6 +3,16 @@
 //! The database lies in a directory `db-<generation>`; the file `CURRENT` names it. Installing a snapshot builds
 //! the next generation beside it and switches; the old one stays until its last view ends.
 
+pub(crate) mod applier;
+pub(crate) mod eraser;
+pub(crate) mod machine;
+pub(crate) mod own;
+pub(crate) mod persist;
+pub(crate) mod scrub;
+pub mod verification;
+pub(crate) mod verifier;
+pub mod view;
+
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -17,10 +27,10 @@ use tokio::sync::{Notify, watch};
 
 use crate::error::Failure;
 use crate::hints::HintSender;
+use crate::peer::wire;
+use crate::state::view::View;
 use crate::supervisor::{catch_panic, tell_first};
 use crate::types::{LogId, StoredMembership};
-use crate::view::View;
-use crate::wire;
 
 const CURRENT: &str = "CURRENT";
 const PREFIX: &str = "db-";

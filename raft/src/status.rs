@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use pushrail_model::ids::{BootId, LogIndex, NodeId};
 use pushrail_model::time::Timestamp;
 
-use crate::disk::DiskSpace;
+use crate::directory::disk::DiskSpace;
 use crate::types::NodeAddresses;
 
 /// What this node knows by itself.

@@ -10,7 +10,7 @@ use openraft::impls::leader_id_adv;
 use pushrail_machine::answers::BatchAnswer;
 pub use pushrail_model::member::NodeAddresses;
 
-use crate::state_machine::StateMachine;
+use crate::state::machine::StateMachine;
 
 openraft::declare_raft_types!(
     /// Pushrail's choice of openraft's types.

@@ -260,7 +260,11 @@ fn openraft_and_bincode_stay_where_they_can_be_exchanged() {
         if names("openraft") && !path.starts_with("raft/") && !here {
             broken.push(format!("{path} names openraft"));
         }
-        if names("bincode") && path != "raft/src/local.rs" && path != "raft/src/local/tests.rs" && !here {
+        if names("bincode")
+            && path != "raft/src/directory/local.rs"
+            && path != "raft/src/directory/local/tests.rs"
+            && !here
+        {
             broken.push(format!("{path} names bincode"));
         }
     }

@@ -14,7 +14,7 @@ use pushrail_api::ClientError;
 use pushrail_machine::digest::digest;
 use pushrail_machine::query;
 use pushrail_machine::store::StoreError;
-use pushrail_raft::view::View;
+use pushrail_raft::state::view::View;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_128;
 

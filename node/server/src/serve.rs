@@ -9,11 +9,11 @@ use std::time::Duration;
 
 use metrics_exporter_prometheus::PrometheusHandle;
 use pushrail_adapters::net::{Names, Net, NetConfig, NetError};
-use pushrail_raft::clock::{Clock, SystemClock};
 use pushrail_raft::config::{LogLimits, OpenFilter, PeerFilter, ReplicaConfig, ScrubPolicy, Timings};
 use pushrail_raft::error::{Cause, Failure, StartError};
 use pushrail_raft::replica::Replica;
 use pushrail_raft::supervisor::Supervisor;
+use pushrail_raft::time::clock::{Clock, SystemClock};
 use pushrail_raft::tls::PeerTls;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinHandle;

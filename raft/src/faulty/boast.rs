@@ -8,7 +8,7 @@ use futures::stream::{self, BoxStream, Stream, StreamExt as _};
 use openraft::OptionalSend;
 use openraft::raft::AppendEntriesRequest;
 
-use crate::append_responses::Appended;
+use crate::peer::append_responses::Appended;
 use crate::types::TypeConfig;
 
 /// What was answered so far.

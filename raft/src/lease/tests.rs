@@ -1,9 +1,9 @@
 //! What a lease allows, from when until when, and what the time is meanwhile.
 
 use super::*;
-use crate::clock::TestClock;
 use crate::config::{LEASE, LEASE_MARGIN};
-use crate::state_clock::StateClock;
+use crate::time::clock::TestClock;
+use crate::time::state_clock::StateClock;
 
 fn keeper() -> (Arc<TestClock>, LeaseKeeper) {
     let clock = Arc::new(TestClock::new());

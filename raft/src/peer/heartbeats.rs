@@ -6,12 +6,12 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 
-use crate::append_responses::{self, Appended};
-use crate::calls;
-use crate::history;
+use crate::log::history;
 use crate::peer::Peer;
+use crate::peer::append_responses::{self, Appended};
+use crate::peer::calls;
+use crate::peer::wire::proto;
 use crate::types::TypeConfig;
-use crate::wire::proto;
 
 /// Heartbeats that may wait to be sent.
 const HEARTBEATS: usize = 4;

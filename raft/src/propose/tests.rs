@@ -16,11 +16,11 @@ use pushrail_model::response::Response;
 use tokio::task::JoinHandle;
 
 use super::*;
-use crate::batcher::BATCHES_IN_FLIGHT;
 use crate::config::PROPOSE_DEADLINE;
+use crate::propose::batcher::BATCHES_IN_FLIGHT;
+use crate::propose::proposer::{Outcome, Reply, ReplyTo};
 use crate::propose::tests::fake_leader::{FakeLeader, FakeTransport};
-use crate::proposer::{Outcome, Reply, ReplyTo};
-use crate::transport::{Link, Lost, LostTo};
+use crate::propose::transport::{Link, Lost, LostTo};
 
 struct World {
     batcher: BatcherHandle,

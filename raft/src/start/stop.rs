@@ -7,7 +7,7 @@ use openraft::async_runtime::watch::WatchReceiver;
 use tokio::time::timeout;
 
 use super::Parts;
-use crate::transfer_candidates;
+use crate::leadership::candidates;
 
 /// How long another node may take to become the leader in our place.
 const HAND_OVER: Duration = Duration::from_secs(1);
@@ -50,10 +50,10 @@ impl Parts {
     /// A leader gives way to the best of its followers, so that nobody has to find out that it is gone.
     async fn hand_over(&self) {
         let raft = self.state.raft();
-        let mut others = transfer_candidates::others(raft, &self.lease_table, self.clock.monotonic());
+        let mut others = candidates::others(raft, &self.lease_table, self.clock.monotonic());
         // Whoever is about to stop, too, is no candidate; where all are, nobody leads any more.
         others.retain(|candidate| !candidate.leaving);
-        let Some(candidate) = transfer_candidates::best(&others) else {
+        let Some(candidate) = candidates::best(&others) else {
             return;
         };
         let candidate = candidate.node;

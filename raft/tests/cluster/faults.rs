@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use pushrail_model::ids::NodeId;
 use pushrail_raft::error::{Cause, StartError};
 use pushrail_raft::replica::Replica;
-use pushrail_raft::view::Freshness;
+use pushrail_raft::state::view::Freshness;
 
 use crate::bootstrap::copy;
 use crate::world::{World, eventually, knows, make_tenant, tenant};
@@ -203,7 +203,7 @@ async fn a_data_directory_in_use_is_refused() {
     let world = World::unformed(1).await;
     let mut config = world.config(1);
     config.peer_listen = "127.0.0.1:0".parse().unwrap();
-    let clock = std::sync::Arc::new(pushrail_raft::clock::SystemClock);
+    let clock = std::sync::Arc::new(pushrail_raft::time::clock::SystemClock);
 
     let second = Replica::start(config, clock).await;
 

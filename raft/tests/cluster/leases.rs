@@ -8,10 +8,10 @@ use pushrail_model::ids::{Epoch, LogIndex, NodeId};
 use pushrail_model::response::Response;
 use pushrail_model::shard::ShardId;
 use pushrail_model::time::Span;
-use pushrail_raft::clock::Clock;
 use pushrail_raft::error::ReadError;
 use pushrail_raft::replica::Replica;
 use pushrail_raft::status::Work;
+use pushrail_raft::time::clock::Clock;
 
 use crate::world::{World, eventually, make_tenant};
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use pushrail_model::ids::LogIndex;
 use pushrail_model::token::Token;
 use pushrail_raft::error::ReadError;
-use pushrail_raft::view::Freshness;
+use pushrail_raft::state::view::Freshness;
 
 use crate::world::{World, knows, make_tenant};
 

@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 use pushrail_machine::query;
 use pushrail_model::ids::NodeId;
 use pushrail_model::time::{Span, Timestamp};
-use pushrail_raft::clock::Clock;
 use pushrail_raft::replica::Replica;
+use pushrail_raft::time::clock::Clock;
 
 use crate::world::{World, eventually, make_tenant, tenant};
 

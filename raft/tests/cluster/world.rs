@@ -11,10 +11,10 @@ use std::time::{Duration, Instant};
 use pushrail_model::ids::{NodeId, TenantId};
 use pushrail_model::response::Response;
 use pushrail_model::time::Timestamp;
-use pushrail_raft::clock::{Clock, TestClock};
 use pushrail_raft::config::{CutFilter, PeerFilter, ReplicaConfig};
 use pushrail_raft::replica::{Proposed, Replica};
 use pushrail_raft::status::Role;
+use pushrail_raft::time::clock::{Clock, TestClock};
 use pushrail_raft::types::NodeAddresses;
 use tempfile::TempDir;
 
@@ -213,7 +213,7 @@ pub(crate) async fn make_tenant(replica: &Replica, id: &str) -> Proposed {
 }
 
 /// Whether a view knows the tenant.
-pub(crate) fn knows(view: &pushrail_raft::view::View, id: &str) -> bool {
+pub(crate) fn knows(view: &pushrail_raft::state::view::View, id: &str) -> bool {
     let id: TenantId = id.parse().unwrap();
     pushrail_machine::query::config::tenant(view, &id)
         .unwrap()

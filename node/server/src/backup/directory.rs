@@ -7,7 +7,7 @@ use std::os::unix::fs::{DirBuilderExt as _, symlink};
 use std::path::{Path, PathBuf};
 
 use pushrail_model::format::NEWEST;
-use pushrail_raft::inspect::open_state;
+use pushrail_raft::directory::inspect::open_state;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::backup::{BackupError, Manifest, StoredFile, Summary, VERSION, at, check_name};

@@ -17,8 +17,8 @@ use pushrail_model::ids::LogIndex;
 use pushrail_model::time::{Span, Timestamp};
 use pushrail_raft::hints::{HintStream, Notice};
 use pushrail_raft::replica::Replica;
+use pushrail_raft::state::view::View;
 use pushrail_raft::status::Work;
-use pushrail_raft::view::View;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tracing::{debug, error};
 

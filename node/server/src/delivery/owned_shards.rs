@@ -13,7 +13,7 @@ use pushrail_model::ids::{Epoch, NodeId};
 use pushrail_model::shard::ShardId;
 use pushrail_model::time::Timestamp;
 use pushrail_raft::replica::Replica;
-use pushrail_raft::view::View;
+use pushrail_raft::state::view::View;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::UnboundedSender;
 use tracing::{debug, info, warn};

@@ -17,9 +17,9 @@ use pushrail_model::member::MemberWish;
 use pushrail_model::shard::SHARDS;
 use pushrail_raft::config::LEASE;
 use pushrail_raft::error::InitError;
+use pushrail_raft::state::view::Freshness;
 use pushrail_raft::status::{MemberStatus, Status as Replication};
 use pushrail_raft::types::NodeAddresses;
-use pushrail_raft::view::Freshness;
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 

@@ -3,7 +3,7 @@
 use pushrail_adapters::shown::ShownRequest;
 use pushrail_api::v1::{TestDestinationRequest, TestDestinationResponse, TestHeader, TestRequest};
 use pushrail_model::ids::NodeId;
-use pushrail_raft::view::Freshness;
+use pushrail_raft::state::view::Freshness;
 
 use crate::convert;
 use crate::operations::Operations;

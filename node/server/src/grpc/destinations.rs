@@ -17,7 +17,7 @@ use pushrail_model::destination;
 use pushrail_model::ids::TenantId;
 use pushrail_model::tenant::Tenant;
 use pushrail_model::token::Token;
-use pushrail_raft::view::Freshness;
+use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 

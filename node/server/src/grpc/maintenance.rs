@@ -6,8 +6,8 @@ mod preview;
 use pushrail_api::v1::{self, VerificationOutcome, maintenance_server};
 use pushrail_machine::command::{Command, ResumeCluster, VerifyState};
 use pushrail_raft::replica::Proposed;
-use pushrail_raft::verification::{Comparison, Outcome};
-use pushrail_raft::view::Freshness;
+use pushrail_raft::state::verification::{Comparison, Outcome};
+use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 

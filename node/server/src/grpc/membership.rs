@@ -11,8 +11,8 @@ use pushrail_model::member::{MemberWish, NodeAddresses, Standing};
 use pushrail_model::response::{Rejection, Response};
 use pushrail_raft::config::LEASE;
 use pushrail_raft::error::Unfit;
+use pushrail_raft::state::view::Freshness;
 use pushrail_raft::status::MemberStatus;
-use pushrail_raft::view::Freshness;
 use tokio::time::Instant;
 
 use crate::grpc::address_check;

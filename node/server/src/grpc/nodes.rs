@@ -6,8 +6,8 @@ use pushrail_api::v1::{DrainNodeRequest, DrainNodeResponse, ResumeNodeRequest, R
 use pushrail_machine::query::assignment;
 use pushrail_raft::config::LEASE;
 use pushrail_raft::error::Unfit;
+use pushrail_raft::state::view::Freshness;
 use pushrail_raft::status::{MemberStatus, Role};
-use pushrail_raft::view::Freshness;
 use tonic::{Request, Response, Status};
 use tracing::info;
 

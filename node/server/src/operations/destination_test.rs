@@ -23,7 +23,7 @@ use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
 use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::token::Token;
-use pushrail_raft::view::Freshness;
+use pushrail_raft::state::view::Freshness;
 use tokio::sync::Semaphore;
 use tracing::debug;
 

@@ -9,7 +9,7 @@ use pushrail_model::ids::LogIndex;
 use pushrail_model::time::Timestamp;
 use pushrail_raft::error::{ProposeError, ReadError};
 use pushrail_raft::replica::{Proposed, Replica};
-use pushrail_raft::view::{Freshness, View};
+use pushrail_raft::state::view::{Freshness, View};
 
 /// The replicated log.
 pub(crate) trait Log: Sync {

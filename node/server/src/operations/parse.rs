@@ -1,7 +1,7 @@
 //! Parses the fields that many requests share, and reports an invalid one by name.
 
 use pushrail_api::v1;
-use pushrail_raft::view::Freshness;
+use pushrail_raft::state::view::Freshness;
 
 use crate::operations::error::{ApiError, FieldError};
 

@@ -14,7 +14,7 @@ use pushrail_model::destination::DestinationSpec;
 use pushrail_model::ids::{DestinationId, TenantId};
 use pushrail_model::route::{Pattern, Route};
 use pushrail_model::tenant::Tenant;
-use pushrail_raft::view::Freshness;
+use pushrail_raft::state::view::Freshness;
 
 use crate::operations::Operations;
 use crate::operations::error::{ApiError, ObjectType};

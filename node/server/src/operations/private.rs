@@ -6,7 +6,7 @@ use pushrail_model::ids::{EventId, TenantId, TenantNo};
 use pushrail_model::payload::{Payload, WorkingKey};
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
-use pushrail_raft::view::Freshness;
+use pushrail_raft::state::view::Freshness;
 
 use crate::keyring::Keyring;
 use crate::operations::Operations;

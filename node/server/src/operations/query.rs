@@ -10,7 +10,7 @@ use pushrail_model::format::FIRST;
 use pushrail_model::ids::TenantId;
 use pushrail_model::tenant::Tenant;
 use pushrail_raft::error::ReadError;
-use pushrail_raft::view::{Answered, Freshness};
+use pushrail_raft::state::view::{Answered, Freshness};
 use tokio::time::Instant;
 
 use crate::operations::Operations;

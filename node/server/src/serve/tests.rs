@@ -29,7 +29,7 @@ use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
 use pushrail_model::time::Span;
 use pushrail_model::verdict::DeathReason;
-use pushrail_raft::clock::TestClock;
+use pushrail_raft::time::clock::TestClock;
 use pushrail_raft::types::NodeAddresses;
 
 use tokio::net::TcpListener;

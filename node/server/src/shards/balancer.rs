@@ -9,9 +9,9 @@ use pushrail_machine::command::{AssignShards, Command, MoveKind, ShardMove};
 use pushrail_machine::query;
 use pushrail_model::ids::{Epoch, NodeId};
 use pushrail_model::shard::{Ownership, ShardId};
-use pushrail_raft::clock::Clock;
 use pushrail_raft::replica::Replica;
 use pushrail_raft::status::{Leadership, MemberReport, MemberView};
+use pushrail_raft::time::clock::Clock;
 use tracing::{debug, info};
 
 use crate::shards::plan::plan;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use pushrail_machine::store::StoreError;
 use pushrail_raft::replica::Replica;
-use pushrail_raft::view::View;
+use pushrail_raft::state::view::View;
 
 use crate::keyring::Keyring;
 use crate::telemetry::chain;

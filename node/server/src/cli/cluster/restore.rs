@@ -6,9 +6,9 @@ use clap::Args;
 use pushrail_api::v1::MemberAddresses;
 use pushrail_machine::query::{self, ClusterRow};
 use pushrail_model::format::NEWEST;
+use pushrail_raft::directory::inspect::open_state;
+use pushrail_raft::directory::restore::Restore;
 use pushrail_raft::error::{RECOVERY, StartError};
-use pushrail_raft::inspect::open_state;
-use pushrail_raft::restore::Restore;
 use serde_json::json;
 
 use crate::backup::Summary;

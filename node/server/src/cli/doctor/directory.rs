@@ -4,9 +4,9 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use pushrail_machine::query;
-use pushrail_raft::disk;
+use pushrail_raft::directory::disk;
+use pushrail_raft::directory::inspect::StoppedNode;
 use pushrail_raft::error::{RECOVERY, StartError};
-use pushrail_raft::inspect::StoppedNode;
 
 use crate::backup::directory::BackupDir;
 use crate::backup::{BackupError, Summary};

@@ -12,7 +12,7 @@ use pushrail_model::ids::{LogIndex, TenantId};
 use pushrail_model::limits;
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
-use pushrail_raft::view::Freshness;
+use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
 
 use crate::convert;

@@ -15,7 +15,7 @@ use pushrail_model::ids::{DeliveryId, DestinationId, DestinationNo, EventId, Ten
 use pushrail_model::replay::{ReplayAnswer, ReplayOf};
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
-use pushrail_raft::view::Freshness;
+use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
 
 use crate::convert;

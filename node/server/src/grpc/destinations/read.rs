@@ -13,7 +13,7 @@ use pushrail_model::limits::{FAILING_FOR, FAILURES_MAX};
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
 use pushrail_model::time::Timestamp;
-use pushrail_raft::view::Answered;
+use pushrail_raft::state::view::Answered;
 
 use crate::convert;
 use crate::grpc::destinations::Destinations;

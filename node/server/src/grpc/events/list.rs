@@ -17,7 +17,7 @@ use pushrail_model::route::Pattern;
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
 use pushrail_model::time::Timestamp;
-use pushrail_raft::view::Freshness;
+use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
 
 use crate::convert;

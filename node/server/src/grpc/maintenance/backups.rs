@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use pushrail_api::v1;
 use pushrail_model::time::Timestamp;
-use pushrail_raft::backup::BackupSource;
+use pushrail_raft::directory::backup::BackupSource;
+use pushrail_raft::state::view::Freshness;
 use pushrail_raft::supervisor::joined;
-use pushrail_raft::view::Freshness;
 use tokio::sync::{Semaphore, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;

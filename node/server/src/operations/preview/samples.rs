@@ -11,7 +11,7 @@ use pushrail_model::ids::{EventId, TenantId};
 use pushrail_model::limits;
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
-use pushrail_raft::view::Freshness;
+use pushrail_raft::state::view::Freshness;
 
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;

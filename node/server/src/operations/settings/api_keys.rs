@@ -11,7 +11,7 @@ use pushrail_model::ids::{ApiKeyId, LogIndex, TenantId};
 use pushrail_model::response::Response;
 use pushrail_model::time::Timestamp;
 use pushrail_model::token::Token;
-use pushrail_raft::view::Freshness;
+use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
 
 use crate::convert;

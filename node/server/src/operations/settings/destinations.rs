@@ -19,7 +19,7 @@ use pushrail_model::response::Response;
 use pushrail_model::tenant::Tenant;
 use pushrail_model::token::Token;
 use pushrail_raft::replica::Proposed;
-use pushrail_raft::view::Freshness;
+use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
 
 use crate::convert;

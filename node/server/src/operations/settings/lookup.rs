@@ -6,7 +6,7 @@ use pushrail_machine::query::requests::{self, Act, Asked, Object, Remembered};
 use pushrail_machine::store::{Read, StoreError};
 use pushrail_model::ids::{DestinationId, RouteId, TenantId};
 use pushrail_model::tenant::Tenant;
-use pushrail_raft::view::Freshness;
+use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
 
 use crate::operations::Operations;

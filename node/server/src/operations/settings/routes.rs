@@ -11,7 +11,7 @@ use pushrail_model::response::Response;
 use pushrail_model::route::{Pattern, Route};
 use pushrail_model::tenant::Tenant;
 use pushrail_model::token::Token;
-use pushrail_raft::view::Freshness;
+use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
 
 use crate::convert;

@@ -1,0 +1,91 @@
+//! Reads a stopped node's directory or the files of a state. It changes nothing, and so works on a full disk.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use pushrail_machine::query;
+use pushrail_machine::store::StoreError;
+use pushrail_model::ids::{LogIndex, NodeId};
+use pushrail_rocks::Checkpoint;
+use raft_log::chunked_wal;
+
+use crate::directory::local::DataDir;
+use crate::directory::stores::{refused, unusable};
+use crate::error::{RECOVERY, StartError};
+use crate::log::check::{self, LogError};
+use crate::log::seal::Seals;
+use crate::log::watermark::Watermark;
+use crate::state;
+use crate::state::view::View;
+
+/// The directory of a stopped node, which cannot start while this lives.
+pub struct StoppedNode {
+    dir: DataDir,
+}
+
+impl StoppedNode {
+    /// Takes the directory; fails as a start of its node would.
+    pub fn open(root: &Path) -> Result<Self, StartError> {
+        DataDir::open_stopped(root).map(|dir| Self { dir })
+    }
+
+    /// The node that it belongs to.
+    pub fn node(&self) -> NodeId {
+        self.dir.node()
+    }
+
+    /// The cluster that it belongs to.
+    pub fn cluster(&self) -> Option<u128> {
+        self.dir.cluster()
+    }
+
+    /// Checks the log's files against their checksums. Returns term and index of the last entry that is known to be synced.
+    pub fn check_log(&self) -> Result<(u64, LogIndex), StartError> {
+        let dir = &self.dir;
+        let check = || {
+            let mark = Watermark::open(&dir.watermark(), &dir.origin())?.mark();
+            let seals = Seals::open(&dir.seals(), &dir.origin(), mark.sealed.chunk)?;
+            let wal = chunked_wal::Config {
+                dir: dir.log().to_string_lossy().into_owned(),
+                ..chunked_wal::Config::default()
+            };
+            let config = raft_log::Config {
+                wal,
+                log_cache_max_items: None,
+                log_cache_capacity: None,
+            };
+            check::check(&Arc::new(config), seals.seals(), &mark.sealed)?;
+            Ok::<_, LogError>(mark.log)
+        };
+        let last = check().map_err(|error| refused(dir.root(), error))?;
+        Ok(last.map_or((0, LogIndex(0)), |id| (id.leader_id.term, LogIndex(id.index))))
+    }
+
+    /// Runs `query` on the state as it is on disk.
+    pub fn read_state<T>(&self, query: impl FnOnce(&View) -> Result<T, StoreError>) -> Result<T, StartError> {
+        let unusable = |error| unusable(self.dir.root(), error);
+        let view = state::current_database(&self.dir.state())
+            .and_then(|path| open_state(&path))
+            .map_err(unusable)?;
+        if let (Some(ours), Some(row)) = (self.cluster(), query::cluster(&view).map_err(unusable)?)
+            && row.cluster != ours
+        {
+            return Err(StartError::Damaged {
+                path: PathBuf::from(self.dir.root()),
+                why: format!(
+                    "its state is of cluster {:032x}, and all else of cluster {ours:032x}; {RECOVERY}",
+                    row.cluster
+                ),
+            });
+        }
+        query(&view).map_err(unusable)
+    }
+}
+
+/// Opens the files of a state for reading.
+pub fn open_state(path: &Path) -> Result<View, StoreError> {
+    let rows = Checkpoint::new(path).open()?.view();
+    let applied = state::applied(|key| rows.meta(key))?;
+    let (term, index) = applied.map_or((0, 0), |id| (id.leader_id.term, id.index));
+    Ok(View::new(Arc::new(rows), term, LogIndex(index)))
+}

@@ -1,0 +1,177 @@
+//! Makes the data directory of a new cluster's first node from the state of another cluster.
+//!
+//! Invariant: the new cluster has a new id and knows no address of the old one, so their nodes never talk. No node starts
+//! on the directory before the last step, and the source is never changed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use openraft::storage::RaftLogStorage as _;
+use pushrail_machine::query::{self, ClusterRow};
+use pushrail_machine::restore::restore;
+use pushrail_machine::txn::Txn;
+use pushrail_model::ids::{LogIndex, NodeId};
+use pushrail_rocks::RocksOptions;
+
+use crate::config::ScrubPolicy;
+use crate::directory::local::DataDir;
+use crate::directory::stores::{Stores, refused};
+use crate::error::StartError;
+use crate::hints::HintSender;
+use crate::log::store::{LogOptions, LogStore};
+use crate::state::applier::apply_group;
+use crate::state::{self, Standing, State};
+use crate::types::{LeaderId, LogId, Membership, NodeAddresses, StoredMembership, Vote};
+
+/// Bytes of a survivor's entries that are applied together.
+const GROUP_BYTES: usize = 2 * 1024 * 1024;
+
+/// A restore in progress. If it is dropped before its end, the directory is emptied again.
+pub struct Restore {
+    dir: DataDir,
+}
+
+impl Restore {
+    /// Takes the empty directory `root` for `node`.
+    pub fn begin(root: &Path, node: NodeId) -> Result<Self, StartError> {
+        DataDir::open_empty(root, node).map(|dir| Self { dir })
+    }
+
+    /// The directory for the files of the state; it does not exist at first.
+    pub fn state_path(&self) -> PathBuf {
+        state::database(&self.dir.state(), 1)
+    }
+
+    /// Takes the state from a stopped node's directory, with its whole log applied. An entry that this node does not know to
+    /// be committed may have been acknowledged by its leader.
+    pub fn load_survivor(&self, root: &Path) -> Result<(), StartError> {
+        let survivor = DataDir::open_stopped(root)?;
+        let copy = self.dir.snapshots().join("survivor");
+        let failed = |source| StartError::Directory {
+            path: self.dir.root().to_path_buf(),
+            source,
+        };
+        fs::create_dir(&copy).map_err(failed)?;
+        for part in survivor.parts() {
+            copy_into(&part, &copy).map_err(failed)?;
+        }
+        let stores = Stores::open(&copy, survivor.node(), ScrubPolicy::Never, HintSender::default())
+            .map_err(|error| {
+                let StartError::Damaged { why, .. } = error else {
+                    return error;
+                };
+                // The copy is about to be removed.
+                StartError::Damaged {
+                    path: root.to_path_buf(),
+                    why: why.replace(&*copy.to_string_lossy(), &root.to_string_lossy()),
+                }
+            })?;
+        let end = stores.log.extent().end;
+        loop {
+            let next = stores
+                .state
+                .progress()
+                .borrow()
+                .applied
+                .map_or(0, |id| id.index + 1);
+            let entries = stores
+                .log
+                .entries(next, end, GROUP_BYTES)
+                .map_err(StartError::Log)?;
+            if entries.is_empty() {
+                break;
+            }
+            apply_group(
+                &stores.state,
+                entries.into_iter().map(|entry| (entry, None)).collect(),
+            )?;
+        }
+        stores.state.flush()?;
+        stores.state.current().store.checkpoint(&self.state_path())?;
+        drop(stores);
+        fs::remove_dir_all(&copy).map_err(failed)
+    }
+
+    /// Takes only what a stopped node had flushed to its state, because its log is damaged.
+    pub fn load_survivors_state(&self, root: &Path) -> Result<(), StartError> {
+        let survivor = DataDir::open_stopped(root)?;
+        let (source, target) = (state::current_database(&survivor.state())?, self.state_path());
+        let copy = || {
+            fs::create_dir(&target)?;
+            fs::read_dir(source)?.try_for_each(|entry| copy_into(&entry?.path(), &target))?;
+            fs::File::open(&target)?.sync_all()
+        };
+        copy().map_err(|source| StartError::Directory {
+            path: self.dir.root().to_path_buf(),
+            source,
+        })
+    }
+
+    /// Makes the state of `source` that of a new cluster, whose only member is this node. Returns the new cluster's id.
+    pub async fn finish(mut self, source: ClusterRow, addresses: NodeAddresses) -> Result<u128, StartError> {
+        let (dir, cluster) = (&mut self.dir, rand::random());
+        let node_id = dir.node().0;
+        let state = State::open(
+            &dir.state(),
+            Standing::Fresh,
+            RocksOptions::default(),
+            HintSender::default(),
+        )?;
+        let before = state.view()?.token();
+        // Indexes go on, because rows name them.
+        let (term, index) = (before.term + 1, before.index.0 + 1);
+        let first = LogId {
+            leader_id: LeaderId { term, node_id },
+            index,
+        };
+        let members = Membership::new(
+            vec![BTreeSet::from([node_id])],
+            BTreeMap::from([(node_id, addresses)]),
+        );
+        let members = StoredMembership::new(Some(first), members.expect("the one voter is a member"));
+        let store = state.current().store.clone();
+        let mut txn = Txn::new(&store);
+        restore(&mut txn, source, cluster, term, LogIndex(index))?;
+        store.commit(&txn.into_changes(), &state::meta(&first, Some(&members)))?;
+        store.flush()?;
+
+        let options = LogOptions::new(dir.origin(), dir.log(), dir.watermark(), dir.seals());
+        let mut log = LogStore::open(options).map_err(|error| refused(dir.root(), error))?;
+        log.save_vote(&Vote::new(term, node_id))
+            .await
+            .map_err(StartError::Log)?;
+        log.begin_after(first).map_err(StartError::Log)?;
+        log.flushed().await.map_err(StartError::Log)?;
+        drop(log);
+
+        dir.join(cluster)?;
+        dir.raise(query::format(&store)?)?;
+        dir.allow_voting()?;
+        dir.complete()?;
+        Ok(cluster)
+    }
+}
+
+impl Drop for Restore {
+    fn drop(&mut self) {
+        // What stays is refused by a node and by the next restore, which say so.
+        self.dir.discard_unfinished().ok();
+    }
+}
+
+/// Copies a file or a tree into `dir`. The state's large files never change, so they are linked where that is possible.
+fn copy_into(source: &Path, dir: &Path) -> io::Result<()> {
+    let target = dir.join(source.file_name().unwrap_or_default());
+    if source.is_dir() {
+        fs::create_dir(&target)?;
+        return fs::read_dir(source)?.try_for_each(|entry| copy_into(&entry?.path(), &target));
+    }
+    let unchanging = source
+        .extension()
+        .is_some_and(|kind| kind == "sst" || kind == "blob");
+    if !unchanging || fs::hard_link(source, &target).is_err() {
+        fs::copy(source, &target)?;
+    }
+    fs::File::open(&target)?.sync_all()
+}

@@ -1,0 +1,125 @@
+//! Who leads best in place of a leader that gives way.
+//!
+//! What somebody's log lacks is sent in moments; what its state has left to apply may take minutes, in which no leader
+//! can say the time and nothing is accepted. So the state decides, among those whose log is level.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use openraft::async_runtime::watch::WatchReceiver;
+use pushrail_model::ids::NodeId;
+
+use crate::lease::table::LeaseTable;
+use crate::types::Raft;
+
+/// Entries that a log may lack and still be level: what is in flight at full load.
+const IN_FLIGHT: u64 = 1000;
+/// Whoever has not asked for so long may be gone. Questions come every 300 ms, but wait for a leader that is behind.
+const SILENT: Duration = Duration::from_secs(3);
+
+/// A member that could lead, as the leader knows it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct TransferCandidate {
+    pub(crate) node: NodeId,
+    /// Whether it was heard lately.
+    pub(crate) heard: bool,
+    /// Whether it is about to stop, or drained.
+    pub(crate) leaving: bool,
+    /// Entries of the leader's log that are not on its disk.
+    pub(crate) unwritten: u64,
+    /// Entries that are committed, and that it had not applied when it was last heard.
+    pub(crate) unapplied: u64,
+}
+
+impl TransferCandidate {
+    /// Whether it could go on at once where the leader ends.
+    pub(crate) fn is_level(&self) -> bool {
+        self.heard && !self.leaving && self.unwritten <= IN_FLIGHT && self.unapplied <= IN_FLIGHT
+    }
+}
+
+/// All voters beside this one, which leads.
+pub(crate) fn others(raft: &Raft, lease_table: &LeaseTable, now: Instant) -> Vec<TransferCandidate> {
+    let core = raft.metrics().borrow_watched().clone();
+    let last = core.last_log_index.unwrap_or(0);
+    let committed = core.cluster_committed.map_or(0, |id| id.index);
+    let known = lease_table.members();
+    let voters: BTreeSet<u64> = core.membership_config.voter_ids().collect();
+    let replicated = core.replication.unwrap_or_default().into_iter();
+    replicated
+        .filter(|(node, _)| *node != core.id && voters.contains(node))
+        .map(|(node, matched)| {
+            let node = NodeId(node);
+            let said = known.get(&node);
+            TransferCandidate {
+                node,
+                heard: said.is_some_and(|said| now.saturating_duration_since(said.at) < SILENT),
+                leaving: said.is_some_and(|said| said.report.leaving),
+                unwritten: last.saturating_sub(matched.map_or(0, |id| id.index)),
+                unapplied: committed.saturating_sub(said.map_or(0, |said| said.report.applied.0)),
+            }
+        })
+        .collect()
+}
+
+/// The best of them.
+pub(crate) fn best(transfer_candidates: &[TransferCandidate]) -> Option<TransferCandidate> {
+    transfer_candidates.iter().copied().min_by_key(|candidate| {
+        let level = candidate.unwritten <= IN_FLIGHT;
+        let left = if level {
+            candidate.unapplied
+        } else {
+            candidate.unwritten
+        };
+        (
+            !candidate.heard,
+            candidate.leaving,
+            !level,
+            left,
+            candidate.unwritten,
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn candidate(node: u64, unwritten: u64, unapplied: u64) -> TransferCandidate {
+        TransferCandidate {
+            node: NodeId(node),
+            heard: true,
+            leaving: false,
+            unwritten,
+            unapplied,
+        }
+    }
+
+    fn chosen(transfer_candidates: &[TransferCandidate]) -> Option<u64> {
+        best(transfer_candidates).map(|candidate| candidate.node.0)
+    }
+
+    #[test]
+    fn the_state_decides_among_those_whose_log_is_level() {
+        assert_eq!(chosen(&[candidate(2, 3, 40), candidate(3, 0, 900_000)]), Some(2));
+        assert_eq!(chosen(&[candidate(2, 0, 900_000), candidate(3, 3, 40)]), Some(3));
+        assert_eq!(chosen(&[]), None);
+    }
+
+    #[test]
+    fn a_log_that_lacks_much_or_a_node_that_is_gone_comes_last() {
+        assert_eq!(
+            chosen(&[candidate(2, 50_000, 50_000), candidate(3, 0, 900_000)]),
+            Some(3)
+        );
+        assert_eq!(
+            chosen(&[candidate(2, 50_000, 0), candidate(3, 60_000, 0)]),
+            Some(2)
+        );
+        let gone = TransferCandidate {
+            heard: false,
+            ..candidate(2, 0, 0)
+        };
+        assert_eq!(chosen(&[gone, candidate(3, 50_000, 900_000)]), Some(3));
+    }
+}

@@ -1,0 +1,58 @@
+//! Keeps a drained node out of elections while others can be elected.
+//!
+//! Where no leader has answered for some seconds, the others may lack an entry that only this node holds: then it stands
+//! for election, too, and steps aside once another node is level with it (`leadership_transfer`).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::MissedTickBehavior;
+use tokio_util::sync::CancellationToken;
+
+use crate::lease::LeaseKeeper;
+use crate::state::own::OwnState;
+
+/// How often it looks: well below an election timeout.
+const LOOK: Duration = Duration::from_millis(100);
+/// Without a leader for so long, this node is needed: other nodes have had several elections by then.
+const NEEDED: Duration = Duration::from_secs(4);
+
+/// Watches until it is stopped.
+pub(crate) async fn keep_out(state: OwnState, lease: Arc<LeaseKeeper>, stop: CancellationToken) {
+    let mut tick = tokio::time::interval(LOOK);
+    tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut stands = true;
+    loop {
+        tokio::select! {
+            _ = tick.tick() => {}
+            () = stop.cancelled() => return,
+        }
+        let drained = lease.reported().drained;
+        let may_stand = stands_for_election(drained, lease.unanswered());
+        if may_stand != stands {
+            if drained && may_stand {
+                tracing::warn!("no leader answers, and this drained node stands for election again");
+            }
+            state.raft().runtime_config().elect(may_stand);
+            stands = may_stand;
+        }
+    }
+}
+
+fn stands_for_election(drained: bool, unanswered: Option<Duration>) -> bool {
+    !drained || unanswered.is_none_or(|unanswered| unanswered >= NEEDED)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_drained_node_stands_for_election_only_where_no_leader_answers() {
+        assert!(stands_for_election(false, Some(Duration::ZERO)));
+        assert!(!stands_for_election(true, Some(Duration::ZERO)));
+        assert!(!stands_for_election(true, Some(Duration::from_secs(3))));
+        assert!(stands_for_election(true, Some(NEEDED)));
+        assert!(stands_for_election(true, None));
+    }
+}

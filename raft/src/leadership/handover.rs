@@ -1,0 +1,168 @@
+//! Has a leader step aside where another is of more use: a majority does not share its clock; its state is so far behind
+//! that it cannot say the time yet, and another's is not; it is drained; or a member lost its disk, which only the next
+//! leader fills.
+//!
+//! Once begun it is gone through with: the core proposes nothing more, whatever clocks and state do.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use openraft::async_runtime::watch::WatchReceiver;
+use tokio::time::Instant;
+
+use crate::leadership::candidates::{self, TransferCandidate};
+use crate::lease::LeaseKeeper;
+use crate::lease::table::LeaseTable;
+use crate::peer::connections::Peers;
+use crate::state::own::OwnState;
+use crate::time::agreement::Agreement;
+use crate::time::clock::Clock;
+use crate::time::timekeeper::{Sight, Timekeeper};
+
+/// A candidate that has not taken over by then is asked again, or another is.
+const AGAIN: Duration = Duration::from_secs(2);
+/// A leader that has not applied by then what was before it asks whether another is nearer to that. By then it has
+/// heard from everybody, too.
+const LATE: Duration = Duration::from_secs(3);
+
+/// One node's.
+pub(crate) struct LeadershipTransfer {
+    state: OwnState,
+    lease_table: Arc<LeaseTable>,
+    time: Arc<Timekeeper>,
+    clock: Arc<dyn Clock>,
+    peers: Arc<Peers>,
+    // Knows whether this node is drained.
+    lease: Arc<LeaseKeeper>,
+    // In which term this node began to step aside, and when it last asked a candidate.
+    begun: Option<(u64, Instant)>,
+}
+
+impl LeadershipTransfer {
+    pub(crate) fn new(
+        state: OwnState,
+        lease_table: Arc<LeaseTable>,
+        time: Arc<Timekeeper>,
+        clock: Arc<dyn Clock>,
+        peers: Arc<Peers>,
+        lease: Arc<LeaseKeeper>,
+    ) -> Self {
+        Self {
+            state,
+            lease_table,
+            time,
+            clock,
+            peers,
+            lease,
+            begun: None,
+        }
+    }
+
+    /// Looks whether there is a reason, and asks the best candidate to take over.
+    pub(crate) async fn look(&mut self, sight: &Sight) {
+        let begun = self.begun.filter(|(term, _)| *term == sight.term);
+        if begun.is_some_and(|(_, asked)| asked.elapsed() < AGAIN) {
+            return;
+        }
+        let raft = self.state.raft();
+        let mut others = candidates::others(raft, &self.lease_table, self.clock.monotonic());
+        let voters = others.len() + 1;
+        let lost_log = self.peers.lost_log();
+        others.retain(|candidate| !lost_log.contains(&candidate.node));
+        let why = match (&sight.agreement, begun) {
+            (
+                Agreement::Apart {
+                    transfer_candidates, ..
+                },
+                _,
+            ) => {
+                others.retain(|candidate| transfer_candidates.contains(&candidate.node));
+                sight.apart.clone().unwrap_or_default()
+            }
+            (_, Some(_)) => String::new(),
+            // One with a wrong clock would only give it back.
+            (_, None) if !self.time.has_begun(sight.term) => {
+                let left = self.left_to_apply(sight.term);
+                others.retain(|candidate| {
+                    is_nearer(candidate, left) && !sight.off.contains_key(&candidate.node)
+                });
+                format!("its state has {left} entries to apply before it can say the time")
+            }
+            (_, None) if self.lease.reported().drained => {
+                others.retain(|candidate| candidate.is_level() && !sight.off.contains_key(&candidate.node));
+                "it is drained".to_owned()
+            }
+            (_, None) => {
+                let wanted = !lost_log.is_empty() && self.is_settled(sight.term);
+                others.retain(|candidate| {
+                    wanted && candidate.is_level() && !sight.off.contains_key(&candidate.node)
+                });
+                if (others.len() + 1) * 2 <= voters {
+                    return;
+                }
+                "a node has lost what it had acknowledged, and another leader fills it again".to_owned()
+            }
+        };
+        let Some(TransferCandidate { node: candidate, .. }) = candidates::best(&others) else {
+            return;
+        };
+        if begun.is_none() {
+            tracing::warn!(node = %raft.node_id(), %candidate, why, "this leader steps aside");
+        }
+        self.begun = Some((sight.term, Instant::now()));
+        // The core has ended where it does not take this; others notice that.
+        raft.trigger().transfer_leader(candidate.0).await.ok();
+    }
+
+    /// Entries that keep a leader of some seconds from saying the time.
+    fn left_to_apply(&self, term: u64) -> u64 {
+        if !self.is_settled(term) {
+            return 0;
+        }
+        let committed = self.state.raft().metrics().borrow_watched().cluster_committed;
+        committed
+            .map_or(0, |id| id.index)
+            .saturating_sub(self.state.applied().0)
+    }
+
+    /// Whether this leadership is some seconds old, and what is known of the others is from its own time.
+    fn is_settled(&self, term: u64) -> bool {
+        let now = self.clock.monotonic();
+        let led = self.lease_table.leading();
+        led.is_some_and(|(led, since)| led == term && now.saturating_duration_since(since) >= LATE)
+    }
+}
+
+/// Whether a member has half of that left to apply, or less. So the leadership does not go to and fro: with each change at
+/// least half of what is left is gone, and until one is through nothing is added.
+fn is_nearer(candidate: &TransferCandidate, left: u64) -> bool {
+    left > 0 && candidate.heard && !candidate.leaving && candidate.unapplied <= left / 2
+}
+
+#[cfg(test)]
+mod tests {
+    use pushrail_model::ids::NodeId;
+
+    use super::*;
+
+    #[test]
+    fn a_leader_gives_way_only_to_whoever_has_half_as_much_to_apply() {
+        let candidate = |unapplied| TransferCandidate {
+            node: NodeId(2),
+            heard: true,
+            leaving: false,
+            unwritten: 0,
+            unapplied,
+        };
+
+        assert!(is_nearer(&candidate(500), 1000));
+        assert!(!is_nearer(&candidate(501), 1000));
+        assert!(is_nearer(&candidate(0), 1));
+        assert!(!is_nearer(&candidate(0), 0), "nothing keeps it");
+        let gone = TransferCandidate {
+            heard: false,
+            ..candidate(0)
+        };
+        assert!(!is_nearer(&gone, 1000));
+    }
+}

@@ -1,0 +1,74 @@
+//! Questions and answers come back as they went.
+
+use super::*;
+use crate::types::NodeAddresses;
+
+#[test]
+fn the_leaders_view_comes_back_as_it_went() {
+    let report = MemberReport {
+        boot: BootId(3),
+        applied: LogIndex(9),
+        fence: LogIndex(8),
+        clock: Timestamp(77),
+        format: 1,
+        work: Work {
+            depth: 4,
+            oldest_due_age: Duration::from_secs(2),
+            shards: 341,
+        },
+        leaving: true,
+        recorded: true,
+        behind: true,
+        drained: true,
+        disk: Some(crate::directory::disk::DiskSpace {
+            free_bytes: 7,
+            reserve_bytes: 8,
+        }),
+    };
+    let member = |node, report| MemberStatus {
+        node: NodeId(node),
+        addresses: NodeAddresses {
+            peer: "a:1".to_owned(),
+            client: "a:2".to_owned(),
+            http: "a:3".to_owned(),
+        },
+        voter: true,
+        report,
+        lease_over: false,
+        matched: Some(LogIndex(9)),
+        clock_ahead: Some(-5),
+        copying: Some(Copying { sent: 7, bytes: 9 }),
+    };
+    let status = ClusterStatus {
+        leader: NodeId(1),
+        term: 5,
+        applied: LogIndex(9),
+        committed: LogIndex(10),
+        last_log: LogIndex(11),
+        members: vec![
+            member(1, Some((report, Duration::from_millis(20)))),
+            member(2, None),
+        ],
+        time_ahead: Some(-7),
+        clocks_apart: Some("node 2".to_owned()),
+    };
+
+    assert_eq!(status_from(status_to(status.clone())), status);
+}
+
+#[test]
+fn a_question_comes_back_as_it_went() {
+    let report = MemberReport {
+        boot: BootId(3),
+        applied: LogIndex(9),
+        fence: LogIndex(8),
+        clock: Timestamp(77),
+        format: 1,
+        leaving: true,
+        behind: true,
+        drained: true,
+        ..MemberReport::default()
+    };
+
+    assert_eq!(question_from(&question_to(NodeId(1), &report)), report);
+}

@@ -1,0 +1,12 @@
+//! The Raft log on disk: its format, group commit, integrity checks and purging.
+
+pub(crate) mod check;
+pub(crate) mod flush;
+pub(crate) mod history;
+pub(crate) mod origin;
+pub(crate) mod read;
+pub(crate) mod record;
+pub(crate) mod seal;
+pub(crate) mod store;
+pub(crate) mod trim;
+pub(crate) mod watermark;

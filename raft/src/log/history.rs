@@ -1,0 +1,89 @@
+//! Whether this node's log and its leader's tell one history.
+//!
+//! In one history what is committed never changes, and an entry's id stands for its content. The core relies on both,
+//! unseen. Where the directories of some nodes were put back to older copies neither holds, and a node would go on with a
+//! state of its own. It is looked at here, before the core hears of it.
+
+use openraft::raft::AppendEntriesRequest;
+
+use crate::error::{Cause, Failure};
+use crate::log::record::PayloadRecord;
+use crate::log::store::LogStore;
+use crate::state::own::OwnState;
+use crate::types::{LogId, TypeConfig};
+
+/// What this node holds.
+#[derive(Clone)]
+pub(crate) struct History {
+    log: LogStore,
+    state: OwnState,
+}
+
+impl History {
+    pub(crate) fn new(log: LogStore, state: OwnState) -> Self {
+        Self { log, state }
+    }
+
+    /// Whether `request` goes on with the history of this node, where the entry before it has the checksum
+    /// `previous_sum` at the leader. Where not, the node stops.
+    pub(crate) fn admits(
+        &self,
+        request: &AppendEntriesRequest<TypeConfig>,
+        previous_sum: Option<u32>,
+    ) -> bool {
+        let last = self.log.last().map_or(0, |id| id.index);
+        // What is committed is in the log of each leader since. One that was superseded may hold other entries there,
+        // which the core refuses.
+        let applied = self.state.applied().0;
+        let of_leader = self.log.vote().is_none_or(|vote| request.vote >= vote);
+        let settled = of_leader.then_some(applied);
+        let previous = request.prev_log_id.map(|id| (id, previous_sum));
+        let entries = request.entries.iter().map(|entry| {
+            let sum = || PayloadRecord::of(entry.payload.clone()).sum();
+            (entry.log_id, (entry.log_id.index <= last).then(sum))
+        });
+        let parted = previous
+            .into_iter()
+            .chain(entries)
+            .take_while(|(theirs, _)| theirs.index <= last)
+            .find(|(theirs, sum)| !self.holds(*theirs, *sum, settled));
+        let Some((theirs, _)) = parted else { return true };
+        self.log.tell_failure(failure(theirs.index));
+        false
+    }
+
+    /// Whether the entry `theirs` is ours, too, or may still become it: ours are for good up to `settled`.
+    fn holds(&self, theirs: LogId, sum: Option<u32>, settled: Option<u64>) -> bool {
+        match self.log.entry_at(theirs.index) {
+            Some((ours, payload)) if ours == theirs => sum.is_none_or(|sum| sum == payload.sum()),
+            Some(_) => Some(theirs.index) > settled,
+            None => Some(theirs.index) > settled || self.may_have_held(theirs),
+        }
+    }
+
+    /// Of what was purged only the last id is left: none before it is of a later term.
+    fn may_have_held(&self, theirs: LogId) -> bool {
+        match self.log.purged() {
+            Some(purged) if theirs.index == purged.index => theirs == purged,
+            Some(purged) if theirs.index < purged.index => theirs <= purged,
+            Some(_) | None => true,
+        }
+    }
+}
+
+/// The leader holds another entry at `index` than this node, whose own is for good.
+pub(crate) fn failure(index: u64) -> Failure {
+    Failure {
+        cause: Cause::Parted,
+        why: format!(
+            "entry {index} of its log is another one than the leader's: the data directory of this node, or those of \
+             other nodes, were put back to older copies"
+        ),
+    }
+}
+
+/// The checksum of what `entry` holds in this node's log.
+pub(crate) fn sum_at(log: &LogStore, entry: Option<LogId>) -> Option<u32> {
+    let (_, payload) = log.entry_at(entry?.index)?;
+    Some(payload.sum())
+}

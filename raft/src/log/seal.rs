@@ -1,0 +1,314 @@
+//! Checksums over whole files of the log: each record has its own, but none of them tells a record that belongs here
+//! from one that lies in another node's log, or in the file beside it.
+//!
+//! The newest file is summed up as it grows, to where it was last flushed, and the watermark keeps that; of a file
+//! that is full, the file `seals` keeps length and sum until it is purged. Invariant: what is sealed is on disk and
+//! never changes.
+
+use std::fs::{File, OpenOptions};
+use std::io;
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+
+use raft_log::ChunkId;
+use raft_log::chunked_wal;
+
+use crate::log::origin::Origin;
+
+/// Of seals that begin with the log's first file, and of those that begin later.
+const WHOLE: [u8; 8] = *b"PRSEALS2";
+const PURGED: [u8; 8] = *b"PRSEALS3";
+const SEAL_BYTES: usize = 24;
+/// Bytes read at once.
+const BUFFER: usize = 256 * 1024;
+
+/// How far the newest file is summed up. Places are counted from the beginning of the whole log.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Sealed {
+    /// Where the file begins, which is also its name.
+    pub(crate) chunk: u64,
+    /// Up to where it is on disk.
+    pub(crate) upto: u64,
+    /// The sum of those bytes.
+    pub(crate) sum: u32,
+}
+
+/// The file of seals could not be used.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum SealsError {
+    /// The file could not be used.
+    #[error("{what} the log's seals {path}")]
+    Io {
+        what: &'static str,
+        path: PathBuf,
+        #[source]
+        source: io::Error,
+    },
+    /// It does not hold what was written.
+    #[error("the log's seals {path} are damaged at byte {offset}")]
+    Damaged { path: PathBuf, offset: u64 },
+    /// They are not this directory's.
+    #[error(
+        "the log's seals {path} belong to another data directory than the file `identity` beside them: put back what belongs here, if it is there still"
+    )]
+    Foreign { path: PathBuf },
+}
+
+/// The open file of seals.
+#[derive(Debug)]
+pub(crate) struct Seals {
+    file: File,
+    path: PathBuf,
+    head: Head,
+    seals: Vec<Sealed>,
+}
+
+impl Seals {
+    /// Makes the file of a log without full files. Syncing the directory is the caller's.
+    pub(crate) fn create(path: &Path, origin: &Origin) -> io::Result<()> {
+        let head = Head {
+            directory: origin.directory,
+            begins: 0,
+        };
+        write(path, &head, &[]).map(drop)
+    }
+
+    /// Opens the file of a log whose newest flushed file begins at `newest`: all before that must be sealed. What
+    /// comes after is of a seal that was under way when the process died, and is made again.
+    pub(crate) fn open(path: &Path, origin: &Origin, newest: u64) -> Result<Self, SealsError> {
+        let read = || {
+            let file = OpenOptions::new().read(true).write(true).open(path)?;
+            Ok::<_, io::Error>((file, std::fs::read(path)?))
+        };
+        let (file, bytes) = read().map_err(|source| SealsError::Io {
+            what: "open",
+            path: path.to_path_buf(),
+            source,
+        })?;
+        let damaged = |offset: usize| SealsError::Damaged {
+            path: path.to_path_buf(),
+            offset: offset as u64,
+        };
+        let head = Head::decode(&bytes).ok_or_else(|| damaged(0))?;
+        if head.directory != origin.directory {
+            return Err(SealsError::Foreign {
+                path: path.to_path_buf(),
+            });
+        }
+        let mut seals: Vec<Sealed> = Vec::new();
+        let mut sealed = head.begins;
+        while sealed < newest {
+            let offset = head.bytes() + seals.len() * SEAL_BYTES;
+            let next = bytes
+                .get(offset..offset + SEAL_BYTES)
+                .and_then(decode)
+                .filter(|seal| seal.chunk == sealed && seal.upto <= newest)
+                .ok_or_else(|| damaged(offset))?;
+            sealed = next.upto;
+            seals.push(next);
+        }
+        Ok(Self {
+            file,
+            path: path.to_path_buf(),
+            head,
+            seals,
+        })
+    }
+
+    /// The full files, oldest first; perhaps some that were purged since as well.
+    pub(crate) fn seals(&self) -> &[Sealed] {
+        &self.seals
+    }
+
+    /// Seals one more file. The first `gone` are forgotten: they were purged.
+    fn add(&mut self, seal: Sealed, gone: usize) -> io::Result<()> {
+        let offset = self.head.bytes() + self.seals.len() * SEAL_BYTES;
+        self.seals.push(seal);
+        let added = match gone {
+            0 => self
+                .file
+                .write_all_at(&encode(&seal), offset as u64)
+                .and_then(|()| self.file.sync_data()),
+            _ => self.forget(gone),
+        };
+        added.map_err(|error| named("seal the log in", &self.path, &error))
+    }
+
+    /// Puts a file without the first `gone` in place, whole or not at all.
+    fn forget(&mut self, gone: usize) -> io::Result<()> {
+        for forgotten in self.seals.drain(..gone) {
+            self.head.begins = forgotten.upto;
+        }
+        let new = self.path.with_extension("new");
+        self.file = write(&new, &self.head, &self.seals)?;
+        std::fs::rename(&new, &self.path)?;
+        self.path
+            .parent()
+            .map_or(Ok(()), |dir| File::open(dir)?.sync_all())
+    }
+}
+
+/// Makes a file of seals at `path`, in the place of any other.
+fn write(path: &Path, head: &Head, seals: &[Sealed]) -> io::Result<File> {
+    let file = OpenOptions::new()
+        .read(true)
+        .write(true)
+        .create(true)
+        .truncate(true)
+        .open(path)?;
+    let mut bytes = head.encode();
+    bytes.extend(seals.iter().flat_map(encode));
+    file.write_all_at(&bytes, 0)?;
+    file.sync_all()?;
+    Ok(file)
+}
+
+/// Sums up what is flushed.
+pub(crate) struct Sealer {
+    wal: chunked_wal::Config,
+    seals: Seals,
+    at: Sealed,
+    file: Option<File>,
+    buffer: Vec<u8>,
+}
+
+impl Sealer {
+    /// Goes on from what the watermark keeps.
+    pub(crate) fn new(wal: chunked_wal::Config, seals: Seals, at: Sealed) -> Self {
+        Self {
+            wal,
+            seals,
+            at,
+            file: None,
+            buffer: vec![0; BUFFER],
+        }
+    }
+
+    /// The log is on disk up to `end`, and what was before `begins` is purged: sums up what is new.
+    pub(crate) fn advance(&mut self, begins: u64, end: u64) -> io::Result<Sealed> {
+        while self.at.upto < end {
+            let path = PathBuf::from(self.wal.chunk_path(ChunkId(self.at.chunk)));
+            let file = match self.file.take() {
+                Some(file) => file,
+                None => File::open(&path).map_err(|error| named("sum up", &path, &error))?,
+            };
+            let wanted = usize::try_from(end - self.at.upto)
+                .unwrap_or(usize::MAX)
+                .min(BUFFER);
+            let read = file
+                .read_at(&mut self.buffer[..wanted], self.at.upto - self.at.chunk)
+                .map_err(|error| named("sum up", &path, &error))?;
+            if read > 0 {
+                self.at.sum = crc32c::crc32c_append(self.at.sum, &self.buffer[..read]);
+                self.at.upto += read as u64;
+                self.file = Some(file);
+            } else if self.at.upto > self.at.chunk {
+                // It ends here although the log goes on: it is full, and the next one begins.
+                self.seals.add(self.at, self.gone(begins))?;
+                self.at = Sealed {
+                    chunk: self.at.upto,
+                    upto: self.at.upto,
+                    sum: 0,
+                };
+            } else {
+                let gone = io::Error::from(io::ErrorKind::UnexpectedEof);
+                return Err(named("sum up", &path, &gone));
+            }
+        }
+        Ok(self.at)
+    }
+
+    /// How many of the oldest sealed files were purged and are gone. A file that is gone without that stays sealed, so
+    /// that the next start misses it.
+    fn gone(&self, begins: u64) -> usize {
+        let seals = self.seals.seals().iter();
+        let gone = seals.take_while(|seal| {
+            let path = self.wal.chunk_path(ChunkId(seal.chunk));
+            seal.upto <= begins && !Path::new(&path).exists()
+        });
+        gone.count()
+    }
+}
+
+/// The sum of the first `length` bytes of a file, or how many it has if it is shorter.
+pub(crate) fn sum_up(file: &File, length: u64) -> io::Result<Result<u32, u64>> {
+    let mut buffer = vec![0; BUFFER];
+    let (mut sum, mut at) = (0, 0);
+    while at < length {
+        let wanted = usize::try_from(length - at).unwrap_or(usize::MAX).min(BUFFER);
+        match file.read_at(&mut buffer[..wanted], at)? {
+            0 => return Ok(Err(at)),
+            read => {
+                sum = crc32c::crc32c_append(sum, &buffer[..read]);
+                at += read as u64;
+            }
+        }
+    }
+    Ok(Ok(sum))
+}
+
+fn named(what: &str, path: &Path, error: &io::Error) -> io::Error {
+    io::Error::new(error.kind(), format!("{what} {}: {error}", path.display()))
+}
+
+/// What stands before the seals.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Head {
+    /// Whose they are.
+    directory: u64,
+    /// Where the first sealed file begins, or will.
+    begins: u64,
+}
+
+impl Head {
+    /// Magic, the directory, where the seals begin unless that is the log's beginning, checksum.
+    fn encode(&self) -> Vec<u8> {
+        let mut head = Vec::from(if self.begins == 0 { WHOLE } else { PURGED });
+        head.extend(self.directory.to_le_bytes());
+        if self.begins > 0 {
+            head.extend(self.begins.to_le_bytes());
+        }
+        head.extend(crc32c::crc32c(&head).to_le_bytes());
+        head
+    }
+
+    fn decode(bytes: &[u8]) -> Option<Self> {
+        let number = |at: usize| Some(u64::from_le_bytes(*bytes.get(at..)?.first_chunk::<8>()?));
+        let head = Self {
+            directory: number(8)?,
+            begins: if bytes.starts_with(&PURGED) {
+                number(16)?
+            } else {
+                0
+            },
+        };
+        bytes.starts_with(&head.encode()).then_some(head)
+    }
+
+    fn bytes(&self) -> usize {
+        if self.begins == 0 { 20 } else { 28 }
+    }
+}
+
+/// Where the file began, where it ended, its sum, checksum.
+fn encode(seal: &Sealed) -> [u8; SEAL_BYTES] {
+    let mut bytes = [0; SEAL_BYTES];
+    bytes[..8].copy_from_slice(&seal.chunk.to_le_bytes());
+    bytes[8..16].copy_from_slice(&seal.upto.to_le_bytes());
+    bytes[16..20].copy_from_slice(&seal.sum.to_le_bytes());
+    let sum = crc32c::crc32c(&bytes[..20]);
+    bytes[20..].copy_from_slice(&sum.to_le_bytes());
+    bytes
+}
+
+fn decode(bytes: &[u8]) -> Option<Sealed> {
+    let (checked, sum) = bytes.split_last_chunk::<4>()?;
+    if crc32c::crc32c(checked) != u32::from_le_bytes(*sum) {
+        return None;
+    }
+    let (chunk, rest) = checked.split_first_chunk::<8>()?;
+    let (upto, rest) = rest.split_first_chunk::<8>()?;
+    let (chunk, upto) = (u64::from_le_bytes(*chunk), u64::from_le_bytes(*upto));
+    let sum = u32::from_le_bytes(*rest.first_chunk::<4>()?);
+    (upto > chunk).then_some(Sealed { chunk, upto, sum })
+}

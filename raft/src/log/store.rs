@@ -1,0 +1,404 @@
+//! The log on disk, as the consensus core wants it: entries and votes in one file after another, by `raft-log`.
+//!
+//! What is appended is readable at once and acknowledged once it is on disk ([`crate::log::flush`]). Nothing else in
+//! this crate knows how the log lies on disk.
+
+mod open;
+
+use std::io;
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender};
+use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
+use raft_log::RaftLog;
+use raft_log::api::raft_log_writer::RaftLogWriter;
+use raft_log::types::Segment;
+use tokio::sync::{oneshot, watch};
+
+use crate::error::{Cause, Failure};
+use crate::log::flush::{Group, Task, Waiter};
+use crate::log::history;
+use crate::log::record::{IdRecord, LogTypes, PayloadRecord, VoteRecord};
+use crate::types::{LogEntry, LogId, TypeConfig, Vote};
+
+pub(crate) use crate::log::store::open::LogOptions;
+
+/// Records of padding written under one lock, so that appends wait only briefly.
+const PADDING_RECORDS: usize = 256;
+
+/// The open log. Cheap to clone; the files close when the last clone is gone.
+#[derive(Clone)]
+pub(crate) struct LogStore {
+    owner: Arc<Owner>,
+}
+
+/// Which entries the log holds, and how they lie in files.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct LogExtent {
+    /// The index of the first entry, or where it would be.
+    pub(crate) first: u64,
+    /// The index after the last one.
+    pub(crate) end: u64,
+    /// Bytes on disk.
+    pub(crate) bytes: u64,
+    /// The full files, oldest first.
+    pub(crate) files: Vec<LogFile>,
+}
+
+/// A full file of the log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct LogFile {
+    /// The index of the last entry up to its end; none where the log had none yet.
+    pub(crate) last: Option<u64>,
+    /// Bytes on disk.
+    pub(crate) bytes: u64,
+}
+
+impl LogExtent {
+    /// How many entries there are.
+    pub(crate) fn entries(&self) -> u64 {
+        self.end - self.first
+    }
+}
+
+/// Ends the thread beside the log with the last clone.
+struct Owner {
+    shared: Arc<Shared>,
+    tasks: Sender<Task>,
+    thread: Mutex<Option<JoinHandle<()>>>,
+}
+
+struct Shared {
+    log: RwLock<RaftLog<LogTypes>>,
+    group: Arc<Group>,
+}
+
+impl LogStore {
+    /// Why the log can no longer be used; the process must end.
+    pub(crate) fn failure(&self) -> watch::Receiver<Option<Failure>> {
+        self.group().failure()
+    }
+
+    /// Bytes of the log on disk.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.read().on_disk_size()
+    }
+
+    /// How many entries it holds.
+    pub(crate) fn count(&self) -> u64 {
+        let log = self.read();
+        let index = |id: Option<&IdRecord>| id.map_or(0, |id| id.0.index + 1);
+        index(log.log_state().last()) - index(log.log_state().purged())
+    }
+
+    /// The last entry that it holds.
+    pub(crate) fn last(&self) -> Option<LogId> {
+        self.read().log_state().last().map(|id| id.0)
+    }
+
+    /// The vote that it holds.
+    pub(crate) fn vote(&self) -> Option<Vote> {
+        self.read().log_state().vote().map(|vote| vote.0)
+    }
+
+    /// The last entry that was removed from its beginning.
+    pub(crate) fn purged(&self) -> Option<LogId> {
+        self.read().log_state().purged().map(|id| id.0)
+    }
+
+    /// Which entries it holds, and in which files.
+    pub(crate) fn extent(&self) -> LogExtent {
+        let log = self.read();
+        let after = |id: Option<&IdRecord>| id.map_or(0, |id| id.0.index + 1);
+        let files = log.stat().closed_chunks.into_iter().map(|file| LogFile {
+            last: file.log_state.last().map(|id| id.0.index),
+            bytes: file.size,
+        });
+        LogExtent {
+            first: after(log.log_state().purged()),
+            end: after(log.log_state().last()),
+            bytes: log.on_disk_size(),
+            files: files.collect(),
+        }
+    }
+
+    /// Closes the file that is being written, and returns the offset at which the next one begins.
+    ///
+    /// `raft-log` closes only full files, so this pads the file with repetitions of the vote: less than a megabyte.
+    pub(crate) fn rotate(&self) -> io::Result<u64> {
+        let newest = || self.read().stat().open_chunk.global_start;
+        let closing = newest();
+        while newest() == closing {
+            self.write(|log| {
+                for _ in 0..PADDING_RECORDS {
+                    let written = match log.log_state().vote().cloned() {
+                        Some(vote) => log.save_vote(vote)?,
+                        None => log.save_user_data(None)?,
+                    };
+                    self.group().ends_at(end_of(&written));
+                }
+                self.group().write(log)
+            })?;
+        }
+        Ok(newest())
+    }
+
+    /// The last entry that keeps a full file before `offset` from being removed; `None`: all these files are purged.
+    pub(crate) fn last_before(&self, offset: u64) -> Option<u64> {
+        let files = self.read().stat().closed_chunks.into_iter();
+        let before = files.filter(|file| file.global_start < offset);
+        before
+            .map(|file| file.log_state.last().map_or(0, |id| id.0.index))
+            .max()
+    }
+
+    /// The entry at `index`, unless there is none or it cannot be read.
+    pub(crate) fn entry_at(&self, index: u64) -> Option<(LogId, PayloadRecord)> {
+        let found = self.read().read(index, index + 1).next();
+        found.and_then(Result::ok).map(|(id, payload)| (id.0, payload))
+    }
+
+    /// Waits until all that was written is on disk. Whoever waits for a part of it has been told by then.
+    pub(crate) async fn flushed(&self) -> io::Result<()> {
+        let (asked, flushed) = oneshot::channel();
+        self.write(|log| self.group().flush(log, Waiter::All(asked)))?;
+        flushed
+            .await
+            .unwrap_or_else(|_| Err(io::Error::other("the log was closed")))
+    }
+
+    /// The log is of no use any more.
+    pub(crate) fn tell_failure(&self, failure: Failure) {
+        self.group().tell_failure(failure);
+    }
+
+    fn read(&self) -> RwLockReadGuard<'_, RaftLog<LogTypes>> {
+        self.owner
+            .shared
+            .log
+            .read()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Writes to the log. What it refuses at once is its failure as much as a flush that ends badly: the core, which gets
+    /// the error too, could not say that it was the disk.
+    fn write<T>(&self, write: impl FnOnce(&mut RaftLog<LogTypes>) -> io::Result<T>) -> io::Result<T> {
+        self.group().check()?;
+        let mut log = self.owner.shared.write();
+        write(&mut log).inspect_err(|error| self.group().refused(error))
+    }
+
+    /// Has the log begin after `applied`, which it does not hold: whatever it has was applied by then, or never will be.
+    pub(crate) fn begin_after(&self, applied: LogId) -> io::Result<()> {
+        self.write(|log| {
+            let state = log.log_state();
+            let settled = state.committed().max(state.purged()).map(|id| id.0);
+            // Order: what was never committed first, or its tail would lie among the entries to come.
+            self.cut(log, settled)?;
+            self.remove(log, applied)
+        })
+    }
+
+    /// Removes what comes after `last`.
+    fn cut(&self, log: &mut RaftLog<LogTypes>, last: Option<LogId>) -> io::Result<()> {
+        if log.log_state().last().map(|id| id.0) <= last {
+            return Ok(());
+        }
+        if log.log_state().committed().map(|id| id.0) > last {
+            let failure = history::failure(last.map_or(0, |id| id.index + 1));
+            self.tell_failure(failure.clone());
+            return Err(io::Error::other(failure));
+        }
+        // Order: the watermark first, or a crash in between would look like a lost tail.
+        self.group().watermark().lower(last).map_err(io::Error::other)?;
+        let written = log.truncate(last.map_or(0, |id| id.index + 1))?;
+        self.group().ends_at(end_of(&written));
+        self.group().write(log)
+    }
+
+    /// Removes what comes up to `upto`.
+    fn remove(&self, log: &mut RaftLog<LogTypes>, upto: LogId) -> io::Result<()> {
+        let written = log.purge(IdRecord(upto))?;
+        self.group().ends_at(end_of(&written));
+        self.group().flush(log, Waiter::Nobody)
+    }
+
+    fn group(&self) -> &Arc<Group> {
+        &self.owner.shared.group
+    }
+
+    /// Entries from `start` up to before `end`, no more than fill `bytes`, but one if there is one.
+    ///
+    /// What cannot be read is neither applied nor sent to a peer: the node stops.
+    pub(crate) fn entries(&self, start: u64, end: u64, bytes: usize) -> io::Result<Vec<LogEntry>> {
+        self.read_entries(start, end, bytes).inspect_err(|error| {
+            self.group().tell_failure(Failure {
+                cause: Cause::of_io(error),
+                why: format!(
+                    "the log in {} could not be read from index {start}: {error}; the next start names file and byte",
+                    self.read().config().wal.dir
+                ),
+            });
+        })
+    }
+
+    fn read_entries(&self, start: u64, end: u64, bytes: usize) -> io::Result<Vec<LogEntry>> {
+        if start >= end {
+            return Ok(Vec::new());
+        }
+        let mut taken = 0;
+        let mut entries = Vec::new();
+        let mut next = start;
+        while next < end {
+            // Let go between records: a cold one is read from the disk, and who writes waits for that one at most.
+            let found = self.read().read(next, end).next();
+            let Some(found) = found else { break };
+            let (IdRecord(id), payload) = found?;
+            next = id.index + 1;
+            taken += payload.body_bytes();
+            if taken > bytes && !entries.is_empty() {
+                break;
+            }
+            entries.push(payload.into_entry(id)?);
+        }
+        Ok(entries)
+    }
+}
+
+impl Drop for Owner {
+    fn drop(&mut self) {
+        // The thread ends by itself only where it panicked, and then there is nothing to stop.
+        self.tasks.send(Task::Stop).ok();
+        let thread = self
+            .thread
+            .get_mut()
+            .unwrap_or_else(PoisonError::into_inner)
+            .take();
+        if let Some(thread) = thread {
+            // A panic was reported where it happened.
+            thread.join().ok();
+        }
+    }
+}
+
+impl Shared {
+    fn write(&self) -> RwLockWriteGuard<'_, RaftLog<LogTypes>> {
+        self.log.write().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The thread beside the log: flushes what gathered, and brings the watermark to disk.
+    fn serve(&self, tasks: &Receiver<Task>, sync_every: Duration) {
+        let mut next_sync = Instant::now() + sync_every;
+        loop {
+            match tasks.recv_timeout(next_sync.saturating_duration_since(Instant::now())) {
+                Ok(Task::Flush) => {
+                    if let Err(error) = self.group.flush_next(&mut self.write()) {
+                        self.group.refused(&error);
+                    }
+                }
+                Ok(Task::SyncMark) => next_sync = Instant::now(),
+                Err(RecvTimeoutError::Timeout) => {}
+                Ok(Task::Stop) | Err(RecvTimeoutError::Disconnected) => break,
+            }
+            // After every task: under load the next one is there long before a wait could end.
+            if next_sync <= Instant::now() {
+                // What a disk has refused once is not tried again in place.
+                if self.group.check().is_ok() {
+                    self.group.sync_mark();
+                }
+                next_sync = Instant::now() + sync_every;
+            }
+        }
+        let mut log = self.write();
+        // What a disk has refused once is not tried again in place.
+        if self.group.check().is_err() {
+            return;
+        }
+        if let Err(error) = self.group.flush_last(&mut log) {
+            tracing::error!(%error, "the log was not flushed when it was closed");
+            return;
+        }
+        self.group.sync_mark();
+    }
+}
+
+/// Where a record that was written ends, counted from the beginning of the whole log.
+fn end_of(written: &Segment) -> u64 {
+    written.offset + written.size
+}
+
+impl RaftLogStorage<TypeConfig> for LogStore {
+    type LogReader = Self;
+
+    async fn get_log_state(&mut self) -> io::Result<LogState<TypeConfig>> {
+        let log = self.read();
+        Ok(LogState {
+            last_purged_log_id: log.log_state().purged().map(|id| id.0),
+            last_log_id: log.log_state().last().map(|id| id.0),
+        })
+    }
+
+    async fn get_log_reader(&mut self) -> Self {
+        self.clone()
+    }
+
+    async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
+        let (asked, flushed) = oneshot::channel();
+        self.write(|log| {
+            let written = log.save_vote(VoteRecord(*vote))?;
+            self.group().ends_at(end_of(&written));
+            self.group().flush(log, Waiter::Vote(*vote, asked))
+        })?;
+        flushed
+            .await
+            .unwrap_or_else(|_| Err(io::Error::other("the log was closed")))
+    }
+
+    async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
+        let Some(committed) = committed.map(IdRecord) else {
+            return Ok(());
+        };
+        self.write(|log| {
+            let state = log.log_state();
+            // While a snapshot is installed the core may know of more than the log holds; then it is not worth keeping.
+            if state.committed() >= Some(&committed) || state.last() < Some(&committed) {
+                return Ok(());
+            }
+            let written = log.commit(committed)?;
+            self.group().ends_at(end_of(&written));
+            self.group().write(log)
+        })
+    }
+
+    async fn read_committed(&mut self) -> io::Result<Option<LogId>> {
+        Ok(self.read().log_state().committed().map(|id| id.0))
+    }
+
+    async fn append<I>(&mut self, entries: I, callback: IOFlushed<TypeConfig>) -> io::Result<()>
+    where
+        I: IntoIterator<Item = LogEntry> + Send,
+        I::IntoIter: Send,
+    {
+        let records = entries
+            .into_iter()
+            .map(|entry| (IdRecord(entry.log_id), PayloadRecord::of(entry.payload)));
+        self.write(|log| {
+            let written = log.append(records)?;
+            self.group().ends_at(end_of(&written));
+            self.group().flush(log, Waiter::Append(callback))
+        })
+    }
+
+    async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
+        self.write(|log| self.cut(log, last))
+    }
+
+    async fn purge(&mut self, upto: LogId) -> io::Result<()> {
+        self.write(|log| self.remove(log, upto))
+    }
+}
+
+#[cfg(test)]
+mod tests;

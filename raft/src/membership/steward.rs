@@ -1,0 +1,159 @@
+//! On the leader: brings the membership to what the state says was asked for, one step at a time. Whoever leads next goes
+//! on from what is there.
+//!
+//! Invariant: no step is taken after which the voters that are heard from would be no majority; and whoever leaves owns no
+//! shard any more.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use openraft::ChangeMembers;
+use openraft::raft::Precondition;
+use pushrail_machine::query;
+use pushrail_machine::store::StoreError;
+use pushrail_model::ids::NodeId;
+use pushrail_model::member::NodeAddresses;
+use tokio::time::{MissedTickBehavior, timeout};
+use tokio_util::sync::CancellationToken;
+
+use crate::leadership::candidates;
+use crate::lease::table::LeaseTable;
+use crate::membership;
+use crate::membership::steward::step::{Members, Step, heard_since, ready};
+use crate::state::own::OwnState;
+use crate::time::clock::Clock;
+use crate::time::timekeeper::Timekeeper;
+use crate::types::TypeConfig;
+
+mod step;
+
+pub(crate) use step::retiring;
+
+/// How often it looks.
+const LOOK: Duration = Duration::from_millis(250);
+/// How long a step may take; one that takes longer is looked at anew.
+const STEP: Duration = Duration::from_secs(10);
+/// Another leader that has not taken over by then is asked again.
+const HANDED: Duration = Duration::from_secs(2);
+
+/// The steward of one node.
+pub(crate) struct Steward {
+    pub(crate) state: OwnState,
+    pub(crate) lease_table: Arc<LeaseTable>,
+    pub(crate) time: Arc<Timekeeper>,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) stop: CancellationToken,
+}
+
+impl Steward {
+    /// Looks again and again, until it is stopped.
+    pub(crate) async fn run(self) {
+        let mut tick = tokio::time::interval(LOOK);
+        tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut handed: Option<Instant> = None;
+        let mut considered: Option<(BTreeSet<NodeId>, Instant)> = None;
+        loop {
+            tokio::select! {
+                _ = tick.tick() => {}
+                () = self.stop.cancelled() => return,
+            }
+            // A state that lacks what earlier leaders committed may not know yet what was asked for last.
+            let led = self.lease_table.leading();
+            if !led.is_some_and(|(term, _)| self.time.has_begun(term)) {
+                continue;
+            }
+            let members = match self.members() {
+                Ok(members) => members,
+                // Whoever reads the state for good stops the node.
+                Err(error) => {
+                    tracing::warn!(%error, "the members cannot be read");
+                    continue;
+                }
+            };
+            let Some(step) = members.next() else { continue };
+            let me = NodeId(*self.state.raft().node_id());
+            match &step {
+                Step::Vote(voters) if !voters.contains(&me) => {
+                    if handed.is_none_or(|at| at.elapsed() >= HANDED) {
+                        handed = Some(Instant::now());
+                        self.hand_over(voters).await;
+                    }
+                }
+                Step::Vote(voters) => {
+                    let now = self.clock.monotonic();
+                    let same = considered.take().filter(|(before, _)| before == voters);
+                    let (_, since) = considered.insert(same.unwrap_or_else(|| (voters.clone(), now)));
+                    // One that has just died still counts as ready. With it, the voters may be no majority, and then there is
+                    // no way back.
+                    if heard_since(&self.lease_table.members(), voters, *since) > voters.len() / 2 {
+                        considered = None;
+                        self.take(step).await;
+                    }
+                }
+                Step::Finish | Step::Place(_) | Step::Forget(_) => self.take(step).await,
+            }
+        }
+    }
+
+    fn members(&self) -> Result<Members, StoreError> {
+        let present = membership::present(self.state.raft());
+        let view = self.state.view();
+        let now = self.clock.monotonic();
+        let nodes: BTreeMap<_, _> = membership::members(self.state.raft()).into_iter().collect();
+        let wishes = query::members::wishes(&view)?;
+        // Only of those who leave it matters what they own.
+        let leaving = wishes
+            .iter()
+            .any(|(node, wish)| wish.is_retired() && nodes.contains_key(node));
+        let assignment = if leaving {
+            query::assignment::all(&view)?
+        } else {
+            Vec::new()
+        };
+        Ok(Members {
+            nodes,
+            voters: present.voter_ids().map(NodeId).collect(),
+            joint: present.membership().get_joint_config().len() > 1,
+            ready: ready(&self.lease_table.members(), now),
+            owners: assignment.into_iter().map(|(_, owned)| owned.owner).collect(),
+            wishes,
+        })
+    }
+
+    /// A leader that leaves first has another one lead.
+    async fn hand_over(&self, voters: &BTreeSet<NodeId>) {
+        let raft = self.state.raft();
+        let mut others = candidates::others(raft, &self.lease_table, self.clock.monotonic());
+        others.retain(|candidate| voters.contains(&candidate.node) && candidate.is_level());
+        if let Some(candidate) = candidates::best(&others) {
+            tracing::info!(candidate = %candidate.node, "this leader leaves the cluster, and hands over");
+            // The core has ended where it does not take this; others notice that.
+            raft.trigger().transfer_leader(candidate.node.0).await.ok();
+        }
+    }
+
+    async fn take(&self, step: Step) {
+        let seen = *membership::present(self.state.raft()).log_id();
+        let nodes = |nodes: &BTreeSet<NodeId>| -> BTreeSet<u64> { nodes.iter().map(|node| node.0).collect() };
+        let change: ChangeMembers<u64, NodeAddresses> = match &step {
+            Step::Finish => ChangeMembers::AddVoterIds(BTreeSet::new()),
+            Step::Place(places) => {
+                let places = places.iter();
+                ChangeMembers::SetNodes(places.map(|(node, at)| (node.0, at.clone())).collect())
+            }
+            Step::Vote(voters) => ChangeMembers::ReplaceAllVoters(nodes(voters)),
+            Step::Forget(gone) => ChangeMembers::RemoveNodes(nodes(gone)),
+        };
+        let unchanged = Precondition::<TypeConfig>::LastMembershipLogId {
+            last_membership_log_id: seen,
+        };
+        tracing::info!(%step, "the members change");
+        let changing = self.state.raft().change_membership_if(change, false, [unchanged]);
+        match timeout(STEP, changing).await {
+            Ok(Ok(_)) => {}
+            Ok(Err(error)) => tracing::warn!(%error, %step, "the members were not changed, looking again"),
+            Err(_) => tracing::warn!(%step, "changing the members takes long, looking again"),
+        }
+    }
+}

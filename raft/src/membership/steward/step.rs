@@ -1,0 +1,298 @@
+//! Which step brings the membership nearer to what was asked for. Pure: how the members stand comes as an argument.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::time::Instant;
+
+use pushrail_model::ids::NodeId;
+use pushrail_model::member::{MemberWish, NodeAddresses, Standing};
+
+use crate::lease::table::Granted;
+
+/// How the members stand, and how they were wanted.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Members {
+    /// All that the log goes to.
+    pub(super) nodes: BTreeMap<NodeId, NodeAddresses>,
+    pub(super) voters: BTreeSet<NodeId>,
+    /// Whether a change of the voters is half done.
+    pub(super) joint: bool,
+    /// Who was heard from lately, and has caught up.
+    pub(super) ready: BTreeSet<NodeId>,
+    /// Who owns shards.
+    pub(super) owners: BTreeSet<NodeId>,
+    pub(super) wishes: BTreeMap<NodeId, MemberWish>,
+}
+
+/// What is done next.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Step {
+    /// Ends a change of the voters that was begun.
+    Finish,
+    /// Has these nodes follow, or be reached elsewhere.
+    Place(BTreeMap<NodeId, NodeAddresses>),
+    /// Makes these the voters.
+    Vote(BTreeSet<NodeId>),
+    /// Lets go of nodes that never voted.
+    Forget(BTreeSet<NodeId>),
+}
+
+impl fmt::Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let named = |nodes: Vec<&NodeId>| {
+            let names: Vec<String> = nodes.into_iter().map(ToString::to_string).collect();
+            names.join(", ")
+        };
+        match self {
+            Self::Finish => f.write_str("finish a change of the voters"),
+            Self::Place(places) => write!(f, "send the log to {}", named(places.keys().collect())),
+            Self::Vote(voters) => write!(f, "{} vote", named(voters.iter().collect())),
+            Self::Forget(gone) => write!(f, "let go of {}", named(gone.iter().collect())),
+        }
+    }
+}
+
+/// Those that were heard from lately, and have caught up.
+pub(super) fn ready(known: &BTreeMap<NodeId, Granted>, now: Instant) -> BTreeSet<NodeId> {
+    let ready = known
+        .iter()
+        .filter(|(_, granted)| !granted.report.behind && granted.over_at > now);
+    ready.map(|(node, _)| *node).collect()
+}
+
+/// How many of these have caught up, and were heard from after `since`.
+pub(super) fn heard_since(
+    known: &BTreeMap<NodeId, Granted>,
+    voters: &BTreeSet<NodeId>,
+    since: Instant,
+) -> usize {
+    let heard = voters.iter().filter_map(|node| known.get(node));
+    heard
+        .filter(|granted| !granted.report.behind && granted.at > since)
+        .count()
+}
+
+/// Those whose shards are to move, since they leave for good: where a successor was named, once that is ready.
+pub(crate) fn retiring(
+    wishes: &BTreeMap<NodeId, MemberWish>,
+    known: &BTreeMap<NodeId, Granted>,
+    now: Instant,
+) -> BTreeSet<NodeId> {
+    let ready = ready(known, now);
+    let leaving = wishes
+        .iter()
+        .filter(|(_, wish)| is_due(wish, wishes, |node| ready.contains(&node)));
+    leaving.map(|(node, _)| *node).collect()
+}
+
+/// Whether a member leaves, and need not wait for its successor.
+fn is_due(
+    wish: &MemberWish,
+    wishes: &BTreeMap<NodeId, MemberWish>,
+    is_ready: impl Fn(NodeId) -> bool,
+) -> bool {
+    match wish.standing {
+        Standing::Wanted => false,
+        Standing::Retired { successor: None } => true,
+        Standing::Retired {
+            successor: Some(successor),
+        } => is_ready(successor) || wishes.get(&successor).is_none_or(MemberWish::is_retired),
+    }
+}
+
+impl Members {
+    /// What is done next, if anything can be.
+    pub(super) fn next(&self) -> Option<Step> {
+        if self.joint {
+            return Some(Step::Finish);
+        }
+        let misplaced: BTreeMap<NodeId, NodeAddresses> = self
+            .wishes
+            .iter()
+            .filter(|(node, wish)| !wish.is_retired() && self.nodes.get(node) != Some(&wish.addresses))
+            .map(|(node, wish)| (*node, wish.addresses.clone()))
+            .collect();
+        if !misplaced.is_empty() {
+            return Some(Step::Place(misplaced));
+        }
+        if let Some(voters) = self.next_voters() {
+            return Some(Step::Vote(voters));
+        }
+        let gone = self.leaving().filter(|node| !self.voters.contains(node));
+        let gone: BTreeSet<NodeId> = gone.collect();
+        (!gone.is_empty()).then_some(Step::Forget(gone))
+    }
+
+    /// Members that may go now.
+    fn leaving(&self) -> impl Iterator<Item = NodeId> {
+        let due = |wish| is_due(wish, &self.wishes, |node| self.ready.contains(&node));
+        let leaving = self
+            .wishes
+            .iter()
+            .filter(move |(node, wish)| self.nodes.contains_key(node) && due(wish));
+        leaving
+            .map(|(node, _)| *node)
+            .filter(|node| !self.owners.contains(node))
+    }
+
+    /// All changes of the voters at once, or else the first one that can be made.
+    fn next_voters(&self) -> Option<BTreeSet<NodeId>> {
+        let leaving: BTreeSet<NodeId> = self.leaving().filter(|node| self.voters.contains(node)).collect();
+        // Whoever replaces a voter votes when that one goes.
+        let waits = |node: &NodeId| {
+            self.voters.iter().any(|voter| {
+                let wish = self.wishes.get(voter).map(|wish| wish.standing);
+                wish == Some(Standing::Retired {
+                    successor: Some(*node),
+                }) && !leaving.contains(voter)
+            })
+        };
+        let joining: BTreeSet<NodeId> = self
+            .wishes
+            .iter()
+            .filter(|(node, wish)| {
+                !wish.is_retired() && !self.voters.contains(node) && self.ready.contains(node) && !waits(node)
+            })
+            .map(|(node, _)| *node)
+            .collect();
+        let all: BTreeSet<NodeId> = self
+            .voters
+            .union(&joining)
+            .filter(|node| !leaving.contains(node))
+            .copied()
+            .collect();
+        let with = joining.iter().map(|node| {
+            let mut voters = self.voters.clone();
+            voters.insert(*node);
+            voters
+        });
+        let without = leaving.iter().map(|node| {
+            let mut voters = self.voters.clone();
+            voters.remove(node);
+            voters
+        });
+        [all]
+            .into_iter()
+            .chain(with)
+            .chain(without)
+            .find(|voters| *voters != self.voters && self.has_majority(voters))
+    }
+
+    fn has_majority(&self, voters: &BTreeSet<NodeId>) -> bool {
+        voters.intersection(&self.ready).count() > voters.len() / 2
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use pushrail_model::ids::LogIndex;
+
+    use super::*;
+
+    fn set(nodes: &[u64]) -> BTreeSet<NodeId> {
+        nodes.iter().copied().map(NodeId).collect()
+    }
+
+    fn at(node: u64) -> NodeAddresses {
+        NodeAddresses {
+            peer: format!("node{node}:1"),
+            ..NodeAddresses::default()
+        }
+    }
+
+    fn wish(node: u64, standing: Standing) -> (NodeId, MemberWish) {
+        let wish = MemberWish {
+            addresses: at(node),
+            standing,
+            changed: LogIndex(1),
+        };
+        (NodeId(node), wish)
+    }
+
+    /// Voters 1 to 3, all ready, and what else is said.
+    fn three(wishes: &[(u64, Standing)]) -> Members {
+        Members {
+            nodes: [1, 2, 3].map(|node| (NodeId(node), at(node))).into(),
+            voters: set(&[1, 2, 3]),
+            joint: false,
+            ready: set(&[1, 2, 3]),
+            owners: set(&[1, 2, 3]),
+            wishes: wishes
+                .iter()
+                .map(|(node, standing)| wish(*node, *standing))
+                .collect(),
+        }
+    }
+
+    const GONE: Standing = Standing::Retired { successor: None };
+
+    #[test]
+    fn a_node_that_joins_follows_first_and_votes_once_it_has_caught_up() {
+        let mut members = three(&[(4, Standing::Wanted)]);
+        assert_eq!(members.next(), Some(Step::Place([(NodeId(4), at(4))].into())));
+
+        members.nodes.insert(NodeId(4), at(4));
+        assert_eq!(members.next(), None);
+
+        members.ready.insert(NodeId(4));
+        assert_eq!(members.next(), Some(Step::Vote(set(&[1, 2, 3, 4]))));
+        members.voters.insert(NodeId(4));
+        assert_eq!(members.next(), None);
+    }
+
+    #[test]
+    fn a_member_leaves_once_it_owns_no_shard_and_while_a_majority_stays() {
+        let mut members = three(&[(3, GONE)]);
+        assert_eq!(members.next(), None);
+
+        members.owners.remove(&NodeId(3));
+        assert_eq!(members.next(), Some(Step::Vote(set(&[1, 2]))));
+
+        members.ready.remove(&NodeId(2));
+        assert_eq!(members.next(), None, "node 1 alone would be no majority");
+    }
+
+    #[test]
+    fn a_successor_takes_the_place_of_a_member_in_one_step() {
+        let replaced = Standing::Retired {
+            successor: Some(NodeId(4)),
+        };
+        let mut members = three(&[(2, replaced), (4, Standing::Wanted)]);
+        members.nodes.insert(NodeId(4), at(4));
+        members.ready = set(&[1, 3]);
+        members.owners = set(&[1, 3]);
+        assert_eq!(members.next(), None, "node 4 has to catch up");
+
+        members.ready.insert(NodeId(4));
+        members.owners.insert(NodeId(2));
+        assert_eq!(members.next(), None, "node 2 still owns shards");
+
+        members.owners.remove(&NodeId(2));
+        assert_eq!(members.next(), Some(Step::Vote(set(&[1, 3, 4]))));
+    }
+
+    #[test]
+    fn a_successor_that_was_removed_is_not_waited_for() {
+        let replaced = Standing::Retired {
+            successor: Some(NodeId(4)),
+        };
+        let mut members = three(&[(2, replaced), (4, GONE)]);
+        members.nodes.insert(NodeId(4), at(4));
+        members.owners = set(&[1, 3]);
+
+        assert_eq!(members.next(), Some(Step::Vote(set(&[1, 3]))));
+        members.voters.remove(&NodeId(2));
+        members.nodes.remove(&NodeId(2));
+        assert_eq!(members.next(), Some(Step::Forget(set(&[4]))));
+    }
+
+    #[test]
+    fn what_was_begun_is_finished_first_and_addresses_follow() {
+        let mut members = three(&[(3, Standing::Wanted)]);
+        members.nodes.insert(NodeId(3), at(9));
+        assert_eq!(members.next(), Some(Step::Place([(NodeId(3), at(3))].into())));
+
+        members.joint = true;
+        assert_eq!(members.next(), Some(Step::Finish));
+    }
+}

@@ -1,0 +1,372 @@
+//! What a node answers its peers: the core's messages, other nodes' batches, and questions to the leader.
+//!
+//! It runs beside the core, on the same runtime: a busy node must not look like a dead node.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::stream::{self, Stream, StreamExt};
+use pushrail_model::ids::{BatchNumber, LogIndex, NodeId};
+use pushrail_model::limits;
+use pushrail_model::shard::ShardId;
+use pushrail_model::time::Span;
+use tokio::net::TcpListener;
+use tokio::sync::mpsc;
+use tokio::time::Instant;
+use tokio_stream::wrappers::ReceiverStream;
+use tokio_util::sync::CancellationToken;
+use tonic::transport::server::TcpIncoming;
+use tonic::{Request, Response, Status, Streaming};
+
+use crate::error::ReadError;
+use crate::lease::leader_client;
+use crate::lease::leader_service::{Fenced, LeaderError, LeaderService};
+use crate::log::history::History;
+use crate::membership::bootstrap::Bootstrapper;
+use crate::peer::calls;
+use crate::peer::connections::{Peers, WINDOW};
+use crate::peer::message_headers::MessageHeaders;
+use crate::peer::wire::proto::peer_server::{Peer, PeerServer};
+use crate::peer::wire::{self, WireError, proto};
+use crate::propose::forward;
+use crate::propose::proposer::{Arrival, Outcome, ProposerHandle, Reply, ReplyTo};
+use crate::snapshot::transfer::receive::Receiver;
+use crate::state::verifier::Verifier;
+use crate::tls::accept::{Handshakes, PortTls};
+use crate::types::Raft;
+
+/// A fence is never waited for longer than this in one call.
+const FENCE_MAX: Duration = Duration::from_secs(30);
+
+/// The peers' service of one node.
+#[derive(Clone)]
+pub(crate) struct Service {
+    pub(crate) peers: Arc<Peers>,
+    pub(crate) raft: Raft,
+    pub(crate) history: History,
+    pub(crate) receiver: Receiver,
+    pub(crate) proposer: ProposerHandle,
+    pub(crate) leader_service: Arc<LeaderService>,
+    pub(crate) bootstrapper: Arc<Bootstrapper>,
+    pub(crate) verifier: Arc<Verifier>,
+    pub(crate) stop: CancellationToken,
+}
+
+/// Serves until `stop` is called; calls that are open then are ended.
+pub(crate) async fn serve(
+    service: Service,
+    listener: TcpListener,
+    tls: Option<PortTls>,
+) -> Result<(), tonic::transport::Error> {
+    let stop = service.stop.clone();
+    let server = PeerServer::new(service)
+        .max_decoding_message_size(limits::PEER_MESSAGE_BYTES_MAX)
+        .max_encoding_message_size(limits::PEER_MESSAGE_BYTES_MAX);
+    // Here, since the server's own setting does not reach connections that it did not accept itself.
+    let incoming = TcpIncoming::from(listener).with_nodelay(Some(true));
+    let incoming = Handshakes::new(incoming, tls);
+    tonic::transport::Server::builder()
+        .initial_stream_window_size(WINDOW)
+        .initial_connection_window_size(WINDOW)
+        .add_service(server)
+        .serve_with_incoming_shutdown(incoming, stop.cancelled_owned())
+        .await
+}
+
+type Sending<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send + 'static>>;
+
+impl Service {
+    /// Messages of a call as they come, while the caller may speak to this node and the node runs.
+    fn inbound<T: Send + 'static>(
+        &self,
+        headers: MessageHeaders,
+        messages: Streaming<T>,
+    ) -> impl Stream<Item = Result<T, Status>> + Send + Unpin + 'static {
+        let peers = Arc::clone(&self.peers);
+        let messages = messages.map(move |message| peers.admit_further(&headers).and(message));
+        messages.take_until(Box::pin(self.stop.clone().cancelled_owned()))
+    }
+
+    async fn beat(
+        &self,
+        request: Result<proto::AppendRequest, Status>,
+    ) -> Result<proto::AppendResponse, Status> {
+        let request = request?;
+        let (sequence, previous_sum) = (request.sequence, request.previous_sum);
+        let request = calls::append_from(request).map_err(malformed)?;
+        let previous = request.prev_log_id;
+        if !self.history.admits(&request, previous_sum) {
+            return Err(Status::failed_precondition("the histories of two logs differ"));
+        }
+        let _passed = self.receiver.gate().read().await;
+        let response = self.raft.append_entries(request).await.map_err(stopped)?;
+        Ok(calls::appended_to(
+            &response.into_stream_result(previous, previous),
+            sequence,
+        ))
+    }
+}
+
+#[tonic::async_trait]
+impl Peer for Service {
+    type AppendStream = Sending<proto::AppendResponse>;
+    type HeartbeatStream = Sending<proto::AppendResponse>;
+    type SnapshotStream = Sending<proto::SnapshotWish>;
+    type ForwardStream = Sending<proto::ForwardAnswer>;
+
+    async fn introduce(
+        &self,
+        _: Request<proto::IntroduceRequest>,
+    ) -> Result<Response<proto::Introduction>, Status> {
+        Ok(Response::new(self.bootstrapper.introduction()))
+    }
+
+    async fn found(
+        &self,
+        request: Request<proto::FoundRequest>,
+    ) -> Result<Response<proto::FoundResponse>, Status> {
+        self.peers.admit(request.metadata())?;
+        let members = request.into_inner().members.into_iter().map(wire::member_from);
+        let members = members.map(|(node, addresses)| (NodeId(node), addresses));
+        self.bootstrapper
+            .agree(&members.collect())
+            .map_err(Status::failed_precondition)?;
+        Ok(Response::new(proto::FoundResponse {}))
+    }
+
+    async fn append(
+        &self,
+        request: Request<Streaming<proto::AppendRequest>>,
+    ) -> Result<Response<Self::AppendStream>, Status> {
+        let headers = self.peers.admit(request.metadata())?;
+        let (history, gate) = (self.history.clone(), Arc::clone(self.receiver.gate()));
+        // A message that cannot be read ends the call: the leader begins anew where it knows us to be.
+        let requests = self
+            .inbound(headers, request.into_inner())
+            .map(move |message| {
+                let message = message.ok()?;
+                let previous_sum = message.previous_sum;
+                let request = calls::append_from(message).ok()?;
+                history.admits(&request, previous_sum).then_some(request)
+            })
+            .take_while(|request| std::future::ready(request.is_some()))
+            .filter_map(std::future::ready)
+            .then(move |request| {
+                let gate = Arc::clone(&gate);
+                async move {
+                    drop(gate.read().await);
+                    request
+                }
+            });
+        let requests = Box::pin(requests);
+        let responses = self.raft.stream_append(requests).map(|result| match result {
+            Ok(appended) => Ok(calls::appended_to(&appended, 0)),
+            Err(fatal) => Err(Status::unavailable(fatal.to_string())),
+        });
+        Ok(Response::new(Box::pin(responses)))
+    }
+
+    async fn heartbeat(
+        &self,
+        request: Request<Streaming<proto::AppendRequest>>,
+    ) -> Result<Response<Self::HeartbeatStream>, Status> {
+        let headers = self.peers.admit(request.metadata())?;
+        let requests = self.inbound(headers, request.into_inner());
+        let responses = stream::unfold((requests, self.clone()), |(mut requests, service)| async move {
+            let response = service.beat(requests.next().await?).await;
+            Some((response, (requests, service)))
+        });
+        Ok(Response::new(Box::pin(responses)))
+    }
+
+    async fn snapshot(
+        &self,
+        request: Request<Streaming<proto::SnapshotPart>>,
+    ) -> Result<Response<Self::SnapshotStream>, Status> {
+        let headers = self.peers.admit(request.metadata())?;
+        let parts = self.inbound(headers, request.into_inner());
+        let (wishes, outbound) = mpsc::channel(1);
+        let receiver = self.receiver.clone();
+        tokio::spawn(async move { receiver.receive(parts, wishes).await });
+        Ok(Response::new(Box::pin(ReceiverStream::new(outbound))))
+    }
+
+    async fn vote(
+        &self,
+        request: Request<proto::VoteRequest>,
+    ) -> Result<Response<proto::VoteResponse>, Status> {
+        self.peers.admit_candidate(request.metadata())?;
+        let request = calls::vote_request_from(request.into_inner()).map_err(malformed)?;
+        let response = self.raft.vote(request).await.map_err(stopped)?;
+        Ok(Response::new(calls::vote_response_to(&response)))
+    }
+
+    async fn pre_vote(
+        &self,
+        request: Request<proto::VoteRequest>,
+    ) -> Result<Response<proto::VoteResponse>, Status> {
+        self.peers.admit_candidate(request.metadata())?;
+        let request = calls::vote_request_from(request.into_inner()).map_err(malformed)?;
+        let response = self.raft.pre_vote(request).await.map_err(stopped)?;
+        Ok(Response::new(calls::vote_response_to(&response)))
+    }
+
+    async fn transfer_leader(
+        &self,
+        request: Request<proto::TransferLeaderRequest>,
+    ) -> Result<Response<proto::TransferLeaderResponse>, Status> {
+        self.peers.admit(request.metadata())?;
+        let request = calls::transfer_from(request.into_inner()).map_err(malformed)?;
+        let response = self.raft.handle_transfer_leader(request).await.map_err(stopped)?;
+        Ok(Response::new(calls::transferred_to(&response)))
+    }
+
+    async fn forward(
+        &self,
+        request: Request<Streaming<proto::ForwardBatch>>,
+    ) -> Result<Response<Self::ForwardStream>, Status> {
+        let headers = self.peers.admit(request.metadata())?;
+        let mut batches = self.inbound(headers, request.into_inner());
+        let (sender, mut replies) = mpsc::unbounded_channel();
+        let proposer = self.proposer.clone();
+        let peers = Arc::clone(&self.peers);
+        // The call lives while the batcher sends or answers are owed: whoever holds `sender` keeps it open.
+        tokio::spawn(async move {
+            while let Some(Ok(batch)) = batches.next().await {
+                let number = BatchNumber(batch.number);
+                let reply = ReplyTo {
+                    session: 0,
+                    sender: sender.clone(),
+                };
+                // Here and not in the proposer, through which all must pass one by one.
+                let weight = match forward::weigh(headers.source, &batch) {
+                    Ok(weight) => weight,
+                    Err(why) => {
+                        tracing::warn!(node = %headers.source, batch = %number, why, "a batch was refused");
+                        reply.send(number, Outcome::Refused { leader: None, why });
+                        continue;
+                    }
+                };
+                let arrival = Arrival {
+                    number,
+                    batch: batch.batch,
+                    weight,
+                    pinned: None,
+                    reply,
+                    at: Instant::now(),
+                };
+                proposer.send(arrival).await;
+            }
+        });
+        let answers = stream::poll_fn(move |context| replies.poll_recv(context))
+            .take_while(move |_| std::future::ready(peers.reaches(headers.source)))
+            .map(|Reply { number, outcome, .. }| {
+                Ok(proto::ForwardAnswer {
+                    number: number.0,
+                    outcome: Some(forward::outcome_to(outcome)),
+                })
+            });
+        Ok(Response::new(Box::pin(answers)))
+    }
+
+    async fn lease(
+        &self,
+        request: Request<proto::LeaseQuestion>,
+    ) -> Result<Response<proto::LeaseAnswer>, Status> {
+        let source = self.peers.admit(request.metadata())?.source;
+        let question = request.into_inner();
+        if question.node != source.0 {
+            return Err(Status::invalid_argument("a node asks for its own lease"));
+        }
+        let grant = self
+            .leader_service
+            .lease(source, leader_client::question_from(&question))
+            .await;
+        let grant = match grant {
+            Err(LeaderError::Removed) => {
+                return Ok(Response::new(proto::LeaseAnswer {
+                    removed: true,
+                    ..proto::LeaseAnswer::default()
+                }));
+            }
+            other => other.map_err(unanswered)?,
+        };
+        Ok(Response::new(proto::LeaseAnswer {
+            term: grant.term,
+            state_time: grant.state_time.0,
+            time_of_day: grant.time_of_day.0,
+            commit: grant.commit.0,
+            length: Span::from_duration(grant.length).0,
+            removed: false,
+            disk_reserve_reached: grant.disk_reserve_reached,
+        }))
+    }
+
+    async fn read_index(
+        &self,
+        request: Request<proto::ReadIndexRequest>,
+    ) -> Result<Response<proto::ReadIndexResponse>, Status> {
+        self.peers.admit(request.metadata())?;
+        let (term, index) = self.leader_service.confirm().await.map_err(unanswered)?;
+        Ok(Response::new(proto::ReadIndexResponse { term, index: index.0 }))
+    }
+
+    async fn await_fence(
+        &self,
+        request: Request<proto::AwaitFenceRequest>,
+    ) -> Result<Response<proto::AwaitFenceResponse>, Status> {
+        self.peers.admit(request.metadata())?;
+        let asked = request.into_inner();
+        let shard = u16::try_from(asked.shard)
+            .ok()
+            .and_then(ShardId::new)
+            .ok_or_else(|| Status::invalid_argument(format!("there is no shard {}", asked.shard)))?;
+        let within = Span(asked.within).as_duration().min(FENCE_MAX);
+        let fenced = self
+            .leader_service
+            .await_fence(shard, LogIndex(asked.index), within)
+            .await
+            .map_err(unanswered)?;
+        Ok(Response::new(proto::AwaitFenceResponse {
+            silent_owner: match fenced {
+                Fenced::Yes => None,
+                Fenced::SilentOwner(owner) => Some(owner.0),
+            },
+        }))
+    }
+
+    async fn digest(
+        &self,
+        request: Request<proto::DigestRequest>,
+    ) -> Result<Response<proto::DigestResponse>, Status> {
+        let asker = self.peers.admit(request.metadata())?.source;
+        Ok(Response::new(self.verifier.answer(asker, request.get_ref())))
+    }
+
+    async fn cluster_status(
+        &self,
+        request: Request<proto::ClusterStatusRequest>,
+    ) -> Result<Response<proto::ClusterStatusResponse>, Status> {
+        self.peers.admit(request.metadata())?;
+        let status = self.leader_service.cluster_status().await.map_err(unanswered)?;
+        Ok(Response::new(leader_client::status_to(status)))
+    }
+}
+
+fn malformed(error: WireError) -> Status {
+    Status::invalid_argument(error.to_string())
+}
+
+fn stopped(error: impl std::fmt::Display) -> Status {
+    Status::unavailable(error.to_string())
+}
+
+fn unanswered(error: LeaderError) -> Status {
+    match error {
+        LeaderError::NotLeading { why } => Status::unavailable(why),
+        LeaderError::Failed(error @ ReadError::State(_)) => Status::internal(error.to_string()),
+        LeaderError::Removed => Status::unavailable("the node that asks was removed"),
+        LeaderError::Failed(error) => Status::unavailable(error.to_string()),
+    }
+}

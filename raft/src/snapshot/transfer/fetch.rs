@@ -1,0 +1,193 @@
+//! Fetches the files of a snapshot into a directory, piece by piece, and keeps what it has of them already.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::fs::{self, File, OpenOptions};
+use std::io;
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use futures::{Stream, StreamExt};
+use pushrail_machine::store::StoreError;
+use tokio::sync::mpsc;
+use tonic::Status;
+
+use crate::log::seal;
+use crate::peer::wire::proto;
+use crate::peer::wire::proto::snapshot_part::Part;
+use crate::peer::wire::proto::snapshot_wish::Wish;
+use crate::snapshot::on_a_blocking_thread;
+use crate::snapshot::transfer::{PIECE_BYTES, WINDOW};
+use crate::state::io_error;
+
+/// How many pieces of one file may arrive damaged before the transfer is given up; the sender begins another one then.
+const DAMAGED_MAX: u32 = 5;
+
+/// What goes to the sender.
+pub(crate) type Wishes = mpsc::Sender<Result<proto::SnapshotWish, Status>>;
+
+/// One transfer.
+pub(super) struct Fetching<'a, S> {
+    pub(super) dir: PathBuf,
+    pub(super) parts: S,
+    pub(super) wishes: &'a Wishes,
+}
+
+impl<S: Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send> Fetching<'_, S> {
+    /// Brings the directory to hold these files and no others.
+    pub(super) async fn fetch(&mut self, files: &[proto::SnapshotFile]) -> Result<(), Status> {
+        let names: BTreeSet<String> = files.iter().map(|file| file.name.clone()).collect();
+        if let Some(name) = names.iter().find(|name| !is_plain(name)) {
+            return Err(Status::invalid_argument(format!(
+                "`{name}` is no file of a snapshot"
+            )));
+        }
+        let dir = self.dir.clone();
+        blocking(move || tidy(&dir, &names).map_err(|error| failed(&dir, error))).await?;
+        for (number, file) in (0..).zip(files) {
+            self.fetch_file(number, file).await?;
+        }
+        Ok(())
+    }
+
+    async fn fetch_file(&mut self, number: u32, file: &proto::SnapshotFile) -> Result<(), Status> {
+        let path = self.dir.join(&file.name);
+        let bytes = file.bytes;
+        let opened = {
+            let path = path.clone();
+            blocking(move || open(&path, bytes).map_err(|error| failed(&path, error))).await?
+        };
+        let (target, held) = (Arc::new(opened.file), opened.held);
+        let mut asked = 0;
+        if held > 0 {
+            let length = held;
+            self.wish(Wish::Sum(proto::SnapshotBeginning { file: number, length }))
+                .await?;
+            let Part::Sum(theirs) = next(&mut self.parts).await? else {
+                return Err(Status::invalid_argument("a checksum was wished for"));
+            };
+            if theirs == opened.sum {
+                asked = held;
+                self.wish(Wish::Kept(held)).await?;
+            }
+        }
+        let mut under_way = VecDeque::new();
+        let mut damaged = 0;
+        while asked < bytes || !under_way.is_empty() {
+            while asked < bytes && under_way.len() < WINDOW {
+                let length = u32::try_from(bytes - asked).unwrap_or(u32::MAX).min(PIECE_BYTES);
+                let range = proto::SnapshotRange {
+                    file: number,
+                    offset: asked,
+                    length,
+                };
+                self.wish(Wish::Piece(range)).await?;
+                under_way.push_back(range);
+                asked += u64::from(length);
+            }
+            let Some(range) = under_way.pop_front() else { break };
+            let Part::Piece(piece) = next(&mut self.parts).await? else {
+                return Err(Status::invalid_argument("a piece was wished for"));
+            };
+            let (target, path) = (Arc::clone(&target), path.clone());
+            let whole = blocking(move || {
+                let whole =
+                    piece.data.len() == range.length as usize && crc32c::crc32c(&piece.data) == piece.sum;
+                if whole {
+                    target
+                        .write_all_at(&piece.data, range.offset)
+                        .map_err(|error| failed(&path, error))?;
+                }
+                Ok(whole)
+            });
+            if !whole.await? {
+                damaged += 1;
+                tracing::warn!(
+                    file = file.name,
+                    offset = range.offset,
+                    "a piece of a snapshot came damaged"
+                );
+                if damaged > DAMAGED_MAX {
+                    return Err(Status::data_loss("too many pieces came damaged"));
+                }
+                self.wish(Wish::Piece(range)).await?;
+                under_way.push_back(range);
+            }
+        }
+        blocking(move || {
+            let kept = target.set_len(bytes).and_then(|()| target.sync_all());
+            kept.map_err(|error| failed(&path, error))
+        })
+        .await
+    }
+
+    async fn wish(&self, what: Wish) -> Result<(), Status> {
+        let gone = |_| Status::unavailable("the sender has gone");
+        self.wishes.send(Ok(wish(what))).await.map_err(gone)
+    }
+}
+
+pub(super) fn wish(wish: Wish) -> proto::SnapshotWish {
+    proto::SnapshotWish { wish: Some(wish) }
+}
+
+pub(super) async fn next(
+    parts: &mut (impl Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send),
+) -> Result<Part, Status> {
+    let gone = || Status::unavailable("the sender has gone");
+    let part = parts.next().await.ok_or_else(gone)??;
+    part.part
+        .ok_or_else(|| Status::invalid_argument("a part holds nothing"))
+}
+
+/// A file as an earlier transfer left it.
+struct Opened {
+    file: File,
+    held: u64,
+    sum: u32,
+}
+
+fn open(path: &Path, bytes: u64) -> io::Result<Opened> {
+    let file = OpenOptions::new()
+        .read(true)
+        .write(true)
+        .create(true)
+        .truncate(false)
+        .open(path)?;
+    let held = file.metadata()?.len().min(bytes);
+    // It was cut off between two looks at worst, and is fetched anew then.
+    let sum = seal::sum_up(&file, held)?.unwrap_or(0);
+    Ok(Opened { file, held, sum })
+}
+
+/// Makes the directory where there is none, and removes what is not among these files.
+fn tidy(dir: &Path, names: &BTreeSet<String>) -> io::Result<()> {
+    fs::create_dir_all(dir)?;
+    for entry in fs::read_dir(dir)? {
+        let entry = entry?;
+        if !names.contains(&*entry.file_name().to_string_lossy()) {
+            fs::remove_file(entry.path())?;
+        }
+    }
+    Ok(())
+}
+
+/// Whether this names a file in the directory itself.
+fn is_plain(name: &str) -> bool {
+    let plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.');
+    name.bytes().all(plain) && name.bytes().any(|byte| byte != b'.')
+}
+
+fn failed(path: &Path, error: io::Error) -> StoreError {
+    io_error(format!("fetch a snapshot to {}", path.display()), error)
+}
+
+pub(super) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, StoreError> + Send + 'static,
+) -> Result<T, Status> {
+    let done = on_a_blocking_thread(work).await;
+    done.map_err(|error| Status::internal(error.to_string()))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,193 @@
+//! The other side: takes one snapshot at a time, and has the core make it the state once all before it is done.
+
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use futures::Stream;
+use pushrail_model::ids::{LogIndex, NodeId};
+use tokio::sync::{OwnedMutexGuard, RwLock};
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+use tonic::Status;
+
+use crate::log::store::LogStore;
+use crate::metrics::SNAPSHOTS_INSTALLED_TOTAL;
+use crate::peer::connections::Peers;
+use crate::peer::wire::proto::snapshot_part::Part;
+use crate::peer::wire::proto::snapshot_wish::Wish;
+use crate::peer::wire::{self, proto};
+use crate::snapshot::transfer::fetch::{Fetching, Wishes, blocking, next, wish};
+use crate::snapshot::{Snapshot, Snapshots};
+use crate::state::own::OwnState;
+use crate::types::Vote;
+
+/// How long what is committed may take to be applied, before that is looked at again.
+const APPLYING: Duration = Duration::from_secs(60);
+
+/// How long what an unfinished transfer left may lie there: its sender tries again every few seconds, or needs not.
+const RESUMED: Duration = Duration::from_secs(15 * 60);
+
+/// Takes snapshots for this node, one at a time.
+#[derive(Clone)]
+pub(crate) struct Receiver {
+    peers: Arc<Peers>,
+    state: OwnState,
+    snapshots: Snapshots,
+    log: LogStore,
+    /// Whoever brings entries passes here; nobody does while a snapshot is installed.
+    gate: Arc<RwLock<()>>,
+    under_way: Arc<tokio::sync::Mutex<()>>,
+    newest: Arc<Mutex<CancellationToken>>,
+}
+
+impl Receiver {
+    pub(crate) fn new(peers: Arc<Peers>, state: OwnState, snapshots: Snapshots, log: LogStore) -> Self {
+        Self {
+            peers,
+            state,
+            snapshots,
+            log,
+            gate: Arc::default(),
+            under_way: Arc::default(),
+            newest: Arc::default(),
+        }
+    }
+
+    /// Waits while a snapshot is installed. The core panics where entries from before it are left to be applied after it
+    /// (databendlabs/openraft#2116), so it hears of none meanwhile.
+    pub(crate) fn gate(&self) -> &Arc<RwLock<()>> {
+        &self.gate
+    }
+
+    /// Keeps transfers from beginning while the guard lives; `None`: one is in progress.
+    pub(crate) fn idle(&self) -> Option<OwnedMutexGuard<()>> {
+        Arc::clone(&self.under_way).try_lock_owned().ok()
+    }
+
+    /// Takes what `parts` offers, in place of a transfer that is still under way: its sender leads no more, or has lost
+    /// the connection.
+    pub(crate) async fn receive(
+        &self,
+        parts: impl Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send,
+        wishes: Wishes,
+    ) {
+        let superseded = CancellationToken::new();
+        {
+            let mut newest = self.newest.lock().unwrap_or_else(PoisonError::into_inner);
+            std::mem::replace(&mut *newest, superseded.clone()).cancel();
+        }
+        let _alone = self.under_way.lock().await;
+        let taking = self.take(parts, &wishes);
+        let taken = tokio::select! {
+            () = superseded.cancelled() => Err(Status::aborted("another transfer has begun")),
+            taken = taking => taken,
+        };
+        let last = match taken {
+            Ok(vote) => Ok(wish(Wish::Installed(wire::vote_to(&vote)))),
+            Err(status) => {
+                tracing::warn!(error = status.message(), "a snapshot was not taken to its end");
+                self.forget_unless_resumed();
+                Err(status)
+            }
+        };
+        // The sender may have gone.
+        wishes.send(last).await.ok();
+    }
+
+    /// Removes what an unfinished transfer left, unless another one goes on with it: the node may have caught up by the
+    /// log, and the files only take room.
+    pub(crate) fn forget_unless_resumed(&self) {
+        let resumed = self.newest.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let (snapshots, under_way) = (self.snapshots.clone(), Arc::clone(&self.under_way));
+        tokio::spawn(async move {
+            if timeout(RESUMED, resumed.cancelled()).await.is_ok() {
+                return;
+            }
+            let _alone = under_way.lock().await;
+            if !resumed.is_cancelled()
+                && let Err(status) = blocking(move || snapshots.forget_arriving()).await
+            {
+                tracing::warn!(
+                    error = status.message(),
+                    "what is left of a snapshot could not be removed"
+                );
+            }
+        });
+    }
+
+    async fn take(
+        &self,
+        mut parts: impl Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send,
+        wishes: &Wishes,
+    ) -> Result<Vote, Status> {
+        let Part::Offer(offer) = next(&mut parts).await? else {
+            return Err(Status::invalid_argument("a snapshot begins with its offer"));
+        };
+        let vote = offer
+            .vote
+            .ok_or_else(|| Status::invalid_argument("an offer bears a vote"))?;
+        let vote = wire::vote_from(vote);
+        let last = offer.last.map(wire::log_id_from);
+        let (mine, committed) = self.standing().await?;
+        if mine > vote || last.is_none_or(|last| last.index <= committed.0) {
+            return Ok(mine);
+        }
+        if self.peers.places().is_empty() {
+            // Should this node be removed before it has joined, these can say so.
+            let members = offer.members.iter().cloned().map(wire::member_from);
+            self.peers
+                .locate(members.map(|(node, at)| (NodeId(node), at.peer)).collect());
+        }
+        let bytes: u64 = offer.files.iter().map(|file| file.bytes).sum();
+        tracing::info!(bytes, files = offer.files.len(), "fetching a snapshot");
+        let mut fetching = Fetching {
+            dir: self.snapshots.arriving(),
+            parts,
+            wishes,
+        };
+        fetching.fetch(&offer.files).await?;
+        let snapshots = self.snapshots.clone();
+        let arrived = blocking(move || snapshots.arrive()).await?;
+        self.install(vote, arrived).await
+    }
+
+    /// This node's vote, and how far it knows entries to be committed.
+    async fn standing(&self) -> Result<(Vote, LogIndex), Status> {
+        let raft = self.state.raft();
+        let known = raft.with_raft_state(|state| {
+            let committed = state.local_committed().map_or(0, |id| id.index);
+            (*state.vote_ref(), LogIndex(committed))
+        });
+        known
+            .await
+            .map_err(|fatal| Status::unavailable(fatal.to_string()))
+    }
+
+    /// Waits until all that the core was told is done: entries are on disk, and those that are committed are applied.
+    async fn settle(&self) -> Result<(), Status> {
+        // Order: the core hears of its own entries first, and does what waits for them before it answers.
+        self.log
+            .flushed()
+            .await
+            .map_err(|error| Status::unavailable(error.to_string()))?;
+        let (_, committed) = self.standing().await?;
+        let applied = self.state.await_applied(committed, APPLYING).await;
+        applied.map_err(|error| Status::unavailable(error.to_string()))
+    }
+
+    async fn install(&self, vote: Vote, snapshot: Snapshot) -> Result<Vote, Status> {
+        // Order: most of the waiting before anybody is held up.
+        self.settle().await?;
+        let held = self.gate.write().await;
+        self.settle().await?;
+        let last = snapshot.meta.last_log_id;
+        let installed = self.state.raft().install_full_snapshot(vote, snapshot).await;
+        drop(held);
+        let response = installed.map_err(|fatal| Status::unavailable(fatal.to_string()))?;
+        let snapshots = self.snapshots.clone();
+        blocking(move || snapshots.forget_arrived()).await?;
+        metrics::counter!(SNAPSHOTS_INSTALLED_TOTAL).increment(1);
+        tracing::info!(index = last.map(|id| id.index), "a snapshot is the state now");
+        Ok(response.vote)
+    }
+}

@@ -1,0 +1,162 @@
+//! The leader's side: makes the files, offers them, and answers what the receiver asks for.
+
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::FileExt;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use pushrail_model::ids::{LogIndex, NodeId};
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::Status;
+
+use crate::log::seal;
+use crate::metrics::SNAPSHOT_SENT_BYTES_TOTAL;
+use crate::peer::connections::{Peers, Purpose};
+use crate::peer::wire::proto::snapshot_part::Part;
+use crate::peer::wire::proto::snapshot_wish::Wish;
+use crate::peer::wire::{self, proto};
+use crate::snapshot::transfer::{PIECE_BYTES, WINDOW};
+use crate::snapshot::{Files, Snapshot, SnapshotFiles, Snapshots, on_a_blocking_thread};
+use crate::state::io_error;
+use crate::types::Vote;
+
+/// Sends the state as it is now to `target`, and waits until that has made it its own. Answers the target's vote.
+pub(crate) async fn send(
+    peers: &Peers,
+    target: NodeId,
+    address: &str,
+    vote: &Vote,
+    snapshot: Snapshot,
+) -> Result<Vote, Status> {
+    // The core goes on from the snapshot that it knows, which is older than the state that is sent.
+    let after = LogIndex(snapshot.meta.last_log_id.map_or(0, |id| id.index));
+    let SnapshotFiles::Own(snapshots) = snapshot.snapshot else {
+        return Err(Status::internal("a snapshot that has arrived is not sent on"));
+    };
+    let (parts, outbound) = mpsc::channel(WINDOW);
+    let request = peers.request(target, ReceiverStream::new(outbound));
+    let mut client = peers.client(target, address, Purpose::Snapshot)?;
+    // Order: whoever cannot be reached costs no checkpoint.
+    let mut wishes = client.snapshot(request).await?.into_inner();
+    let offered = Offered::make(snapshots).await.map_err(|error| broken(&error))?;
+    let offer = offered.offer(vote).map_err(|error| broken(&error))?;
+    let under_way = peers.transfers().begin(target, after, offered.bytes());
+    tracing::info!(node = %target, files = offer.files.len(), bytes = offered.bytes(), "sending a snapshot");
+    let gone = || Status::unavailable("the node takes no more of the snapshot");
+    let say = |part| proto::SnapshotPart { part: Some(part) };
+    parts.send(say(Part::Offer(offer))).await.map_err(|_| gone())?;
+    let offered = Arc::new(offered);
+    while let Some(wish) = wishes.message().await? {
+        if !peers.reaches(target) {
+            return Err(Status::unavailable("cut off"));
+        }
+        let asked = Arc::clone(&offered);
+        let part = match wish.wish {
+            Some(Wish::Piece(range)) => {
+                under_way.pace(u64::from(range.length)).await;
+                under_way.has(u64::from(range.length));
+                metrics::counter!(SNAPSHOT_SENT_BYTES_TOTAL).increment(u64::from(range.length));
+                on_a_blocking_thread(move || asked.piece(&range)).await
+            }
+            Some(Wish::Sum(beginning)) => on_a_blocking_thread(move || asked.sum(&beginning)).await,
+            // It has that much from an earlier call.
+            Some(Wish::Kept(bytes)) => {
+                under_way.has(bytes);
+                continue;
+            }
+            Some(Wish::Installed(vote)) => {
+                tracing::info!(node = %target, "the snapshot is installed");
+                return Ok(wire::vote_from(vote));
+            }
+            None => return Err(Status::invalid_argument("the node wishes for nothing")),
+        };
+        let part = part.map_err(|error| broken(&error))?;
+        parts.send(say(part)).await.map_err(|_| gone())?;
+    }
+    Err(Status::unavailable("the node ended the transfer"))
+}
+
+fn broken(error: &io::Error) -> Status {
+    Status::data_loss(format!("the snapshot could not be read: {error}"))
+}
+
+/// A checkpoint, and its files in the order of the offer.
+struct Offered {
+    made: Files,
+    files: Vec<(String, u64)>,
+}
+
+impl Offered {
+    async fn make(snapshots: Snapshots) -> io::Result<Self> {
+        on_a_blocking_thread(move || {
+            let made = snapshots.checkpoint()?;
+            let read = || {
+                let mut files = Vec::new();
+                for entry in fs::read_dir(made.path())? {
+                    let entry = entry?;
+                    let name = entry.file_name().to_string_lossy().into_owned();
+                    files.push((name, entry.metadata()?.len()));
+                }
+                Ok(files)
+            };
+            let files = read().map_err(|error| io_error("list a snapshot's files".into(), error))?;
+            Ok(Self { made, files })
+        })
+        .await
+    }
+
+    fn offer(&self, vote: &Vote) -> io::Result<proto::SnapshotOffer> {
+        let shows = self.made.describe().map_err(io::Error::other)?;
+        let files = self.files.iter().map(|(name, bytes)| proto::SnapshotFile {
+            name: name.clone(),
+            bytes: *bytes,
+        });
+        Ok(proto::SnapshotOffer {
+            vote: Some(wire::vote_to(vote)),
+            last: shows.last_log_id.as_ref().map(wire::log_id_to),
+            files: files.collect(),
+            members: shows
+                .last_membership
+                .nodes()
+                .map(|(node, addresses)| wire::member_to(*node, addresses))
+                .collect(),
+        })
+    }
+
+    fn bytes(&self) -> u64 {
+        self.files.iter().map(|(_, bytes)| bytes).sum()
+    }
+
+    fn piece(&self, range: &proto::SnapshotRange) -> Result<Part, pushrail_machine::store::StoreError> {
+        let mut data = vec![0; range.length.min(PIECE_BYTES) as usize];
+        self.read(range.file, |file| file.read_exact_at(&mut data, range.offset))?;
+        let sum = crc32c::crc32c(&data);
+        Ok(Part::Piece(proto::SnapshotPiece {
+            data: Bytes::from(data),
+            sum,
+        }))
+    }
+
+    fn sum(&self, beginning: &proto::SnapshotBeginning) -> Result<Part, pushrail_machine::store::StoreError> {
+        let sum = self.read(beginning.file, |file| seal::sum_up(file, beginning.length))?;
+        // A file that is shorter is another one: what the node has of it does not fit.
+        Ok(Part::Sum(sum.unwrap_or(0)))
+    }
+
+    fn read<T>(
+        &self,
+        file: u32,
+        read: impl FnOnce(&File) -> io::Result<T>,
+    ) -> Result<T, pushrail_machine::store::StoreError> {
+        let path: PathBuf = match self.files.get(file as usize) {
+            Some((name, _)) => self.made.path().join(name),
+            None => self.made.path().join(file.to_string()),
+        };
+        File::open(&path)
+            .and_then(|file| read(&file))
+            .map_err(|error| io_error(format!("read {}", path.display()), error))
+    }
+}

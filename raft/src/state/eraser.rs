@@ -1,0 +1,248 @@
+//! Removes from this node's disk what the state has erased: from the log, from the state's files and from snapshots.
+//!
+//! Each kind of erasure has its own task, so that a long pass for payloads does not delay one for keys.
+//! Invariant: every step of a pass can be repeated, and the record says "clean" only after the last one.
+
+mod record;
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use pushrail_machine::erasure::{self, Erased};
+use pushrail_machine::query;
+use pushrail_machine::store::StoreError;
+use pushrail_model::time::Timestamp;
+use pushrail_rocks::RocksStore;
+use tokio::time::{Instant, sleep};
+
+use crate::directory::disk;
+use crate::error::Failure;
+use crate::log::trim::Trimmer;
+use crate::metrics::ERASURE_PENDING;
+use crate::snapshot::Snapshots;
+use crate::snapshot::transfer::receive::Receiver;
+use crate::state::eraser::record::{Pass, Position, Record};
+use crate::state::{State, io_error};
+use crate::supervisor::joined;
+use crate::time::clock::Clock;
+
+/// The longest time between two checks of a condition.
+const POLL_MAX: Duration = Duration::from_secs(1);
+/// The longest time that entries stay after their pass began. A follower that lags less needs no snapshot.
+const GRACE_MAX: Duration = Duration::from_secs(15 * 60);
+/// The shortest wait before a step is tried again.
+const RETRY_MIN: Duration = Duration::from_secs(10);
+
+/// Runs the passes for one kind of erasure.
+pub(crate) struct Eraser {
+    pub(crate) what: Erased,
+    pub(crate) within: Duration,
+    pub(crate) state: State,
+    pub(crate) trimmer: Trimmer,
+    pub(crate) snapshots: Snapshots,
+    pub(crate) receiver: Receiver,
+    pub(crate) clock: Arc<dyn Clock>,
+}
+
+impl Eraser {
+    /// Works until the node stops.
+    pub(crate) async fn run(self) {
+        let stop = &self.trimmer.stop;
+        while let Some(served) = stop.run_until_cancelled(self.serve_generation()).await {
+            if let Err(error) = served {
+                self.state.fail(Failure::of_store(&error));
+                return stop.cancelled().await;
+            }
+        }
+    }
+
+    /// Works until a snapshot replaces the state.
+    async fn serve_generation(&self) -> Result<(), StoreError> {
+        let path = self.record_path();
+        let mut saved = Record::load(&path);
+        let mut record = saved;
+        loop {
+            let (last, now) = self.position()?;
+            // Order: checked after the read, which must be of this generation.
+            if self.record_path() != path {
+                return Ok(());
+            }
+            let pending = last.index > record.clean.index;
+            if self.what == Erased::Payloads {
+                metrics::gauge!(ERASURE_PENDING).set(u8::from(pending));
+            }
+            if !pending {
+                record.clean.time_micros = last.time_micros;
+            } else if let Some(pass) = record.pass {
+                self.finish(pass).await?;
+                if self.record_path() != path {
+                    return Ok(());
+                }
+                record = Record {
+                    clean: pass.upto,
+                    pass: None,
+                };
+                tracing::info!(what = ?self.what, index = pass.upto.index, "erased data has left the disk");
+            } else if record.is_due(now, self.within) {
+                record.pass = Some(self.begin(last).await?);
+            }
+            if pending && record != saved {
+                save(record, &path).await;
+                saved = record;
+            } else {
+                self.pause().await;
+            }
+        }
+    }
+
+    /// Returns the state's last erasure, and the present time. Where the clocks differ, both err towards an early pass.
+    fn position(&self) -> Result<(Position, Timestamp), StoreError> {
+        let view = self.state.view()?;
+        let (state_time, wall) = (query::clock(&view)?, self.clock.wall());
+        let position = Position {
+            index: erasure::last(&view, self.what)?.map_or(0, |last| last.index.0),
+            time_micros: state_time.min(wall).0,
+        };
+        Ok((position, state_time.max(wall)))
+    }
+
+    /// Order: state and log are on disk before the pass is recorded, because a restart continues from there.
+    async fn begin(&self, upto: Position) -> Result<Pass, StoreError> {
+        let (state, log) = (self.state.clone(), self.trimmer.log.clone());
+        blocking(move || state.flush()).await?;
+        let log_offset = blocking(move || log.rotate()).await.map_err(log_error)?;
+        self.trimmer.log.flushed().await.map_err(log_error)?;
+        Ok(Pass {
+            upto,
+            log_offset,
+            began_micros: self.clock.wall().0,
+        })
+    }
+
+    async fn finish(&self, pass: Pass) -> Result<(), StoreError> {
+        let waited = self
+            .clock
+            .wall()
+            .since(Timestamp(pass.began_micros))
+            .as_duration();
+        sleep((self.within / 8).min(GRACE_MAX).saturating_sub(waited)).await;
+        self.purge_log(pass.log_offset).await.map_err(log_error)?;
+        while !self.rewrite_state().await? {}
+        // Order: after the rewrite, because every earlier checkpoint links the old files.
+        self.remove_copies().await;
+        Ok(())
+    }
+
+    async fn purge_log(&self, offset: u64) -> io::Result<()> {
+        let log = &self.trimmer.log;
+        let began = Instant::now();
+        while let Some(last) = log.last_before(offset) {
+            // The core drops a postponed purge when it stops leading, and then accepts only a higher index.
+            self.trimmer
+                .purge(last + began.elapsed().as_secs() / RETRY_MIN.as_secs())
+                .await;
+            self.pause().await;
+        }
+        // The log removes purged files after a flush, and before it begins the next one.
+        log.flushed().await?;
+        log.flushed().await
+    }
+
+    /// Says whether the former rows have left the state's files.
+    async fn rewrite_state(&self) -> Result<bool, StoreError> {
+        let (store, tables) = (self.state.current().store.clone(), self.what.tables());
+        let retry = (self.within / 100).max(RETRY_MIN);
+        let sequence = store.sequence();
+        while store.has_view_before(sequence)? {
+            self.pause().await;
+        }
+        // All nodes rewrite at about the same time, so a full disk would stop them all.
+        let (needed_bytes, free_bytes) = (store.rewrite_bytes(tables)?, free_bytes(&store));
+        if free_bytes < needed_bytes {
+            tracing::error!(what = ?self.what, needed_bytes, free_bytes, "erasure waits for free disk space");
+            sleep(retry).await;
+            return Ok(false);
+        }
+        let mut replaced = blocking(move || store.rewrite(tables)).await?;
+        let deadline = Instant::now() + retry;
+        loop {
+            replaced = blocking(move || replaced.into_iter().filter(|path| path.exists()).collect()).await;
+            if replaced.is_empty() {
+                return Ok(true);
+            }
+            if Instant::now() > deadline {
+                tracing::warn!(
+                    files = replaced.len(),
+                    "old files outlived an erasure, which is repeated"
+                );
+                return Ok(false);
+            }
+            self.pause().await;
+        }
+    }
+
+    /// Removes checkpoints, replaced states and remains of transfers. A transfer that makes progress ends first.
+    async fn remove_copies(&self) {
+        let made = self.snapshots.made();
+        loop {
+            let (state, snapshots) = (self.state.clone(), self.snapshots.clone());
+            let sending = self.trimmer.peers.transfers().needed_after().is_some();
+            let idle = self.receiver.idle();
+            let remove = move || {
+                state.sweep();
+                let stale = snapshots.checkpoints_before(made)?;
+                if idle.is_none() || state.has_retired() || (sending && !stale.is_empty()) {
+                    return Ok(false);
+                }
+                stale.iter().try_for_each(std::fs::remove_dir_all)?;
+                snapshots.forget_fetched().map_err(io::Error::other)
+            };
+            match blocking(remove).await {
+                Ok(true) => return,
+                Ok(false) => self.pause().await,
+                Err(error) => {
+                    tracing::warn!(%error, "an old snapshot could not be removed");
+                    sleep(RETRY_MIN).await;
+                }
+            }
+        }
+    }
+
+    fn record_path(&self) -> PathBuf {
+        self.state
+            .current()
+            .store
+            .path()
+            .join(format!("erased-{}", self.what as u8))
+    }
+
+    async fn pause(&self) {
+        sleep((self.within / 40).min(POLL_MAX)).await;
+    }
+}
+
+async fn save(record: Record, path: &Path) {
+    let path = path.to_path_buf();
+    if let Err(error) = blocking(move || record.save(&path)).await {
+        tracing::warn!(%error, "the progress of an erasure could not be saved");
+    }
+}
+
+/// A file system that does not report its free space does not hold an erasure up.
+fn free_bytes(store: &RocksStore) -> u64 {
+    disk::free_bytes(&store.path()).unwrap_or(u64::MAX)
+}
+
+async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+    match joined(tokio::task::spawn_blocking(work).await) {
+        Some(done) => done,
+        // The runtime is shutting down, and drops this task.
+        None => std::future::pending().await,
+    }
+}
+
+fn log_error(error: io::Error) -> StoreError {
+    io_error("erase entries from the log".into(), error)
+}
