@@ -11,11 +11,11 @@ use pushrail_model::limits;
 use pushrail_model::outcome::Observed;
 use pushrail_model::time::{Span, Timestamp};
 
+use crate::http::shown::{Head, ShownRequest};
 use crate::net::Net;
+use crate::settings::values::Given;
 use crate::settings::{Credential, Invalid};
-use crate::shown::{Head, ShownRequest};
 use crate::spec::{Batch, Spec};
-use crate::values::Given;
 use crate::webhooks::overrides::Overrides;
 
 /// A kind of destination: what it is, as data. One static each, all listed in [`crate::registry`].

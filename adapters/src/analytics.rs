@@ -8,8 +8,8 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 
 use crate::adapter::Dispatch;
-use crate::form::Form;
-use crate::place::PLACE;
+use crate::settings::form::Form;
+use crate::settings::place::PLACE;
 use crate::spec::{Field, Presence};
 
 pub mod amplitude;

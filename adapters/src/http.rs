@@ -1,6 +1,15 @@
 //! What all HTTP kinds share. Such a kind is a pure way from events to a request and a pure reading of the answer;
 //! the exchange between them is the same for all.
 
+pub(crate) mod body;
+pub(crate) mod echo;
+pub(crate) mod endpoint;
+pub(crate) mod excerpt;
+pub(crate) mod exchange;
+pub(crate) mod lenient;
+pub(crate) mod retry_after;
+pub mod shown;
+
 use std::time::{Instant, SystemTime};
 
 use async_trait::async_trait;
@@ -10,11 +19,9 @@ use pushrail_model::outcome::Observed;
 use pushrail_model::time::{Span, Timestamp};
 
 use crate::adapter::{Dispatch, EventReply, Fault, Link, Reply, detail_of};
-use crate::echo::Echo;
-use crate::excerpt;
+use crate::http::echo::Echo;
+use crate::http::shown::{Head, ShownRequest};
 use crate::net::{Answer, Connections, Failed, Request};
-use crate::retry_after;
-use crate::shown::{Head, ShownRequest};
 use crate::spec::Batch;
 
 /// What requests say of who sends them.

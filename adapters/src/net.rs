@@ -2,6 +2,18 @@
 //! is one request and one answer; nothing is followed, and nothing repeated but a request that its connection kept from
 //! an answer, once.
 
+pub(crate) mod connector;
+pub(crate) mod dial;
+pub mod guard;
+pub(crate) mod idle;
+pub(crate) mod lookups;
+pub(crate) mod names;
+pub mod proxy;
+pub(crate) mod relay;
+pub(crate) mod stream;
+pub(crate) mod trust;
+pub(crate) mod wire;
+
 use std::error::Error;
 use std::time::Duration;
 
@@ -15,18 +27,18 @@ use tokio::time::{Instant, timeout_at};
 use url::Url;
 
 use crate::adapter::Fault;
-use crate::ask::{Answered, Asking, Wanted, find};
-use crate::connector::Connector;
-use crate::dial::{DialError, Dialler, Remote};
-use crate::endpoint;
-use crate::excerpt;
-use crate::guard::{Guard, Unclear};
-use crate::names::{NoAddress, Resolver};
-use crate::proxy::Proxy;
-use crate::stream::Streams;
-use crate::trust::tls;
+use crate::http::endpoint;
+use crate::http::excerpt;
+use crate::http::exchange::{Answered, Asking, Wanted, find};
+use crate::net::connector::Connector;
+use crate::net::dial::{DialError, Dialler, Remote};
+use crate::net::guard::{Guard, Unclear};
+use crate::net::names::{NoAddress, Resolver};
+use crate::net::proxy::Proxy;
+use crate::net::stream::Streams;
+use crate::net::trust::tls;
 
-pub use crate::names::{Answers, Names};
+pub use crate::net::names::{Answers, Names};
 
 /// Bytes of a response read beyond the excerpt, so that its connection can be used again; past them it is dropped.
 const DRAIN_BYTES_MAX: usize = 64 * 1024;

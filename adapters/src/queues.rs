@@ -3,7 +3,7 @@
 use tokio::time::Instant;
 use url::Url;
 
-use crate::form::Form;
+use crate::settings::form::Form;
 use crate::spec::{Field, Presence};
 
 pub mod kafka;

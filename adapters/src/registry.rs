@@ -7,13 +7,13 @@ use pushrail_model::destination::DestinationSpec;
 use serde_json::{Map, Value};
 
 use crate::adapter::{Adapter, Link};
-use crate::form::Form;
+use crate::auth::overlap::Overlap;
 use crate::net::Net;
-use crate::overlap::Overlap;
+use crate::net::trust;
+use crate::settings::form::Form;
+use crate::settings::values::{self, Given, Values};
 use crate::settings::{Credential, Invalid, Settings};
 use crate::spec::{Family, Field, Presence, Spec};
-use crate::trust;
-use crate::values::{self, Given, Values};
 
 static ALL: &[&dyn Adapter] = &[
     &crate::webhooks::webhook::Webhook,

@@ -10,10 +10,11 @@ use pushrail_model::ids::{AttemptNumber, DeliveryId};
 use pushrail_model::time::Timestamp;
 
 use crate::adapter::{Dispatch, Link};
+use crate::auth::google;
 use crate::net::{Net, NetConfig, Request};
+use crate::registry;
 use crate::settings::Invalid;
-use crate::values::{self, Given};
-use crate::{google, registry};
+use crate::settings::values::{self, Given};
 
 pub(crate) fn dispatch(event_id: &str, body: &'static [u8]) -> Dispatch<'static> {
     let event = "evt_00gg0000000004k7000000g".parse().unwrap();

@@ -1,5 +1,12 @@
 //! Settings and credentials as JSON objects: how they are kept, changed and followed by others. What their fields mean is
-//! in [`crate::values`].
+//! in [`crate::settings::values`].
+
+pub(crate) mod batch;
+pub(crate) mod columns;
+pub mod form;
+pub(crate) mod place;
+pub(crate) mod template;
+pub mod values;
 
 use std::fmt;
 

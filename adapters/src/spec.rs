@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use pushrail_model::limits;
 
-use crate::form::Form;
 use crate::rules::{self, Rule};
+use crate::settings::form::Form;
 
 /// A kind of destination.
 #[derive(Debug)]

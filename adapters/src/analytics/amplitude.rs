@@ -17,15 +17,17 @@ use url::Url;
 
 use crate::adapter::{Adapter, Dispatch, EventReply, Fault, Link};
 use crate::analytics::{self, DEVICE, USER};
-use crate::form::{Form, Members};
+use crate::envelope;
+use crate::http::endpoint;
 use crate::http::{AGENT, HttpKind, HttpLink};
 use crate::net::{Answer, Failed, Net, Request};
-use crate::place::{self, PLACE};
 use crate::rules::{Class, Effects, On, Rule, rule};
 use crate::settings::Invalid;
+use crate::settings::batch;
+use crate::settings::form::{Form, Members};
+use crate::settings::place::{self, PLACE};
+use crate::settings::values::Given;
 use crate::spec::{Batch, Family, Field, Presence, Spec};
-use crate::values::Given;
-use crate::{batch, endpoint, envelope};
 
 /// Bytes of an answer, which lists events by their places.
 const ANSWER_BYTES: usize = 1024 * 1024;

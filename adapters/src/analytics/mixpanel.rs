@@ -17,14 +17,15 @@ use url::Url;
 
 use crate::adapter::{Adapter, Dispatch, EventReply, Fault, Link};
 use crate::analytics::{self, DEVICE, USER};
-use crate::form::Form;
+use crate::http::endpoint;
 use crate::http::{AGENT, HttpKind, HttpLink};
 use crate::net::{Answer, Net, Request};
 use crate::rules::{Class, On, Rule, rule};
 use crate::settings::Invalid;
+use crate::settings::form::Form;
+use crate::settings::values::Given;
+use crate::settings::{batch, place};
 use crate::spec::{Batch, Family, Field, Presence, Spec};
-use crate::values::Given;
-use crate::{batch, endpoint, place};
 
 /// Bytes of an answer, which says what is wrong with each event.
 const ANSWER_BYTES: usize = 4 * 1024 * 1024;

@@ -17,15 +17,17 @@ use url::Url;
 
 use crate::adapter::{Adapter, Dispatch, Fault, Link};
 use crate::analytics::{self, DEVICE, USER};
-use crate::form::Form;
+use crate::envelope;
+use crate::http::endpoint;
 use crate::http::{AGENT, HttpKind, HttpLink};
 use crate::net::{Net, Request};
-use crate::place::{self, PLACE};
 use crate::rules::{Class, On, Rule, rule};
 use crate::settings::Invalid;
+use crate::settings::batch;
+use crate::settings::form::Form;
+use crate::settings::place::{self, PLACE};
+use crate::settings::values::Given;
 use crate::spec::{Batch, Family, Field, Presence, Spec};
-use crate::values::Given;
-use crate::{batch, endpoint, envelope};
 
 /// Segment takes 500 KB in a request, and 32 KB of an event.
 const BATCH: Batch = Batch {

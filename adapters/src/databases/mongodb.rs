@@ -17,15 +17,18 @@ use tokio::sync::Mutex;
 use tokio::time::timeout_at;
 
 use crate::adapter::{Adapter, Dispatch, EventReply, Fault, Link, Reply};
-use crate::form::{Form, Text};
+use crate::databases;
+use crate::http::endpoint;
+use crate::http::shown::ShownRequest;
+use crate::net::relay::Relay;
+use crate::net::stream::{Streams, Tls};
+use crate::net::trust;
 use crate::net::{Failed, Net};
-use crate::relay::Relay;
 use crate::settings::Invalid;
-use crate::shown::ShownRequest;
+use crate::settings::form::{Form, Text};
+use crate::settings::values::Given;
+use crate::settings::{batch, template};
 use crate::spec::{Batch, Family, Field, Presence, Spec};
-use crate::stream::{Streams, Tls};
-use crate::values::Given;
-use crate::{batch, databases, endpoint, template, trust};
 
 mod document;
 mod rules;

@@ -10,16 +10,18 @@ use tokio::time::timeout_at;
 use url::Url;
 
 use crate::adapter::{Adapter, Dispatch, Fault, Link, Reply};
-use crate::columns::{Columns, Part};
-use crate::form::Form;
-use crate::idle::Idle;
+use crate::databases;
+use crate::http::shown::ShownRequest;
+use crate::net::idle::Idle;
+use crate::net::stream::{Streams, Tls};
 use crate::net::{Failed, Net, innermost};
+use crate::net::{relay, trust};
 use crate::settings::Invalid;
-use crate::shown::ShownRequest;
+use crate::settings::columns::{Columns, Part};
+use crate::settings::form::Form;
+use crate::settings::values::Given;
+use crate::settings::{batch, columns, template};
 use crate::spec::{Batch, Family, Field, Presence, Spec};
-use crate::stream::{Streams, Tls};
-use crate::values::Given;
-use crate::{batch, columns, databases, relay, template, trust};
 
 mod rules;
 #[cfg(test)]

@@ -14,17 +14,19 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 use url::Url;
 
 use crate::adapter::{Adapter, Dispatch, Fault, Link, Reply};
-use crate::columns::{Columns, Part};
+use crate::databases;
 use crate::databases::postgres::text::AsText;
-use crate::form::Form;
-use crate::idle::Idle;
+use crate::http::shown::ShownRequest;
+use crate::net::idle::Idle;
+use crate::net::stream::Streams;
+use crate::net::trust;
 use crate::net::{Failed, Net, innermost};
 use crate::settings::Invalid;
-use crate::shown::ShownRequest;
+use crate::settings::columns::{Columns, Part};
+use crate::settings::form::Form;
+use crate::settings::values::Given;
+use crate::settings::{batch, columns, template};
 use crate::spec::{Batch, Family, Field, Presence, Spec};
-use crate::stream::Streams;
-use crate::values::Given;
-use crate::{batch, columns, databases, template, trust};
 
 mod rules;
 #[cfg(test)]

@@ -11,19 +11,21 @@ use tokio::time::timeout_at;
 use url::Url;
 
 use crate::adapter::{Adapter, Dispatch, EventReply, Fault, Link, Reply};
-use crate::form::{Form, Text};
-use crate::idle::Idle;
+use crate::envelope;
+use crate::http::shown::ShownRequest;
+use crate::net::idle::Idle;
+use crate::net::stream::Streams;
+use crate::net::trust;
 use crate::net::{Failed, Net};
 use crate::queues::nats::answers::Answer;
 use crate::queues::nats::wire::{Connection, Message, Proof};
 use crate::queues::{CONTENT, in_turn};
 use crate::settings::Invalid;
-use crate::shown::ShownRequest;
+use crate::settings::form::{Form, Text};
+use crate::settings::values::Given;
+use crate::settings::{batch, template};
 use crate::spec::{Batch, Family, Field, Presence, Spec};
-use crate::stream::Streams;
-use crate::values::Given;
 use crate::webhooks::encoded;
-use crate::{batch, envelope, template, trust};
 
 mod answers;
 mod rules;

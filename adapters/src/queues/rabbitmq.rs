@@ -17,16 +17,18 @@ use tokio::time::timeout_at;
 use url::Url;
 
 use crate::adapter::{Adapter, Dispatch, Fault, Link, Reply};
-use crate::form::Form;
-use crate::idle::Idle;
+use crate::envelope;
+use crate::http::shown::ShownRequest;
+use crate::net::idle::Idle;
+use crate::net::stream::{Streams, Tls};
 use crate::net::{Failed, Net};
+use crate::net::{relay, trust};
 use crate::queues::{CONTENT, in_turn};
 use crate::settings::Invalid;
-use crate::shown::ShownRequest;
+use crate::settings::form::Form;
+use crate::settings::values::Given;
+use crate::settings::{batch, template};
 use crate::spec::{Batch, Family, Field, Presence, Spec};
-use crate::stream::{Streams, Tls};
-use crate::values::Given;
-use crate::{batch, envelope, relay, template, trust};
 
 mod answers;
 

@@ -17,16 +17,18 @@ use sha2::{Digest as _, Sha256};
 use url::Url;
 
 use crate::adapter::{Adapter, Dispatch, EventReply, Fault, Link};
-use crate::aws::{self, Identity};
-use crate::form::Form;
+use crate::auth::aws::{self, Identity};
+use crate::auth::tokens;
+use crate::envelope;
 use crate::http::{AGENT, HttpKind, HttpLink};
 use crate::net::{Answer, Failed, Net, Request};
 use crate::queues::CONTENT;
 use crate::rules::{Class, Effects, On, Rule, rule};
 use crate::settings::Invalid;
+use crate::settings::batch;
+use crate::settings::form::Form;
+use crate::settings::values::Given;
 use crate::spec::{Batch, Family, Field, Presence, Spec};
-use crate::values::Given;
-use crate::{batch, envelope, tokens};
 
 #[cfg(test)]
 mod tests;

@@ -17,15 +17,15 @@ use sha2::Sha256;
 use url::Url;
 
 use crate::adapter::{Adapter, Dispatch, Fault, Link};
-use crate::endpoint;
-use crate::form::{Form, Text};
+use crate::http::endpoint;
 use crate::http::{AGENT, HttpKind, HttpLink};
 use crate::net::{Answer, Failed, Net, Request};
 use crate::rules::{Class, Effects, On, Rule, rule};
 use crate::settings::Invalid;
+use crate::settings::form::{Form, Text};
+use crate::settings::values::Given;
 use crate::spec::{Batch, Family, Field, Presence, Spec};
 use crate::storage::objects::{self, Objects};
-use crate::values::Given;
 
 #[cfg(test)]
 mod tests;

@@ -12,16 +12,18 @@ use serde_json::{Map, Value, json};
 use url::Url;
 
 use crate::adapter::{Adapter, Dispatch, Fault, Link};
-use crate::form::{Form, Text};
-use crate::google::{self, Account};
+use crate::auth::google::{self, Account};
+use crate::auth::tokens;
+use crate::http::endpoint;
 use crate::http::{AGENT, HttpKind, HttpLink};
 use crate::net::{Answer, Failed, Net, Request};
 use crate::rules::{Class, On, Rule, rule};
 use crate::settings::Invalid;
+use crate::settings::batch;
+use crate::settings::form::{Form, Text};
+use crate::settings::values::Given;
 use crate::spec::{Batch, Family, Field, Presence, Spec};
 use crate::storage::objects::{self, Objects};
-use crate::values::Given;
-use crate::{batch, endpoint, tokens};
 
 const HOST: &str = "https://storage.googleapis.com";
 const SCOPE: &str = "https://www.googleapis.com/auth/devstorage.read_write";
@@ -208,7 +210,7 @@ mod tests {
 
     use super::*;
     use crate::samples::{dispatch, golden, google_key};
-    use crate::values;
+    use crate::settings::values;
 
     #[test]
     fn an_event_as_an_object_is_the_request_of_the_golden_file() {

@@ -2,8 +2,8 @@
 //! the events in it, and a name that is taken means that exactly these events are there.
 
 use crate::adapter::{Dispatch, Fault};
-use crate::batch;
 use crate::envelope::moment;
+use crate::settings::batch;
 
 /// Bytes of a template.
 const BYTES_MAX: usize = 512;

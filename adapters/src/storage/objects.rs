@@ -8,13 +8,13 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 
 use crate::adapter::{Dispatch, Fault};
-use crate::batch;
 use crate::envelope;
-use crate::form::{Form, Text};
 use crate::settings::Invalid;
+use crate::settings::batch;
+use crate::settings::form::{Form, Text};
+use crate::settings::values::Values;
 use crate::spec::{Batch, Field, Presence};
 use crate::storage::names::{Names, Of};
-use crate::values::Values;
 
 /// Events of one object.
 pub(super) const BATCH: Batch = Batch {

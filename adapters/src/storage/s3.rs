@@ -14,16 +14,18 @@ use sha2::{Digest as _, Sha256};
 use url::Url;
 
 use crate::adapter::{Adapter, Dispatch, Fault, Link};
-use crate::aws::{self, Identity};
-use crate::form::{Form, Text};
+use crate::auth::aws::{self, Identity};
+use crate::auth::tokens;
+use crate::http::endpoint;
 use crate::http::{AGENT, HttpKind, HttpLink};
+use crate::net::trust;
 use crate::net::{Answer, Failed, Net, Request};
 use crate::rules::{Class, Effects, On, Rule, rule};
 use crate::settings::Invalid;
+use crate::settings::form::{Form, Text};
+use crate::settings::values::Given;
 use crate::spec::{Batch, Family, Field, Presence, Spec};
 use crate::storage::objects::{self, Objects};
-use crate::values::Given;
-use crate::{endpoint, tokens, trust};
 
 #[cfg(test)]
 mod tests;

@@ -15,16 +15,18 @@ use serde_json::{Map, Value, json};
 use url::Url;
 
 use crate::adapter::{Adapter, Dispatch, EventReply, Fault, Link};
-use crate::columns::Columns;
-use crate::form::{Form, Text};
-use crate::google::{self, Account};
+use crate::auth::google::{self, Account};
+use crate::auth::tokens;
+use crate::http::endpoint;
 use crate::http::{AGENT, HttpKind, HttpLink};
 use crate::net::{Answer, Failed, Net, Request};
 use crate::rules::{Class, On, Rule, rule};
 use crate::settings::Invalid;
+use crate::settings::columns::Columns;
+use crate::settings::form::{Form, Text};
+use crate::settings::values::Given;
+use crate::settings::{batch, columns, template};
 use crate::spec::{Batch, Family, Field, Presence, Spec};
-use crate::values::Given;
-use crate::{batch, columns, endpoint, template, tokens};
 
 #[cfg(test)]
 mod tests;

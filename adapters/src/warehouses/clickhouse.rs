@@ -9,14 +9,15 @@ use serde_json::{Map, Value};
 use url::Url;
 
 use crate::adapter::{Adapter, Dispatch, Fault, Link};
-use crate::columns::Columns;
-use crate::form::{Form, Text};
 use crate::http::{AGENT, HttpKind, HttpLink};
+use crate::net::trust;
 use crate::net::{Answer, Net, Request};
 use crate::settings::Invalid;
+use crate::settings::columns::Columns;
+use crate::settings::form::{Form, Text};
+use crate::settings::values::Given;
+use crate::settings::{batch, columns, template};
 use crate::spec::{Batch, Family, Field, Presence, Spec};
-use crate::values::Given;
-use crate::{batch, columns, template, trust};
 
 mod rules;
 #[cfg(test)]

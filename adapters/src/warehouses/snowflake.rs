@@ -12,15 +12,16 @@ use sha2::{Digest as _, Sha256};
 use url::Url;
 
 use crate::adapter::{Adapter, Dispatch, Fault, Link};
-use crate::columns::{Columns, Part};
-use crate::form::{Form, Text};
+use crate::auth::sign::jwt::Key;
+use crate::http::endpoint;
 use crate::http::{AGENT, HttpKind, HttpLink};
 use crate::net::{Answer, Failed, Net, Request};
 use crate::settings::Invalid;
-use crate::sign::jwt::Key;
+use crate::settings::columns::{Columns, Part};
+use crate::settings::form::{Form, Text};
+use crate::settings::values::Given;
+use crate::settings::{batch, columns, template};
 use crate::spec::{Batch, Family, Field, Presence, Spec};
-use crate::values::Given;
-use crate::{batch, columns, endpoint, template};
 
 mod rules;
 #[cfg(test)]

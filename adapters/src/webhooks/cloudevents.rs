@@ -17,20 +17,23 @@ use serde_json::value::RawValue;
 use url::Url;
 
 use crate::adapter::{Adapter, Dispatch, Fault, Link};
-use crate::form::{Form, Members, Text};
+use crate::auth::oauth::{self, Client};
+use crate::auth::sign::standard_webhooks::Secret;
+use crate::auth::tokens;
+use crate::envelope;
 use crate::http::{AGENT, HttpKind, HttpLink};
+use crate::net::trust;
 use crate::net::{Failed, Net, Request};
-use crate::oauth::{self, Client};
 use crate::rules::{Class, On, Rule, rule};
 use crate::settings::Invalid;
-use crate::sign::standard_webhooks::Secret;
+use crate::settings::form::{Form, Members, Text};
+use crate::settings::values::Given;
+use crate::settings::{batch, template};
 use crate::spec::{Batch, Family, Field, Presence, Spec};
-use crate::values::Given;
 use crate::webhooks::GONE;
 use crate::webhooks::headers::{self, Visibility};
 use crate::webhooks::signatures::Signatures;
 use crate::webhooks::webhook::HEADERS;
-use crate::{batch, envelope, template, tokens, trust};
 
 #[cfg(test)]
 mod tests;

@@ -7,7 +7,7 @@ use http::{HeaderMap, Method};
 use serde_json::Value;
 use url::Url;
 
-use crate::endpoint;
+use crate::http::endpoint;
 use crate::webhooks::headers::{self, Visibility};
 
 /// URL, method and headers of one request; what is absent stays as the destination has it.

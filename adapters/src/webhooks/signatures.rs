@@ -9,11 +9,11 @@ use http::{HeaderMap, HeaderName, HeaderValue};
 use serde_json::{Map, Value};
 
 use crate::adapter::Fault;
-use crate::form::{Form, Members, Text};
+use crate::auth::sign::standard_webhooks::Secret;
 use crate::settings::Invalid;
-use crate::sign::standard_webhooks::Secret;
+use crate::settings::form::{Form, Members, Text};
+use crate::settings::values::Given;
 use crate::spec::{Field, Presence};
-use crate::values::Given;
 use crate::webhooks::headers::{self, Visibility};
 
 /// What the three begin with.
@@ -142,7 +142,7 @@ fn filled(form: &str, mac: &[u8]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::values;
+    use crate::settings::values;
 
     fn signed(settings: &str, credential: &str) -> Result<HeaderMap, Vec<Invalid>> {
         const SECRET: &[Field] = &[Field {

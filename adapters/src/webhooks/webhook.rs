@@ -9,18 +9,19 @@ use pushrail_model::time::Timestamp;
 use url::Url;
 
 use crate::adapter::{Adapter, Dispatch, Fault, Link};
-use crate::form::{Form, Members};
+use crate::auth::oauth::{self, Client};
+use crate::auth::sign::standard_webhooks::Secret;
+use crate::auth::tokens;
 use crate::http::{AGENT, HttpKind, HttpLink};
+use crate::net::trust;
 use crate::net::{Failed, Net, Request};
-use crate::oauth::{self, Client};
+use crate::settings::form::{Form, Members};
+use crate::settings::values::Given;
 use crate::settings::{Credential, Invalid};
-use crate::sign::standard_webhooks::Secret;
 use crate::spec::{Batch, Family, Field, Presence, Spec};
-use crate::values::Given;
 use crate::webhooks::GONE;
 use crate::webhooks::headers::{self, Visibility};
 use crate::webhooks::signatures::{self, Signatures};
-use crate::{tokens, trust};
 
 pub(super) const HEADERS: &str = "an object of at most 32 header names and texts, 6 KiB together";
 

@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use pushrail_adapters::net::proxy::Proxy;
 use pushrail_adapters::net::{Names, Net};
-use pushrail_adapters::proxy::Proxy;
 use pushrail_adapters::registry;
 use ring::rsa::KeyPair;
 use ring::signature::{KeyPair as _, RSA_PKCS1_2048_8192_SHA256, UnparsedPublicKey};

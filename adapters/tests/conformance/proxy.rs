@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use pushrail_adapters::adapter::Fault;
+use pushrail_adapters::net::proxy::Proxy;
 use pushrail_adapters::net::{Answers, Names, Net};
-use pushrail_adapters::proxy::Proxy;
 use pushrail_model::outcome::{Cause, FailureClass, Outcome};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
 use tokio::net::TcpStream;

@@ -8,11 +8,11 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::adapter::Fault;
 use crate::net::Failed;
+use crate::net::stream::Io;
 use crate::queues::kafka::records::{self, Record};
 use crate::queues::kafka::scram::Scram;
 use crate::queues::kafka::wire::{Reader, Writer};
 use crate::queues::kafka::{Dialer, rules};
-use crate::stream::Io;
 
 /// Bytes of an answer: metadata of a large cluster has some.
 const ANSWER_BYTES_MAX: usize = 16 * 1024 * 1024;

@@ -14,9 +14,9 @@ use tokio::time::Instant;
 
 use crate::adapter::Fault;
 use crate::net::Failed;
+use crate::net::stream::{Io, Stream, Streams, Tls};
 use crate::queues::nats::answers::{Answer, read, read_names, refusal};
 use crate::queues::nats::rules::{NOBODY, NOT_ALLOWED, TOO_LARGE, UNAUTHORIZED};
-use crate::stream::{Io, Stream, Streams, Tls};
 
 /// Bytes of a line.
 const LINE_BYTES_MAX: u64 = 64 * 1024;

@@ -3,8 +3,9 @@
 use http::{StatusCode, Version};
 
 use super::*;
+use crate::http::endpoint;
 use crate::samples::{dispatch, golden_requests};
-use crate::{endpoint, values};
+use crate::settings::values;
 
 fn configured(queue: &str) -> Configured {
     let credential = serde_json::json!({ "access_key_id": "AKIA", "secret_access_key": "wJalrXUtnFEMI" });

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::samples::{dispatch, golden_requests};
-use crate::values;
+use crate::settings::values;
 
 const KEY: &str =
     "DefaultEndpointsProtocol=https;AccountName=acme;AccountKey=c2VjcmV0;EndpointSuffix=core.windows.net";

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::samples::{dispatch, golden_requests};
-use crate::values;
+use crate::settings::values;
 
 fn configured(objects: &str) -> Configured {
     configured_as(&serde_json::json!({ "bucket": "acme-events", "objects": objects }))

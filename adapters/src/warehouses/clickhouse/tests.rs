@@ -1,8 +1,9 @@
 //! The rows of a batch, the columns and the codes of errors.
 
 use super::*;
+use crate::http::endpoint;
+use crate::registry;
 use crate::samples::dispatch;
-use crate::{endpoint, registry};
 
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/golden/clickhouse/requests.txt");
 

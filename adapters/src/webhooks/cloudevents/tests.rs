@@ -3,7 +3,7 @@
 use pushrail_model::event::Details;
 
 use super::*;
-use crate::endpoint;
+use crate::http::endpoint;
 use crate::samples::{dispatch, golden_requests};
 
 fn configured(mode: Mode) -> Configured {

@@ -7,7 +7,7 @@ use pushrail_model::ids::{AttemptNumber, DeliveryId, EventId};
 use pushrail_model::time::Timestamp;
 
 use super::*;
-use crate::endpoint;
+use crate::http::endpoint;
 
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/golden/webhook/requests.txt");
 

@@ -4,7 +4,7 @@
 use std::io;
 use std::path::PathBuf;
 
-use pushrail_adapters::proxy::{CREDENTIALS_FORM, Proxy};
+use pushrail_adapters::net::proxy::{CREDENTIALS_FORM, Proxy};
 use rustls::RootCertStore;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use ipnet::IpNet;
-use pushrail_adapters::guard::Guard;
-use pushrail_adapters::proxy::{PROXY_FORM, Proxy};
+use pushrail_adapters::net::guard::Guard;
+use pushrail_adapters::net::proxy::{PROXY_FORM, Proxy};
 use pushrail_model::ids::TenantId;
 use pushrail_model::units::{parse_duration, parse_size, show_size};
 use tracing_subscriber::EnvFilter;

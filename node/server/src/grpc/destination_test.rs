@@ -1,6 +1,6 @@
 //! `pushrail.v1.Destinations.Test`: sends a test event to a destination.
 
-use pushrail_adapters::shown::ShownRequest;
+use pushrail_adapters::http::shown::ShownRequest;
 use pushrail_api::v1::{TestDestinationRequest, TestDestinationResponse, TestHeader, TestRequest};
 use pushrail_model::ids::NodeId;
 use pushrail_raft::state::view::Freshness;

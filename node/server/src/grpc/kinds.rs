@@ -1,8 +1,8 @@
 //! `pushrail.v1.Kinds`: lists the kinds of destinations, from the specs that the adapters themselves use.
 
-use pushrail_adapters::form::Form;
 use pushrail_adapters::registry;
 use pushrail_adapters::rules::{Class, Effects, Rule};
+use pushrail_adapters::settings::form::Form;
 use pushrail_adapters::spec::{Field, Presence, Spec};
 use pushrail_api::v1::kinds_server;
 use pushrail_api::v1::{

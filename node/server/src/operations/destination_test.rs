@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use pushrail_adapters::adapter::{Dispatch, Reply};
-use pushrail_adapters::shown::ShownRequest;
+use pushrail_adapters::http::shown::ShownRequest;
 use pushrail_adapters::spec::Family;
 use pushrail_adapters::{registry, rules};
 use pushrail_machine::command::{Command, Rewrap, RewrapCredentials};

@@ -4,9 +4,9 @@ use std::path::Path;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use pushrail_adapters::adapter::{Dispatch, Fault, Link, Reply};
+use pushrail_adapters::auth::sign::standard_webhooks::Secret;
 use pushrail_adapters::net::{Net, NetConfig};
 use pushrail_adapters::settings::Invalid;
-use pushrail_adapters::sign::standard_webhooks::Secret;
 use pushrail_adapters::{registry, rules};
 use pushrail_api::v1::{Event, TestDestinationResponse};
 use pushrail_model::destination::DestinationSpec;

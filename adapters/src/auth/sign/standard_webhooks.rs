@@ -10,7 +10,7 @@ use hmac::{Hmac, KeyInit, Mac};
 use rand::Rng;
 use sha2::Sha256;
 
-use crate::form::Text;
+use crate::settings::form::Text;
 
 /// What a secret's text begins with.
 const PREFIX: &str = "whsec_";

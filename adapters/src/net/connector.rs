@@ -13,8 +13,8 @@ use hyper_util::rt::TokioIo;
 use tokio::time::timeout;
 use tower_service::Service;
 
-use crate::dial::{DialError, Dialled, Dialler};
-use crate::wire::{Life, Watched};
+use crate::net::dial::{DialError, Dialled, Dialler};
+use crate::net::wire::{Life, Watched};
 
 tokio::task_local! {
     /// Whether the request that is polled has a connection.

@@ -11,7 +11,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use url::{Host, Url};
 
-use crate::endpoint::check_name;
+use crate::http::endpoint::check_name;
 
 /// Bytes of the head of a proxy's answer.
 const HEAD_BYTES_MAX: usize = 16 * 1024;

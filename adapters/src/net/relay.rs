@@ -1,5 +1,5 @@
 //! Drivers that can only dial by themselves dial here: each connection that they make to this process' own relay goes on
-//! to the destination through [`crate::stream`], and so past the guard and through the proxy.
+//! to the destination through [`crate::net::stream`], and so past the guard and through the proxy.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -14,7 +14,7 @@ use tokio::time::{Instant, timeout};
 
 use crate::adapter::Fault;
 use crate::net::Failed;
-use crate::stream::{Io, Streams, Tls};
+use crate::net::stream::{Io, Streams, Tls};
 
 /// How long a driver has to come for the connection that was made for it.
 const FETCHED_WITHIN: Duration = Duration::from_secs(5);

@@ -20,8 +20,8 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 use tower_service::Service;
 
-use crate::names::{NoAddress, Resolver};
-use crate::proxy::{Proxy, TunnelError};
+use crate::net::names::{NoAddress, Resolver};
+use crate::net::proxy::{Proxy, TunnelError};
 
 /// Addresses of one name that are tried at most, of both families where it has both.
 const ADDRESSES_MAX: usize = 8;
@@ -57,7 +57,7 @@ pub(crate) enum DialError {
 pub(crate) struct Dialler {
     pub(crate) resolver: Resolver,
     pub(crate) proxy: Option<Proxy>,
-    /// For name, connection and TLS together, as [`crate::connector`] holds it.
+    /// For name, connection and TLS together, as [`crate::net::connector`] holds it.
     pub(crate) limit: Duration,
     /// How long the other end may take nothing of what is sent before the connection is ended.
     pub(crate) stuck_max: Duration,

@@ -11,9 +11,9 @@ use tokio::time::{Instant, timeout_at};
 use tokio_rustls::TlsConnector;
 
 use crate::adapter::Fault;
-use crate::dial::{DialError, Dialler};
+use crate::net::dial::{DialError, Dialler};
+use crate::net::trust;
 use crate::net::{Failed, fault_of};
-use crate::trust;
 
 /// What a connection is, with TLS or without.
 pub(crate) trait Io: AsyncRead + AsyncWrite + Send + Unpin {}

@@ -8,9 +8,9 @@ use pushrail_model::units::{parse_duration, parse_size};
 use serde_json::{Map, Value as Json};
 use url::Url;
 
-use crate::endpoint;
-use crate::form::Form;
+use crate::http::endpoint;
 use crate::settings::Invalid;
+use crate::settings::form::Form;
 use crate::spec::{Field, Presence};
 
 /// What a caller gave of a destination, checked.

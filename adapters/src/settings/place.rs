@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::adapter::Dispatch;
-use crate::form::Text;
+use crate::settings::form::Text;
 
 /// Where something stands in an event.
 pub(crate) const PLACE: Text = Text {

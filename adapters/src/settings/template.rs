@@ -1,7 +1,7 @@
 //! Names that are made for each event, such as a topic `orders.{type}`.
 
 use crate::adapter::Dispatch;
-use crate::form::{Form, Text};
+use crate::settings::form::{Form, Text};
 
 /// Bytes of a template: more than any server takes of a name.
 const BYTES_MAX: usize = 250;

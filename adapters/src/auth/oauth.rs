@@ -14,13 +14,13 @@ use url::Url;
 use url::form_urlencoded::{Serializer, byte_serialize};
 
 use crate::adapter::Fault;
-use crate::form::Form;
+use crate::auth::tokens::{self, Tokens};
 use crate::http::AGENT;
 use crate::net::{Connections, Failed, Net, Request};
 use crate::settings::Invalid;
+use crate::settings::form::Form;
+use crate::settings::values::Given;
 use crate::spec::{Field, Presence};
-use crate::tokens::{self, Tokens};
-use crate::values::Given;
 
 /// Bytes of the answer that brings a token.
 const ANSWER_BYTES: usize = 16 * 1024;

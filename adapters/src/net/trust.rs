@@ -13,7 +13,7 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 
-use crate::form::{Form, Text};
+use crate::settings::form::{Form, Text};
 use crate::spec::{Field, Presence};
 
 /// For servers whose authority only their owner knows.
@@ -225,7 +225,7 @@ mod tests {
 
     #[test]
     fn certificates_are_read_from_text_as_people_paste_it() {
-        let own = include_bytes!("../tests/conformance/data/authority.crt.der");
+        let own = include_bytes!("../../tests/conformance/data/authority.crt.der");
         let encoded = base64::engine::general_purpose::STANDARD.encode(own);
         let pem = format!("-----BEGIN CERTIFICATE-----\n{encoded}\n-----END CERTIFICATE-----");
 
@@ -240,12 +240,12 @@ mod tests {
 
     #[test]
     fn a_listed_certificate_counts_within_its_dates_and_for_its_names_alone() {
-        let other = include_bytes!("../tests/conformance/data/hooks.example.crt.der");
+        let other = include_bytes!("../../tests/conformance/data/hooks.example.crt.der");
         // As `openssl req -x509` makes it with and without names, and one whose authority nobody knows.
         let certificates: [&[u8]; 3] = [
-            include_bytes!("../tests/conformance/data/authority.crt.der"),
-            include_bytes!("../tests/conformance/data/common-name.crt.der"),
-            include_bytes!("../tests/conformance/data/issued.crt.der"),
+            include_bytes!("../../tests/conformance/data/authority.crt.der"),
+            include_bytes!("../../tests/conformance/data/common-name.crt.der"),
+            include_bytes!("../../tests/conformance/data/issued.crt.der"),
         ];
         for own in certificates {
             let listing = verifier(own);

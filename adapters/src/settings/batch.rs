@@ -7,9 +7,9 @@ use std::time::Duration;
 use sha2::{Digest as _, Sha256};
 
 use crate::adapter::Dispatch;
-use crate::form::Form;
+use crate::settings::form::Form;
+use crate::settings::values::Values;
 use crate::spec::{Batch, Field, Presence};
-use crate::values::Values;
 
 /// Events in a request at most, whatever the type.
 const EVENTS_MAX: u64 = 2_000;

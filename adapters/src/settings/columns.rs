@@ -10,8 +10,8 @@ use serde_json::{Map, Value};
 
 use crate::adapter::{Dispatch, Fault};
 use crate::envelope;
-use crate::form::{Form, Members};
 use crate::settings::Invalid;
+use crate::settings::form::{Form, Members};
 use crate::spec::{Field, Presence};
 
 const COLUMNS_MAX: usize = 32;

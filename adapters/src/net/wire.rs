@@ -1,5 +1,5 @@
 //! An open connection as those who send over it see it, above TLS: which bytes came, and whether anything was ever
-//! answered. [`crate::ask`] looks there after an exchange that failed: was its connection stale, and did the receiver answer
+//! answered. [`crate::http::exchange`] looks there after an exchange that failed: was its connection stale, and did the receiver answer
 //! though the client could not read it?
 
 use std::io;

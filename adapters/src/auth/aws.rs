@@ -12,15 +12,15 @@ use url::Url;
 use url::form_urlencoded::Serializer;
 
 use crate::adapter::Fault;
-use crate::endpoint;
-use crate::form::{Form, Text};
+use crate::auth::sign::sigv4::{self, Scope};
+use crate::auth::tokens::{self, Tokens};
 use crate::http::AGENT;
+use crate::http::endpoint;
 use crate::net::{Answer, Connections, Failed, Net, Request};
 use crate::settings::Invalid;
-use crate::sign::sigv4::{self, Scope};
+use crate::settings::form::{Form, Text};
+use crate::settings::values::Given;
 use crate::spec::{Field, Presence};
-use crate::tokens::{self, Tokens};
-use crate::values::Given;
 
 /// How long the keys of a role are asked for: what every role allows.
 const ROLE_TIME: Duration = Duration::from_secs(3600);

@@ -18,14 +18,14 @@ use hyper_util::client::legacy::connect::capture_connection;
 use hyper_util::client::legacy::{Client, Error as ClientError};
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 
-use crate::body::Body;
-use crate::connector::{Connector, poll_for};
-use crate::lenient;
-use crate::wire::Turn;
+use crate::http::body::Body;
+use crate::http::lenient;
+use crate::net::connector::{Connector, poll_for};
+use crate::net::wire::Turn;
 
 /// How long an unused connection is kept.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(30);
-/// Unused connections kept for one link; [`crate::connector`] bounds those of all.
+/// Unused connections kept for one link; [`crate::net::connector`] bounds those of all.
 const IDLE_PER_LINK_MAX: usize = 32;
 /// What an HTTP/2 receiver may send before we have read it: per stream, and per connection.
 const STREAM_WINDOW_BYTES: u32 = 64 * 1024;

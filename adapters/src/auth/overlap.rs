@@ -7,8 +7,8 @@ use async_trait::async_trait;
 use pushrail_model::outcome::{Cause, Failure, Outcome};
 
 use crate::adapter::{Dispatch, Link, Reply};
+use crate::http::shown::ShownRequest;
 use crate::rules;
-use crate::shown::ShownRequest;
 use crate::spec::{Batch, Spec};
 
 /// One destination under several credentials.

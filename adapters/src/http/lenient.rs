@@ -1,5 +1,5 @@
 //! Reads the beginning of an HTTP/1 answer that the client refuses. As in browsers, a status line that can be read counts,
-//! whatever follows it. [`crate::ask`] asks for it where an exchange failed though something came. Pure.
+//! whatever follows it. [`crate::http::exchange`] asks for it where an exchange failed though something came. Pure.
 
 use bytes::Bytes;
 use http::{HeaderName, HeaderValue, Response, StatusCode};

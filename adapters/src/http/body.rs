@@ -1,4 +1,4 @@
-//! The body of a request that goes out over HTTP. [`crate::ask`] makes one for each exchange.
+//! The body of a request that goes out over HTTP. [`crate::http::exchange`] makes one for each exchange.
 //!
 //! Invariant: no event is sent after its exchange has ended. Over HTTP/2 a request may wait inside the client for a
 //! stream that the receiver allows, and goes out when there is one, though whoever asked has given up long ago.

@@ -11,15 +11,16 @@ use url::Url;
 use url::form_urlencoded::Serializer;
 
 use crate::adapter::Fault;
-use crate::form::{Form, Text};
+use crate::auth::oauth;
+use crate::auth::sign::jwt::Key;
+use crate::auth::tokens::Tokens;
+use crate::http::endpoint;
 use crate::net::{Answer, Connections, Failed, Net, Request};
 use crate::rules::{Class, Effects, On, Rule, rule};
 use crate::settings::Invalid;
-use crate::sign::jwt::Key;
+use crate::settings::form::{Form, Text};
+use crate::settings::values::Given;
 use crate::spec::{Field, Presence};
-use crate::tokens::Tokens;
-use crate::values::Given;
-use crate::{endpoint, oauth};
 
 /// Who gives tokens. A key file names an address, too; it is the tenant's, and so not asked.
 const TOKENS: &str = "https://oauth2.googleapis.com/token";

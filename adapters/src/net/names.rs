@@ -5,8 +5,8 @@ use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use crate::guard::{Guard, Refused};
-use crate::lookups::{LookupResult, Lookups};
+use crate::net::guard::{Guard, Refused};
+use crate::net::lookups::{LookupResult, Lookups};
 
 /// The source of addresses.
 #[derive(Clone, Debug, Default)]

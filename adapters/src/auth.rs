@@ -1,0 +1,10 @@
+//! Authenticates requests to destinations: signatures, tokens and cloud credentials.
+
+#[cfg(feature = "aws")]
+pub(crate) mod aws;
+#[cfg(feature = "google")]
+pub(crate) mod google;
+pub(crate) mod oauth;
+pub(crate) mod overlap;
+pub mod sign;
+pub(crate) mod tokens;
