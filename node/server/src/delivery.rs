@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use pushrail_model::ids::NodeId;
 use pushrail_raft::replica::Replica;
 use pushrail_raft::supervisor::Supervisor;
+use pushrail_scripts::Scripts;
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::sync::oneshot;
@@ -24,7 +25,6 @@ use crate::delivery::launch::Launcher;
 use crate::delivery::link_cache::LinkCache;
 use crate::delivery::message::{Message, Shutdown};
 use crate::delivery::queue::{Bounds, Queue};
-use crate::scripts::Scripts;
 use crate::telemetry::chain;
 
 mod attempt;

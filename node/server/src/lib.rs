@@ -13,7 +13,6 @@ mod notices;
 pub mod operations;
 mod probes;
 pub mod sandbox;
-pub mod scripts;
 pub mod serve;
 pub mod shards;
 pub mod telemetry;

@@ -3,7 +3,6 @@
 use std::process::ExitCode;
 
 use pushrail_server::cli;
-use pushrail_server::scripts;
 use pushrail_server::serve;
 
 #[global_allocator]
@@ -12,9 +11,9 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 fn main() -> ExitCode {
     if std::env::args_os()
         .nth(1)
-        .is_some_and(|first| first == scripts::WORKER_ARGUMENT)
+        .is_some_and(|first| first == pushrail_scripts::WORKER_ARGUMENT)
     {
-        return scripts::work();
+        return pushrail_scripts::work();
     }
     match cli::read() {
         Ok(cli) => cli::run(cli.verb, |flags| serve::main(&flags)),

@@ -27,6 +27,7 @@ use pushrail_api::v1;
 use pushrail_machine::store::StoreError;
 use pushrail_model::ids::TenantId;
 use pushrail_raft::replica::Replica;
+use pushrail_scripts::Scripts;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
@@ -34,7 +35,6 @@ use crate::keyring::Keyring;
 use crate::operations::destination_test::DestinationTester;
 use crate::operations::quotas::Quotas;
 use crate::operations::routing::RoutingTables;
-use crate::scripts::Scripts;
 
 /// The configured limits of the API.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

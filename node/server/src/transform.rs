@@ -7,10 +7,10 @@ use bytes::Bytes;
 use pushrail_adapters::webhooks::overrides::Overrides;
 use pushrail_model::destination::DestinationSpec;
 use pushrail_model::event::Event;
+use pushrail_scripts::{Output, ScriptError, ScriptEvent, Scripts, Target};
 use serde::{Deserialize, Serialize};
 
 use crate::convert;
-use crate::scripts::{Output, ScriptError, ScriptEvent, Scripts, Target};
 
 /// The one kind whose requests a transform may change.
 pub(crate) const WEBHOOK: &str = "webhook";

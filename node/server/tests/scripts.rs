@@ -4,8 +4,8 @@
 use std::fs;
 use std::process::{Command, Stdio};
 
-use pushrail_server::scripts::ScriptKind::{Filter, Transform};
-use pushrail_server::scripts::{
+use pushrail_scripts::ScriptKind::{Filter, Transform};
+use pushrail_scripts::{
     Output, SOURCE_BYTES_MAX, ScriptError, ScriptEvent, Scripts, Target, WORKER_ARGUMENT,
 };
 use rustix::process::{Pid, Signal, getpgid, kill_process};

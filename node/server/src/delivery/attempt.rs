@@ -22,6 +22,7 @@ use pushrail_model::retry::Jitter;
 use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::verdict::{DeathReason, Verdict};
 use pushrail_raft::replica::Replica;
+use pushrail_scripts::Scripts;
 
 use crate::delivery::batch_reply::{SentBatch, SplitReply};
 use crate::delivery::fence::FenceGuard;
@@ -32,7 +33,6 @@ use crate::delivery::sealing::Sealing;
 use crate::delivery::verdict::{self, VerdictInput};
 use crate::keyring::Keyring;
 use crate::metrics::{ATTEMPT_DURATION_SECONDS, ATTEMPTS_TOTAL, PUBLISH_TO_RECEIVER_SECONDS};
-use crate::scripts::Scripts;
 use crate::send::{GRACE, send};
 
 const WINDOW_OVER: &str = "its retry window was over, and its destination had failed all the time";

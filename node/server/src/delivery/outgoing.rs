@@ -6,10 +6,10 @@ use pushrail_adapters::webhooks::overrides::Overrides;
 use pushrail_machine::query::due::DueDelivery;
 use pushrail_model::outcome::{Cause, Failure, FailureClass};
 use pushrail_model::payload::Transformed;
+use pushrail_scripts::{Output, ScriptError, Scripts};
 
 use crate::delivery::sealing::Sealing;
 use crate::keyring::Keyring;
-use crate::scripts::{Output, ScriptError, Scripts};
 use crate::transform::{self, Request};
 
 /// What is sent for one delivery.

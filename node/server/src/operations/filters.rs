@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use futures::future::join_all;
 use pushrail_model::time::Timestamp;
+use pushrail_scripts::{ScriptError, ScriptEvent, Scripts};
 use tokio::time::{Instant, timeout_at};
 
 use crate::convert;
@@ -12,7 +13,6 @@ use crate::operations::error::ApiError;
 use crate::operations::log::Log;
 use crate::operations::prepare::Prepared;
 use crate::operations::routing::{Filtered, Routing};
-use crate::scripts::{ScriptError, ScriptEvent, Scripts};
 
 /// Events with their filters, and the places of these events.
 type Group = (Vec<usize>, Vec<(ScriptEvent, Vec<Arc<str>>)>);

@@ -15,11 +15,11 @@ use pushrail_model::ids::{DestinationId, TenantId};
 use pushrail_model::route::{Pattern, Route};
 use pushrail_model::tenant::Tenant;
 use pushrail_raft::state::view::Freshness;
+use pushrail_scripts::{Output, ScriptError, ScriptEvent, ScriptKind};
 
 use crate::operations::Operations;
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;
-use crate::scripts::{Output, ScriptError, ScriptEvent, ScriptKind};
 use crate::{convert, transform};
 
 impl Operations {

@@ -17,6 +17,7 @@ use pushrail_model::ids::{EventId, LogIndex, NodeId, TenantId};
 use pushrail_model::response::{EventAnswer, Response};
 use pushrail_model::shard::Partition;
 use pushrail_model::token::Token;
+use pushrail_scripts::Scripts;
 use tokio::time::{Instant, timeout_at};
 
 use crate::keyring::Keyring;
@@ -29,7 +30,6 @@ use crate::operations::query::check_format;
 use crate::operations::quotas::Quotas;
 use crate::operations::routing::{Filtered, Routing, RoutingTables};
 use crate::operations::{filters, private};
-use crate::scripts::Scripts;
 
 /// How often an event is routed before publishing fails.
 const ROUNDS: usize = 3;

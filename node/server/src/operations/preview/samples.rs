@@ -12,12 +12,12 @@ use pushrail_model::limits;
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
 use pushrail_raft::state::view::Freshness;
+use pushrail_scripts::ScriptEvent;
 
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;
 use crate::operations::prepare::prepare;
 use crate::operations::{Operations, filters};
-use crate::scripts::ScriptEvent;
 use crate::{convert, transform};
 
 /// Bytes of the recent payloads that are tried.

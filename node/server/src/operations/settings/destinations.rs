@@ -20,6 +20,7 @@ use pushrail_model::tenant::Tenant;
 use pushrail_model::token::Token;
 use pushrail_raft::replica::Proposed;
 use pushrail_raft::state::view::Freshness;
+use pushrail_scripts::ScriptKind;
 use tokio::time::Instant;
 
 use crate::convert;
@@ -30,7 +31,6 @@ use crate::operations::settings::destination_fields::DestinationFields;
 use crate::operations::settings::lookup::{Change, ObjectRef};
 use crate::operations::settings::validator::Validator;
 use crate::operations::settings::{Removal, read_back};
-use crate::scripts::ScriptKind;
 
 /// A destination, with its credential if the caller may see it.
 pub(crate) struct DestinationWithCredential {

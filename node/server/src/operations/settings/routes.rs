@@ -12,6 +12,7 @@ use pushrail_model::route::{Pattern, Route};
 use pushrail_model::tenant::Tenant;
 use pushrail_model::token::Token;
 use pushrail_raft::state::view::Freshness;
+use pushrail_scripts::ScriptKind;
 use tokio::time::Instant;
 
 use crate::convert;
@@ -20,7 +21,6 @@ use crate::operations::error::ApiError;
 use crate::operations::settings::lookup::{Change, ObjectRef};
 use crate::operations::settings::validator::Validator;
 use crate::operations::settings::{Removal, read_back};
-use crate::scripts::ScriptKind;
 
 impl Operations {
     /// Creates a route.

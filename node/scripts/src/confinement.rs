@@ -34,7 +34,7 @@ const ALLOWED: &[libc::c_long] = &[
 ];
 
 /// Confines all threads of this process for good. They may read only standard input and write only to `replies`.
-pub(super) fn confine(replies: RawFd) -> Result<(), Box<dyn Error>> {
+pub(crate) fn confine(replies: RawFd) -> Result<(), Box<dyn Error>> {
     // When memory runs out the kernel should kill the child and not the node. Some containers refuse this wish.
     drop(fs::write("/proc/self/oom_score_adj", "1000"));
     set_dumpable_behavior(DumpableBehavior::NotDumpable)?;

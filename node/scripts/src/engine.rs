@@ -22,7 +22,7 @@ type KeptFunction = Persistent<Function<'static>>;
 
 /// Holds what a child keeps for a tenant. After a limit it must be dropped.
 #[derive(Default)]
-pub(super) struct Engine {
+pub(crate) struct Engine {
     // Order: values are dropped before their runtime.
     /// Holds the scripts by kind and source.
     compiled: [HashMap<String, Compiled>; 2],
@@ -39,7 +39,7 @@ enum Compiled {
 
 impl Engine {
     /// Answers one run. `is_shared` says that the next run is a filter on the same event.
-    pub(super) fn run(&mut self, request: &Request, run: &Run, is_shared: bool) -> Result<Answer, Failure> {
+    pub(crate) fn run(&mut self, request: &Request, run: &Run, is_shared: bool) -> Result<Answer, Failure> {
         let source = &request.sources[run.source as usize];
         let event = run.event.map(|index| &request.events[index as usize]);
         let answer = within(SETUP_TIME, || {
@@ -72,7 +72,7 @@ impl Engine {
     }
 
     /// Returns the engine unless it has grown too large to keep.
-    pub(super) fn end_turn(mut self, time: Duration) -> Option<Self> {
+    pub(crate) fn end_turn(mut self, time: Duration) -> Option<Self> {
         self.time_since_measured += time;
         if let Some(realm) = &mut self.realm {
             realm.shared_input = None;

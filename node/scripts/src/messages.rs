@@ -77,7 +77,7 @@ pub struct Output {
 
 impl Output {
     /// Refuses an output that is too large or that HTTP cannot carry.
-    pub(super) fn validate(self) -> Result<Self, Failure> {
+    pub(crate) fn validate(self) -> Result<Self, Failure> {
         let is_token =
             |c: u8| c.is_ascii_lowercase() || c.is_ascii_digit() || b"!#$%&'*+-.^_`|~".contains(&c);
         let header_bytes: usize = self
@@ -115,7 +115,7 @@ impl Output {
 
 /// Holds one tenant's batch. Runs on the same event are adjacent.
 #[derive(Message)]
-pub(super) struct Request {
+pub(crate) struct Request {
     #[prost(string, tag = "1")]
     pub tenant: String,
     /// The tenant's runtime is dropped first.
@@ -131,7 +131,7 @@ pub(super) struct Request {
 
 /// Names a source and an event of the request by index. A run without an event only checks the source.
 #[derive(Message)]
-pub(super) struct Run {
+pub(crate) struct Run {
     #[prost(enumeration = "ScriptKind", tag = "1")]
     pub kind: i32,
     #[prost(uint32, tag = "2")]
@@ -144,7 +144,7 @@ pub(super) struct Run {
 
 /// Answers the first runs of a request, at least one. A new child sends an empty reply once it is confined.
 #[derive(Message)]
-pub(super) struct Reply {
+pub(crate) struct Reply {
     #[prost(message, repeated, tag = "1")]
     pub answers: Vec<Answer>,
     /// The child exits after this reply, for this reason.
@@ -154,7 +154,7 @@ pub(super) struct Reply {
 
 /// Holds the result of one run.
 #[derive(Message)]
-pub(super) struct Answer {
+pub(crate) struct Answer {
     #[prost(bool, tag = "1")]
     pub matched: bool,
     #[prost(message, optional, tag = "2")]
@@ -173,7 +173,7 @@ impl From<Failure> for Answer {
 }
 
 /// Encodes a message after its length.
-pub(super) fn frame(message: &impl Message) -> Vec<u8> {
+pub(crate) fn frame(message: &impl Message) -> Vec<u8> {
     let length = message.encoded_len();
     let mut frame = Vec::with_capacity(4 + length);
     frame.extend(u32::try_from(length).expect("batches are limited").to_be_bytes());

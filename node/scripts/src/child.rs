@@ -22,7 +22,7 @@ pub const WORKER_ARGUMENT: &str = "run-scripts";
 const LONG_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Owns a confined child, and kills it when dropped.
-pub(super) struct Child {
+pub(crate) struct Child {
     process: tokio::process::Child,
     requests: ChildStdin,
     replies: BufReader<ChildStdout>,
@@ -30,7 +30,7 @@ pub(super) struct Child {
 
 impl Child {
     /// Starts a child and waits until it is confined.
-    pub(super) async fn start(program: &Path) -> io::Result<Self> {
+    pub(crate) async fn start(program: &Path) -> io::Result<Self> {
         let mut process = Command::new(program)
             .arg0("pushrail")
             .arg(WORKER_ARGUMENT)
@@ -56,7 +56,7 @@ impl Child {
     }
 
     /// Sends a request and reads its reply. After an error the child must be dropped.
-    pub(super) async fn exchange(&mut self, request: &Request) -> Result<Reply, ScriptError> {
+    pub(crate) async fn exchange(&mut self, request: &Request) -> Result<Reply, ScriptError> {
         let round_trip = async {
             self.requests.write_all(&frame(request)).await?;
             self.read().await

@@ -8,14 +8,14 @@ use super::messages::ScriptKind;
 use super::runtime::{describe, evaluate, new_context, position};
 
 /// Says what a source is.
-pub(super) enum Form<'a> {
+pub(crate) enum Form<'a> {
     /// Holds the expression without its trailing semicolon.
     Expression(&'a str),
     Program,
 }
 
 /// Classifies a source, or returns its syntax error.
-pub(super) fn classify(kind: ScriptKind, source: &str) -> Result<Form<'_>, Failure> {
+pub(crate) fn classify(kind: ScriptKind, source: &str) -> Result<Form<'_>, Failure> {
     let code = skip_filler(source);
     if code.is_empty() {
         return Err(Failure::new("it is empty"));

@@ -16,7 +16,7 @@ use super::limits::{BATCH_BYTES, BATCH_RUNS_MAX, LIMITS_IN_A_ROW_MAX, SOURCE_BYT
 use super::messages::{Answer, Request, Run, ScriptEvent, ScriptKind, Target};
 
 /// Asks for one script to run on one event, or without an event to be checked.
-pub(super) struct Job {
+pub(crate) struct Job {
     pub kind: ScriptKind,
     pub source: Arc<str>,
     pub target: Option<Arc<Target>>,
@@ -24,13 +24,13 @@ pub(super) struct Job {
 }
 
 /// Hands jobs to a task that owns the child, so that a cancelled call cannot leave half a message in a pipe.
-pub(super) struct Dispatcher {
+pub(crate) struct Dispatcher {
     program: PathBuf,
     calls: OnceLock<mpsc::UnboundedSender<Queue>>,
 }
 
 impl Dispatcher {
-    pub(super) fn new(program: PathBuf) -> Self {
+    pub(crate) fn new(program: PathBuf) -> Self {
         Self {
             program,
             calls: OnceLock::new(),
@@ -38,7 +38,7 @@ impl Dispatcher {
     }
 
     /// Returns one result for each job, in order.
-    pub(super) async fn run(&self, tenant: &str, jobs: Vec<Job>) -> Vec<Result<Answer, ScriptError>> {
+    pub(crate) async fn run(&self, tenant: &str, jobs: Vec<Job>) -> Vec<Result<Answer, ScriptError>> {
         let mut call = Queue {
             tenant: tenant.to_owned(),
             ..Queue::default()

@@ -23,7 +23,7 @@ const PARSE_EXACTLY: &str = r"text => JSON.parse(text, (key, value, { source }) 
     typeof value === 'number' && !Number.isSafeInteger(value) && /^-?\d+$/.test(source) ? BigInt(source) : value)";
 
 /// Says why a step in the engine stopped. An exception is still pending in its context.
-pub(super) enum Stop {
+pub(crate) enum Stop {
     Engine(rquickjs::Error),
     Refused(&'static str),
 }
@@ -35,7 +35,7 @@ impl From<rquickjs::Error> for Stop {
 }
 
 /// Creates a context in a runtime of its own.
-pub(super) fn new_context(payload_bytes: usize) -> Result<Context, Failure> {
+pub(crate) fn new_context(payload_bytes: usize) -> Result<Context, Failure> {
     let runtime = Runtime::new().map_err(|_| Failure::out_of_memory())?;
     runtime.set_memory_limit(memory_bytes_max(payload_bytes));
     runtime.set_max_stack_size(STACK_BYTES_MAX);
@@ -46,7 +46,7 @@ pub(super) fn new_context(payload_bytes: usize) -> Result<Context, Failure> {
 }
 
 /// Evaluates a customer's text. Invariant: that text begins on line 2, which [`position`] relies on.
-pub(super) fn evaluate<'js>(
+pub(crate) fn evaluate<'js>(
     ctx: &Ctx<'js>,
     before: &str,
     text: &str,
@@ -59,7 +59,7 @@ pub(super) fn evaluate<'js>(
 }
 
 /// Runs a step and then the promise jobs that it left, so that none runs during another event.
-pub(super) fn attempt<T>(
+pub(crate) fn attempt<T>(
     ctx: &Ctx<'_>,
     source: &str,
     step: impl FnOnce() -> Result<T, Stop>,
@@ -76,7 +76,7 @@ pub(super) fn attempt<T>(
 }
 
 /// Returns a promise's value, or any other value as it is.
-pub(super) fn resolve(value: Value<'_>) -> Result<Value<'_>, Stop> {
+pub(crate) fn resolve(value: Value<'_>) -> Result<Value<'_>, Stop> {
     let Some(promise) = value.as_promise() else {
         return Ok(value);
     };
@@ -92,7 +92,7 @@ fn run_jobs(ctx: &Ctx<'_>) {
 }
 
 /// Turns a thrown value into a failure. This may run the script's getters, so it counts as the script's time.
-pub(super) fn describe(thrown: &Value<'_>, source: &str) -> Failure {
+pub(crate) fn describe(thrown: &Value<'_>, source: &str) -> Failure {
     let message = to_text(thrown.clone()).unwrap_or_default();
     // The engine throws null when it has no memory left for an error.
     if thrown.is_null() || message.starts_with("InternalError: out of memory") {
@@ -106,7 +106,7 @@ pub(super) fn describe(thrown: &Value<'_>, source: &str) -> Failure {
 }
 
 /// Returns an error's line and column within `source`. The engine counts bytes; people count characters.
-pub(super) fn position(thrown: &Value<'_>, source: &str) -> Option<(usize, usize)> {
+pub(crate) fn position(thrown: &Value<'_>, source: &str) -> Option<(usize, usize)> {
     let stack: String = thrown.as_object()?.get("stack").ok()?;
     let mut numbers = stack
         .split_once(FILE_NAME)?
@@ -126,7 +126,7 @@ pub(super) fn position(thrown: &Value<'_>, source: &str) -> Option<(usize, usize
 }
 
 /// Parses a payload, or returns `None` if it is not JSON.
-pub(super) fn parse<'js>(
+pub(crate) fn parse<'js>(
     ctx: &Ctx<'js>,
     kind: ScriptKind,
     payload: &[u8],
@@ -165,19 +165,19 @@ fn may_have_large_integer(json: &[u8]) -> bool {
 }
 
 /// Returns a payload as a string, with U+FFFD for bytes that are not UTF-8.
-pub(super) fn payload_text<'js>(ctx: &Ctx<'js>, payload: &[u8]) -> rquickjs::Result<Value<'js>> {
+pub(crate) fn payload_text<'js>(ctx: &Ctx<'js>, payload: &[u8]) -> rquickjs::Result<Value<'js>> {
     Ok(rquickjs::String::from_str(ctx.clone(), &String::from_utf8_lossy(payload))?.into_value())
 }
 
 /// Converts a value as a template string does.
-pub(super) fn to_text(value: Value<'_>) -> rquickjs::Result<String> {
+pub(crate) fn to_text(value: Value<'_>) -> rquickjs::Result<String> {
     Coerced::<rquickjs::String<'_>>::from_js(&value.ctx().clone(), value)?
         .0
         .to_string_lossy()
 }
 
 /// Returns an output with `value` as its JSON body.
-pub(super) fn json_output(value: Value<'_>) -> Result<Output, Stop> {
+pub(crate) fn json_output(value: Value<'_>) -> Result<Output, Stop> {
     let json = value.ctx().clone().json_stringify(value)?;
     let json = json.ok_or(Stop::Refused(
         "it gave undefined or a function instead of a payload",
@@ -186,7 +186,7 @@ pub(super) fn json_output(value: Value<'_>) -> Result<Output, Stop> {
 }
 
 /// Returns an output with the string `value` as its body.
-pub(super) fn text_output(value: Value<'_>, content_type: &str) -> Result<Output, Stop> {
+pub(crate) fn text_output(value: Value<'_>, content_type: &str) -> Result<Output, Stop> {
     Ok(Output {
         body: to_text(value)?.into(),
         content_type: content_type.into(),

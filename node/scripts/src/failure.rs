@@ -22,7 +22,7 @@ pub enum ScriptError {
 
 /// Carries a script's fault from the child to the node.
 #[derive(Clone, prost::Message)]
-pub(super) struct Failure {
+pub(crate) struct Failure {
     #[prost(string, tag = "1")]
     pub what: String,
     #[prost(string, tag = "2")]
@@ -33,29 +33,29 @@ pub(super) struct Failure {
 }
 
 impl Failure {
-    pub(super) fn new(what: impl Into<String>) -> Self {
+    pub(crate) fn new(what: impl Into<String>) -> Self {
         Self {
             what: what.into(),
             ..Self::default()
         }
     }
 
-    pub(super) fn limit(what: impl Into<String>) -> Self {
+    pub(crate) fn limit(what: impl Into<String>) -> Self {
         Self {
             is_limit: true,
             ..Self::new(what)
         }
     }
 
-    pub(super) fn out_of_time(budget: Duration) -> Self {
+    pub(crate) fn out_of_time(budget: Duration) -> Self {
         Self::limit(format!("it took longer than {} ms", budget.as_millis()))
     }
 
-    pub(super) fn out_of_memory() -> Self {
+    pub(crate) fn out_of_memory() -> Self {
         Self::limit("it used too much memory")
     }
 
-    pub(super) fn with_message(self, message: &str) -> Self {
+    pub(crate) fn with_message(self, message: &str) -> Self {
         Self {
             message: one_line(message),
             ..self

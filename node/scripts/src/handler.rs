@@ -12,7 +12,7 @@ use super::runtime::{
 use super::watchdog::within;
 
 /// Runs a program's top level, and checks that it defines `handler`.
-pub(super) fn check(source: &str) -> Result<(), Failure> {
+pub(crate) fn check(source: &str) -> Result<(), Failure> {
     new_context(0)?.with(|ctx| {
         within(cpu_time_max(0), || {
             attempt(&ctx, source, || load(&ctx, source).map(drop))
@@ -21,7 +21,7 @@ pub(super) fn check(source: &str) -> Result<(), Failure> {
 }
 
 /// Runs a program and calls its handler.
-pub(super) fn transform(source: &str, target: &Target, event: &ScriptEvent) -> Result<Output, Failure> {
+pub(crate) fn transform(source: &str, target: &Target, event: &ScriptEvent) -> Result<Output, Failure> {
     new_context(event.payload.len())?.with(|ctx| {
         let json = attempt(&ctx, source, || {
             parse(&ctx, ScriptKind::Transform, &event.payload)

@@ -3,6 +3,8 @@
 //! In the node, `dispatcher` sends batches to a `child`. In the child, `worker` runs them in an `engine` per tenant.
 //! Invariant: a script harms neither the node nor another tenant, and sees nothing that another event left behind.
 
+#![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test may fail loudly"))]
+
 mod child;
 mod confinement;
 mod dispatcher;

@@ -23,7 +23,7 @@ struct Timer {
 }
 
 /// Runs `work`, and fails if it used more than `budget`, even if the script caught the interruption.
-pub(super) fn within<T>(budget: Duration, work: impl FnOnce() -> Result<T, Failure>) -> Result<T, Failure> {
+pub(crate) fn within<T>(budget: Duration, work: impl FnOnce() -> Result<T, Failure>) -> Result<T, Failure> {
     let deadline = cpu_time() + budget;
     let outer = timer().replace(Timer { budget, deadline });
     let result = work();
@@ -36,12 +36,12 @@ pub(super) fn within<T>(budget: Duration, work: impl FnOnce() -> Result<T, Failu
 }
 
 /// Says whether the running script has used up its time.
-pub(super) fn is_expired() -> bool {
+pub(crate) fn is_expired() -> bool {
     timer().is_some_and(|timer| cpu_time() > timer.deadline)
 }
 
 /// Waits for a script that the engine cannot stop, reports it and ends the process.
-pub(super) fn watch(report: impl FnOnce(Failure)) -> ! {
+pub(crate) fn watch(report: impl FnOnce(Failure)) -> ! {
     loop {
         std::thread::park_timeout(INTERVAL);
         // Invariant: the lock is held until the exit, so the run cannot finish and leave the blame to the next.
@@ -56,7 +56,7 @@ pub(super) fn watch(report: impl FnOnce(Failure)) -> ! {
 }
 
 /// Returns the CPU time that this process had used at most [`PRECISION`] ago.
-pub(super) fn cpu_time() -> Duration {
+pub(crate) fn cpu_time() -> Duration {
     thread_local!(static LAST: Cell<Option<(Instant, Duration)>> = const { Cell::new(None) });
     let now = Instant::now();
     if let Some((read_at, used)) = LAST.get()
