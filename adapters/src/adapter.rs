@@ -114,6 +114,12 @@ pub struct EventReply {
 }
 
 impl Reply {
+    /// Returns the response's protocol and headers, as a test of the destination shows them.
+    pub fn shown_head(&self) -> (String, Vec<(String, String)>) {
+        let shown = self.head.as_ref().map(|head| (head.protocol(), head.headers()));
+        shown.unwrap_or_default()
+    }
+
     /// A request that failed without an answer.
     pub fn failed(fault: Fault, detail: &str) -> Self {
         Self {

@@ -26,6 +26,7 @@ pub mod payload;
 pub mod queues;
 pub mod registry;
 pub mod rules;
+pub mod send;
 pub mod settings;
 pub mod spec;
 #[cfg(feature = "storage")]

@@ -4,10 +4,14 @@
 
 pub mod access;
 pub mod client;
+pub mod convert;
+pub mod event_lines;
 pub mod failure;
 pub mod http;
 pub mod json;
 pub mod openapi;
+pub mod origin;
+pub mod private;
 pub mod reasons;
 
 pub use client::{Client, ClientError, ClientOptions, Lost, Patience, TlsProblem, Trust, Try, random_id};

@@ -25,7 +25,6 @@ pub mod tls;
 pub mod units;
 
 pub(crate) mod mask;
-pub(crate) mod stray;
 
 mod file;
 

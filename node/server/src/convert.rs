@@ -6,60 +6,29 @@ pub(crate) mod destination;
 pub(crate) mod health;
 
 use prost::Message;
-use prost_types::{Duration, Timestamp};
-use pushrail_adapters::adapter::Reply;
-use pushrail_adapters::http::shown::Head;
+use prost_types::Duration;
 use pushrail_adapters::payload;
+pub(crate) use pushrail_api::convert::{
+    answer, cause, failure, length, moment, moment_of, rfc3339, span, span_of,
+};
 use pushrail_api::v1;
 use pushrail_model::api_key::Role;
 use pushrail_model::delivery::{Delivery, DeliveryState, NEVER};
 use pushrail_model::event::Event;
 use pushrail_model::ids::{DeliveryId, TenantId};
-use pushrail_model::outcome::Cause;
 use pushrail_model::payload::Payload;
 use pushrail_model::quota::Quota;
 use pushrail_model::retention::Retention;
-use pushrail_model::time::{self, Span};
+use pushrail_model::time::Span;
 use pushrail_model::verdict::DeathReason;
 use xxhash_rust::xxh3::xxh3_128;
 
-pub(crate) use crate::convert::attempt::{attempt, failure};
+pub(crate) use crate::convert::attempt::attempt;
 
 /// Hashes a request without the fields that may differ in a repeat. Invariant: it contains no credential, because
 /// the hash is stored.
 pub(crate) fn content_hash(request: &impl Message) -> u128 {
     xxh3_128(&request.encode_to_vec())
-}
-
-/// Converts a time of the state.
-pub(crate) fn moment(moment: time::Timestamp) -> Option<Timestamp> {
-    Some(Timestamp {
-        seconds: i64::try_from(moment.0 / 1_000_000).unwrap_or(i64::MAX),
-        nanos: i32::try_from(moment.0 % 1_000_000).unwrap_or_default() * 1000,
-    })
-}
-
-/// Writes a time as RFC 3339, in UTC.
-pub(crate) fn rfc3339(at: time::Timestamp) -> String {
-    let micros = i64::try_from(at.0).unwrap_or(i64::MAX);
-    jiff::Timestamp::from_microsecond(micros).map_or_else(|_| at.0.to_string(), |at| at.to_string())
-}
-
-/// Converts a time in a request; times before 1970 become 1970.
-pub(crate) fn moment_of(moment: &Timestamp) -> time::Timestamp {
-    let seconds = u64::try_from(moment.seconds).unwrap_or_default();
-    let nanos = u64::try_from(moment.nanos).unwrap_or_default();
-    time::Timestamp(seconds.saturating_mul(1_000_000).saturating_add(nanos / 1000))
-}
-
-/// Converts a duration of the state.
-pub(crate) fn span(span: Span) -> Option<Duration> {
-    length(span.as_duration())
-}
-
-/// Converts a duration.
-pub(crate) fn length(length: std::time::Duration) -> Option<Duration> {
-    Duration::try_from(length).ok()
 }
 
 /// Converts an offset in microseconds; negative means behind.
@@ -68,13 +37,6 @@ pub(crate) fn ahead(micros: i64) -> Duration {
         seconds: micros / 1_000_000,
         nanos: i32::try_from(micros % 1_000_000 * 1000).unwrap_or_default(),
     }
-}
-
-/// Converts a duration in a request; `None` if it is negative.
-pub(crate) fn span_of(length: &Duration) -> Option<Span> {
-    std::time::Duration::try_from(*length)
-        .ok()
-        .map(Span::from_duration)
 }
 
 /// Converts a tenant's retention, with the defaults.
@@ -128,21 +90,6 @@ pub(crate) fn event(tenant: &TenantId, event: &Event, payload: bytes::Bytes) -> 
         deliver_at: event.new.details.deliver_at.and_then(moment),
         expires_at: event.new.details.expires_at.and_then(moment),
     }
-}
-
-/// Converts what a receiver answered to a test; `None`: nothing.
-pub(crate) fn answer(reply: &Reply) -> Option<v1::TestAnswer> {
-    let head = reply.head.as_ref();
-    let headers = head.map(Head::headers).unwrap_or_default().into_iter();
-    Some(v1::TestAnswer {
-        protocol: head.map(Head::protocol).unwrap_or_default(),
-        status: u32::from(reply.observed.status?),
-        headers: headers
-            .map(|(name, value)| v1::TestHeader { name, value })
-            .collect(),
-        excerpt: reply.observed.excerpt.clone(),
-        excerpt_cut: reply.observed.excerpt_cut,
-    })
 }
 
 /// Converts a delivery.
@@ -232,42 +179,5 @@ pub(crate) fn role_name(role: Role) -> &'static str {
         Role::Tenant => "tenant",
         Role::Publisher => "publisher",
         Role::Reader => "reader",
-    }
-}
-
-/// Converts a cause.
-pub(crate) fn cause(cause: Cause) -> v1::Cause {
-    match cause {
-        Cause::Duplicate => v1::Cause::Duplicate,
-        Cause::Network => v1::Cause::Network,
-        Cause::Timeout => v1::Cause::Timeout,
-        Cause::Throttle => v1::Cause::Throttle,
-        Cause::Server => v1::Cause::Server,
-        Cause::Auth => v1::Cause::Auth,
-        Cause::Missing => v1::Cause::Missing,
-        Cause::Rejected => v1::Cause::Rejected,
-        Cause::TooLarge => v1::Cause::TooLarge,
-        Cause::FailedWithBatch => v1::Cause::Bystander,
-        Cause::Expired => v1::Cause::Expired,
-        Cause::Script => v1::Cause::Script,
-        Cause::Unknown => v1::Cause::Unknown,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn moments_and_spans_come_back() {
-        let at = time::Timestamp(1_764_000_000_123_456);
-
-        assert_eq!(moment_of(&moment(at).unwrap()), at);
-        assert_eq!(span_of(&span(Span(1_500_000)).unwrap()), Some(Span(1_500_000)));
-        let negative = Duration {
-            seconds: -1,
-            nanos: 0,
-        };
-        assert_eq!(span_of(&negative), None);
     }
 }

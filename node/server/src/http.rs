@@ -25,7 +25,6 @@ mod batch;
 mod cloud_events;
 mod compress;
 pub(crate) mod grpc;
-pub(crate) mod guard;
 pub(crate) mod problem;
 mod publish;
 
@@ -70,7 +69,7 @@ async fn answer(State(operations): State<HttpApi>, request: Request) -> Response
 
 impl HttpApi {
     async fn respond(&self, request: Request) -> Result<Response, Problem> {
-        guard::check(request.headers(), request.uri(), self.is_local)?;
+        guard::check(request.headers(), request.uri(), self.is_local).map_err(Problem::foreign)?;
         let (mut parts, body) = request.into_parts();
         // The server leaves out the body.
         if parts.method == Method::HEAD {

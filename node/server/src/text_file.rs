@@ -1,103 +1,11 @@
-//! Reads text files in UTF-8 or UTF-16, with or without a byte-order mark: configuration, keys, secrets and
-//! batches. Payloads are never decoded.
+//! Reads the text files of a node, such as its configuration and keys, in UTF-8 or UTF-16.
 
 use std::io;
 use std::path::Path;
 
-const BYTE_ORDER_MARK: char = '\u{feff}';
-
-/// The bytes are neither UTF-8 nor marked as UTF-16.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("line {line} is not UTF-8 text: save the file as UTF-8")]
-pub(crate) struct NotText {
-    /// The first such line, counted from 1. Its content may be a secret, and is not repeated.
-    pub(crate) line: usize,
-}
+use pushrail_model::text::decode;
 
 /// Reads a file as text. Other bytes are an error of the kind `InvalidData`.
 pub(crate) fn read(path: &Path) -> io::Result<String> {
     decode(std::fs::read(path)?).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
-}
-
-/// Decodes a text and removes byte-order marks.
-pub(crate) fn decode(bytes: Vec<u8>) -> Result<String, NotText> {
-    let text = match bytes.as_slice() {
-        [0xff, 0xfe, units @ ..] => utf_16(units, u16::from_le_bytes)?,
-        [0xfe, 0xff, units @ ..] => utf_16(units, u16::from_be_bytes)?,
-        _ => String::from_utf8(bytes).map_err(|error| {
-            let valid = error.as_bytes().iter().take(error.utf8_error().valid_up_to());
-            NotText {
-                line: 1 + valid.filter(|byte| **byte == b'\n').count(),
-            }
-        })?,
-    };
-    // UTF-16 without a mark looks like UTF-8 with zero bytes.
-    if let Some((before, _)) = text.split_once('\0') {
-        return Err(not_text_after(before));
-    }
-    if !text.contains(BYTE_ORDER_MARK) {
-        return Ok(text);
-    }
-    // Concatenated files have a mark before each part.
-    let text = text.trim_start_matches(BYTE_ORDER_MARK);
-    Ok(text.replace(&format!("\n{BYTE_ORDER_MARK}"), "\n"))
-}
-
-fn utf_16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, NotText> {
-    let (pairs, rest) = bytes.as_chunks::<2>();
-    let mut text = String::with_capacity(pairs.len());
-    for letter in char::decode_utf16(pairs.iter().map(|pair| unit(*pair))) {
-        text.push(letter.map_err(|_| not_text_after(&text))?);
-    }
-    match rest {
-        [] => Ok(text),
-        _ => Err(not_text_after(&text)),
-    }
-}
-
-fn not_text_after(valid: &str) -> NotText {
-    NotText {
-        line: 1 + valid.matches('\n').count(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn utf_16(text: &str, bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
-        text.encode_utf16().flat_map(bytes).collect()
-    }
-
-    #[test]
-    fn a_text_is_the_same_however_it_was_saved() {
-        let text = "größe = 1\nb = \"→ 😀\"\n";
-        let marked = format!("\u{feff}{text}");
-
-        for saved in [
-            text.as_bytes().to_vec(),
-            marked.as_bytes().to_vec(),
-            text.replace('\n', "\n\u{feff}").into_bytes(),
-            utf_16(&marked, u16::to_le_bytes),
-            utf_16(&marked, u16::to_be_bytes),
-        ] {
-            assert_eq!(decode(saved).as_deref(), Ok(text));
-        }
-        assert_eq!(decode(b"\xef\xbb\xbf".to_vec()).as_deref(), Ok(""));
-    }
-
-    #[test]
-    fn other_bytes_are_refused_with_their_line() {
-        let mut odd = utf_16("\u{feff}a\nb", u16::to_le_bytes);
-        odd.pop();
-        for (bytes, line) in [
-            (b"a\n\xe9t\xe9".to_vec(), 2),
-            (utf_16("a\nb", u16::to_le_bytes), 1),
-            (odd, 2),
-            (vec![0xff, 0xfe, 0x00, 0xd8], 1),
-            (b"a\n\nb\0".to_vec(), 3),
-        ] {
-            assert_eq!(decode(bytes), Err(NotText { line }));
-        }
-    }
 }

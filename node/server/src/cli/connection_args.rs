@@ -4,11 +4,11 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use pushrail_api::v1::{Consistency, consistency};
+use pushrail_model::stray;
 
 use crate::cli::error::{CliError, Help};
 use crate::cli::free_text::FreeText;
 use crate::cli::{input, times};
-use crate::config::stray;
 
 /// The output format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]

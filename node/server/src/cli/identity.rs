@@ -5,13 +5,13 @@ use std::path::PathBuf;
 use age::x25519;
 use bytes::Bytes;
 use clap::Args;
+use pushrail_api::private::{self, EventKey};
 use pushrail_api::v1::{Attempt, Event, GetEventRequest};
 
 use crate::cli::change_args::linearizable;
 use crate::cli::error::CliError;
 use crate::cli::input;
 use crate::cli::session::{Session, Trying as _};
-use crate::private::{self, EventKey};
 
 /// The identities.
 #[derive(Debug, Args)]

@@ -5,8 +5,9 @@ use std::fs;
 use std::io::{self, Read as _};
 use std::path::Path;
 
+use pushrail_model::text;
+
 use crate::cli::error::CliError;
-use crate::text_file;
 
 /// Reads a file, or stdin for `-`, unchanged.
 pub(super) fn read(path: &Path) -> Result<Vec<u8>, CliError> {
@@ -24,7 +25,7 @@ pub(super) fn read(path: &Path) -> Result<Vec<u8>, CliError> {
 
 /// Reads a text, without byte-order marks.
 pub(super) fn read_text(path: &Path) -> Result<String, CliError> {
-    text_file::decode(read(path)?)
+    text::decode(read(path)?)
         .map_err(|error| CliError::usage(format!("read {}", path.display()), error.to_string()))
 }
 

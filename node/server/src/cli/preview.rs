@@ -1,18 +1,19 @@
 //! `pushrail routes test` and `pushrail destinations preview`: try a filter or a transform before it is saved.
 
-use std::path::{Path, PathBuf};
+use std::fs;
+use std::path::PathBuf;
 
 use clap::Args;
 use pushrail_api::json::of;
 use pushrail_api::v1::{
     PreviewTransformRequest, RecentEvents, SampleEvent, TestRouteRequest, TransformResult,
 };
+use pushrail_model::text;
 
 use crate::cli::connection_args::{TenantFlag, text};
 use crate::cli::error::CliError;
 use crate::cli::input;
 use crate::cli::session::{Output, Session, Trying as _};
-use crate::text_file;
 
 const NO_EVENT: &str = "no stored event to try: give one with --type and --data\n";
 
@@ -63,7 +64,8 @@ impl TransformFlags {
 }
 
 fn script_file(path: &str) -> Result<String, String> {
-    let source = text_file::read(Path::new(path)).map_err(|error| error.to_string())?;
+    let source = fs::read(path).map_err(|error| error.to_string())?;
+    let source = text::decode(source).map_err(|error| error.to_string())?;
     match source.trim().is_empty() {
         true => Err("the file is empty".to_owned()),
         false => Ok(source.trim_end().replace("\r\n", "\n")),

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use clap::builder::StringValueParser;
 use clap::{ArgGroup, Args};
+use pushrail_api::event_lines::{self, Defaults, Fault, fits};
 use pushrail_api::random_id;
 use pushrail_api::v1::{NewEvent, PublishRequest};
 
@@ -15,7 +16,6 @@ use crate::cli::publish::details::Details;
 use crate::cli::session::{Output, Session, Trying as _};
 use crate::cli::table::pairs;
 use crate::cli::{input, json as to_json};
-use crate::event_lines::{self, Defaults, Fault, fits};
 
 mod batch;
 mod content;

@@ -62,7 +62,7 @@ impl EgressConfig {
         };
         let bytes = std::fs::read(path).map_err(|error| refused(error.to_string()))?;
         // Between certificates there may be remarks in any encoding.
-        let pem = text_file::decode(bytes.clone()).map_or(bytes, String::into_bytes);
+        let pem = text::decode(bytes.clone()).map_or(bytes, String::into_bytes);
         let roots = CertificateDer::pem_slice_iter(&pem)
             .map(|one| one.map(|one| one.to_vec()))
             .collect::<Result<Vec<_>, _>>()

@@ -5,9 +5,11 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
 
+use pushrail_model::stray;
+
+use crate::config::mask;
 use crate::config::problem::{ConfigError, Problem};
 use crate::config::units::Rule;
-use crate::config::{mask, stray};
 
 /// The source of a value.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,12 +4,13 @@
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 
+use pushrail_model::stray;
+
 use crate::config::Config;
 use crate::config::file;
 use crate::config::keys::{Effective, Keys, Source};
 use crate::config::mask;
 use crate::config::problem::{ConfigError, Problem};
-use crate::config::stray;
 use crate::text_file;
 
 /// The flags of a node.

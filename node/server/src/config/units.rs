@@ -8,11 +8,12 @@ use ipnet::IpNet;
 use pushrail_adapters::net::guard::Guard;
 use pushrail_adapters::net::proxy::{PROXY_FORM, Proxy};
 use pushrail_model::ids::TenantId;
+use pushrail_model::stray;
 use pushrail_model::units::{parse_duration, parse_size, show_size};
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::LevelFilter;
 
-use crate::config::{mask, stray};
+use crate::config::mask;
 
 /// A parser with its description.
 pub struct Rule<T> {

@@ -3,12 +3,12 @@
 use askama::Template;
 use axum::http::StatusCode;
 use axum::response::{Html, IntoResponse, Redirect, Response};
+use pushrail_api::failure;
 use tonic::{Code, Status};
 
 use crate::console::params::address;
 use crate::console::view::words;
 use crate::console::visit::{Visit, base_of};
-use crate::http::problem;
 
 /// A tenant's places: the name, its page, and the other pages that belong to it.
 const PLACES: [(&str, &str, &[&str]); 6] = [
@@ -112,7 +112,7 @@ pub(super) fn respond(visit: &Visit, outcome: Outcome) -> Response {
             (
                 title.to_owned(),
                 ErrorPage { title, why }.to_string(),
-                problem::code(error.code()),
+                failure::http_status(error.code()),
             )
         }
     };

@@ -64,7 +64,7 @@ impl Params {
     /// A time, given in microseconds since 1970.
     pub(super) fn time(&self, name: &str) -> Result<Option<prost_types::Timestamp>, Status> {
         let micros = pushrail_model::time::Timestamp(self.number(name)?);
-        Ok(crate::convert::moment(micros).filter(|_| self.has(name)))
+        Ok(pushrail_api::convert::moment(micros).filter(|_| self.has(name)))
     }
 
     /// The field `cause`. An unknown one is refused, since it would otherwise select all.

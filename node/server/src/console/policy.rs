@@ -5,8 +5,7 @@ use axum::http::header::{
 };
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method};
-
-use crate::http::guard;
+use pushrail_api::origin;
 
 const SOURCES: &str = "default-src 'none'; script-src 'self'; style-src 'self'; font-src 'self'; img-src 'self'; \
                        connect-src 'self'; form-action 'self'; base-uri 'none'";
@@ -14,7 +13,7 @@ const SOURCES: &str = "default-src 'none'; script-src 'self'; style-src 'self'; 
 /// Refuses what the API refuses, and a form that does not show that it comes from one of our pages.
 pub(super) fn check(request: &Parts, is_local: bool) -> Result<(), &'static str> {
     let headers = &request.headers;
-    guard::check(headers, &request.uri, is_local)
+    origin::check(headers, &request.uri, is_local)
         .map_err(|_| "The console answers only its own pages, under its own address.")?;
     let is_own = headers.contains_key(ORIGIN)
         && headers

@@ -3,10 +3,9 @@
 use pushrail_api::v1;
 use pushrail_model::attempt::{AttemptRecord, Refusal as RefusedBatch};
 use pushrail_model::ids::{AttemptId, DeliveryId, EventId, EventSeq};
-use pushrail_model::outcome::{FailureClass, Outcome};
 use pushrail_model::verdict::Verdict;
 
-use crate::convert::{cause, death, moment, payload, span};
+use crate::convert::{death, failure, moment, payload, span};
 
 /// What sealing adds to an excerpt: the header, and the error in words.
 const SEAL_BYTES: usize = 2560;
@@ -105,23 +104,6 @@ fn sibling(id: DeliveryId, seq: EventSeq, place: u16) -> DeliveryId {
         event: EventId { seq, ..id.event },
         place,
     }
-}
-
-/// Converts a failure; `None` if the event was delivered.
-pub(crate) fn failure(outcome: &Outcome) -> Option<v1::Failure> {
-    let Outcome::Failed(failure) = outcome else {
-        return None;
-    };
-    let class = match failure.class {
-        FailureClass::Transient => v1::FailureClass::Transient,
-        FailureClass::Permanent => v1::FailureClass::Permanent,
-    };
-    Some(v1::Failure {
-        class: i32::from(class),
-        cause: i32::from(cause(failure.cause)),
-        why: failure.why.clone(),
-        disables_destination: failure.disables,
-    })
 }
 
 fn verdict(verdict: Verdict) -> v1::Verdict {

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use metrics::{counter, histogram};
 use pushrail_adapters::adapter::{Adapter, Dispatch, Fault, Reply};
+use pushrail_adapters::send::{GRACE, send};
 use pushrail_adapters::settings::Invalid;
 use pushrail_adapters::webhooks::overrides::Overrides;
 use pushrail_adapters::{registry, rules};
@@ -33,7 +34,6 @@ use crate::delivery::sealing::Sealing;
 use crate::delivery::verdict::{self, VerdictInput};
 use crate::keyring::Keyring;
 use crate::metrics::{ATTEMPT_DURATION_SECONDS, ATTEMPTS_TOTAL, PUBLISH_TO_RECEIVER_SECONDS};
-use crate::send::{GRACE, send};
 
 const WINDOW_OVER: &str = "its retry window was over, and its destination had failed all the time";
 

@@ -3,12 +3,12 @@
 use bytes::Bytes;
 use pushrail_adapters::payload;
 use pushrail_adapters::payload::compress;
+use pushrail_api::private::{self, EventKey, SEALED};
 use pushrail_machine::query::due::DueDelivery;
 use pushrail_model::outcome::Observed;
 use pushrail_model::payload::Payload;
 
 use crate::keyring::{Keyring, Locked};
-use crate::private::{self, EventKey, SEALED};
 
 /// How the data of one event are kept.
 #[derive(Clone, Copy)]

@@ -6,13 +6,13 @@ use axum::http::request::Parts;
 use axum::response::{IntoResponse as _, Response};
 use bytes::Bytes;
 use prost::Message as _;
+use pushrail_api::event_lines::outcome::{Refusal, as_json};
+use pushrail_api::event_lines::{self, Defaults, Fault, Numbered};
 use pushrail_api::failure;
 use pushrail_api::json;
 use pushrail_api::v1::{PublishBatchRequest, PublishBatchResponse, PublishResult, publish_result};
 use tonic::Status;
 
-use crate::event_lines::outcome::{Refusal, as_json};
-use crate::event_lines::{self, Defaults, Fault, Numbered};
 use crate::http::problem::Problem;
 use crate::http::{HttpApi, IDEMPOTENCY_KEY, text_of};
 

@@ -3,9 +3,10 @@
 use axum::http::header::{CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
+use pushrail_api::failure;
 use pushrail_api::json::read::Unreadable;
 use serde::Serialize;
-use tonic::{Code, Status};
+use tonic::Status;
 use tonic_types::StatusExt as _;
 
 /// An error.
@@ -62,7 +63,7 @@ impl Problem {
             description: violation.description.clone(),
         });
         let wait = details.retry_info().and_then(|retry| retry.retry_delay);
-        let mut problem = Self::new(code(status.code()), &reason, status.message());
+        let mut problem = Self::new(failure::http_status(status.code()), &reason, status.message());
         problem.0.violations = violations.collect();
         problem.0.accepted = info.and_then(|info| info.metadata.get("accepted").cloned());
         // Whole seconds, and no earlier than was said.
@@ -122,22 +123,6 @@ impl Problem {
     /// A web page of somebody else asks.
     pub(super) fn foreign(detail: &str) -> Self {
         Self::new(StatusCode::FORBIDDEN, "FOREIGN_ORIGIN", detail)
-    }
-}
-
-pub(crate) fn code(code: Code) -> StatusCode {
-    match code {
-        Code::Ok => StatusCode::OK,
-        Code::InvalidArgument | Code::FailedPrecondition | Code::OutOfRange => StatusCode::BAD_REQUEST,
-        Code::Unauthenticated => StatusCode::UNAUTHORIZED,
-        Code::PermissionDenied => StatusCode::FORBIDDEN,
-        Code::NotFound => StatusCode::NOT_FOUND,
-        Code::AlreadyExists | Code::Aborted => StatusCode::CONFLICT,
-        Code::ResourceExhausted => StatusCode::TOO_MANY_REQUESTS,
-        Code::Unimplemented => StatusCode::NOT_IMPLEMENTED,
-        Code::Unavailable => StatusCode::SERVICE_UNAVAILABLE,
-        Code::DeadlineExceeded | Code::Cancelled => StatusCode::GATEWAY_TIMEOUT,
-        Code::Unknown | Code::Internal | Code::DataLoss => StatusCode::INTERNAL_SERVER_ERROR,
     }
 }
 

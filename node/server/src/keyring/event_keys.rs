@@ -1,11 +1,11 @@
 //! Seals the keys of private events, each for its tenant.
 
 use bytes::Bytes;
+use pushrail_api::private::EventKey;
 use pushrail_model::ids::TenantNo;
 use pushrail_model::shard::Partition;
 
 use super::{Keyring, Locked};
-use crate::private::EventKey;
 
 impl Keyring {
     /// Seals an event's key. Invariant: unlike a credential it is never stored in plain.

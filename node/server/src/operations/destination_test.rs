@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use pushrail_adapters::adapter::{Dispatch, Reply};
 use pushrail_adapters::http::shown::ShownRequest;
+use pushrail_adapters::send::{GRACE, send};
 use pushrail_adapters::spec::Family;
 use pushrail_adapters::{registry, rules};
 use pushrail_machine::command::{Command, Rewrap, RewrapCredentials};
@@ -29,7 +30,6 @@ use tracing::debug;
 
 use crate::operations::Operations;
 use crate::operations::error::{ApiError, ObjectType};
-use crate::send::{GRACE, send};
 
 /// Largest number of concurrent tests on one node: each holds a connection until the receiver answers.
 const TRIALS_MAX: usize = 16;

@@ -1,5 +1,6 @@
 //! What the API does about private payloads: checks recipients, seals new events, and takes the key for a replay.
 
+use pushrail_api::private::{self, EventKey};
 use pushrail_machine::query::event;
 use pushrail_machine::store::Read;
 use pushrail_model::ids::{EventId, TenantId, TenantNo};
@@ -11,7 +12,6 @@ use pushrail_raft::state::view::Freshness;
 use crate::keyring::Keyring;
 use crate::operations::Operations;
 use crate::operations::error::ApiError;
-use crate::private::{self, EventKey};
 
 impl Operations {
     /// Checks a tenant's recipients.

@@ -1,6 +1,7 @@
 //! `pushrail attempts export`.
 
 use clap::Args;
+use pushrail_api::private::SEALED;
 use pushrail_api::v1::{Attempt, ListAttemptsRequest};
 
 use crate::cli::attempts::{Which, reason};
@@ -10,7 +11,6 @@ use crate::cli::export::{self, Exported, Page};
 use crate::cli::format;
 use crate::cli::json;
 use crate::cli::session::Session;
-use crate::private::SEALED;
 
 /// Which attempts, and where to. Times are those at which attempts were recorded: what ended before is complete.
 #[derive(Debug, Args)]

@@ -1,11 +1,11 @@
 //! Prints one attempt of an explanation: what was sent, what came back, and what followed.
 
+use pushrail_api::private;
 use pushrail_api::v1::{Attempt, Refusal, verdict};
 use pushrail_model::ids::DeliveryId;
 
 use crate::cli::times::{self, Times};
 use crate::cli::{attempts, format, identity};
-use crate::private;
 
 /// Characters of a response shown with an attempt.
 const EXCERPT_LETTERS_MAX: usize = 160;

@@ -6,8 +6,10 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use pushrail_adapters::adapter::{Dispatch, Fault, Link, Reply};
 use pushrail_adapters::auth::sign::standard_webhooks::Secret;
 use pushrail_adapters::net::{Net, NetConfig};
+use pushrail_adapters::send::{GRACE, send};
 use pushrail_adapters::settings::Invalid;
 use pushrail_adapters::{registry, rules};
+use pushrail_api::convert;
 use pushrail_api::v1::{Event, TestDestinationResponse};
 use pushrail_model::destination::DestinationSpec;
 use pushrail_model::event::Details;
@@ -19,8 +21,6 @@ use serde_json::json;
 
 use crate::cli::error::CliError;
 use crate::cli::input;
-use crate::convert;
-use crate::send::{GRACE, send};
 
 const KIND: &str = "webhook";
 /// What may be dialled beside public addresses: the program is the caller's own.
@@ -91,7 +91,7 @@ impl Forwarder {
         });
         TestDestinationResponse {
             event: event.event.clone(),
-            answer: convert::answer(&reply),
+            answer: convert::answer(&reply.observed, reply.shown_head()),
             failure: convert::failure(&outcome),
             took: convert::length(began.elapsed()),
             detail: reply.observed.detail,

@@ -3,6 +3,8 @@
 use std::io::IsTerminal as _;
 
 use indicatif::{ProgressBar, ProgressStyle};
+use pushrail_api::event_lines::outcome::as_json;
+use pushrail_api::event_lines::{Batch, Numbered};
 use pushrail_api::failure;
 use pushrail_api::v1::{PublishBatchRequest, PublishResult, Receipt, publish_result};
 use tonic::Status;
@@ -13,8 +15,6 @@ use crate::cli::connection_args::Format;
 use crate::cli::error::CliError;
 use crate::cli::session::Session;
 use crate::cli::{format, json as to_json};
-use crate::event_lines::outcome::as_json;
-use crate::event_lines::{Batch, Numbered};
 
 /// Events and bytes of one call, below a node's limits.
 const BATCH_EVENTS_MAX: usize = 500;

@@ -1,12 +1,12 @@
 //! Collects the results of a batch and reports each error once, with the lines or events that it concerns.
 
+use pushrail_api::event_lines::outcome::Refusal;
 use pushrail_api::{Accepted, ClientError, failure};
 use tonic::Status;
 
 use crate::cli::error::{CliError, Exit, Help};
 use crate::cli::format;
 use crate::cli::pending::repeat;
-use crate::event_lines::outcome::Refusal;
 
 /// Largest number of printed errors; the JSON output has all.
 const ERRORS_SHOWN_MAX: usize = 10;

@@ -3,6 +3,7 @@
 use askama::Template;
 use askama::filters::HtmlSafe;
 use axum::http::StatusCode;
+use pushrail_api::failure;
 use pushrail_api::{Accepted, failure, random_id};
 use tonic::Status;
 
@@ -10,7 +11,6 @@ use crate::console::frame::{Outcome, Reply};
 use crate::console::params::Params;
 use crate::console::view::table::Table;
 use crate::console::view::words;
-use crate::http::problem;
 
 /// A form that is sent to its own address.
 #[derive(Default, Template)]
@@ -114,7 +114,7 @@ impl Form {
             }
             Some(refusal) => words::sentence(refusal.message()),
         };
-        let status = refusal.map_or(StatusCode::OK, |refusal| problem::code(refusal.code()));
+        let status = refusal.map_or(StatusCode::OK, |refusal| failure::http_status(refusal.code()));
         Ok(Reply::Page {
             html: self.to_string(),
             title: self.title,

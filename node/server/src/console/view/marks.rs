@@ -3,10 +3,10 @@
 use askama::Template;
 use askama::filters::HtmlSafe;
 use prost_types::Timestamp;
+use pushrail_api::convert;
 use pushrail_api::v1::{Attempt, Destination, DestinationState, HealthStatus, verdict};
 
 use crate::console::view::words;
-use crate::convert;
 
 /// Stops of a track: those of the default policy.
 const STOPS_MAX: u32 = 11;

@@ -1,14 +1,12 @@
 //! Any web page can make a browser send requests to this machine: those of foreign pages are refused. Pure.
 
-use axum::http::header::{HOST, ORIGIN};
-use axum::http::{HeaderMap, Uri};
+use hyper::header::{HOST, ORIGIN};
+use hyper::{HeaderMap, Uri};
 use url::{Host, Url};
-
-use crate::http::problem::Problem;
 
 /// Refuses a request of a page of another origin, and on a port of this machine alone one for another host: its name was
 /// made to point here.
-pub(crate) fn check(headers: &HeaderMap, uri: &Uri, is_local: bool) -> Result<(), Problem> {
+pub fn check(headers: &HeaderMap, uri: &Uri, is_local: bool) -> Result<(), &'static str> {
     let text = |name| headers.get(name).and_then(|value| value.to_str().ok());
     let host = uri.authority().map(|authority| authority.as_str()).or(text(HOST));
     let host = host.unwrap_or_default();
@@ -19,16 +17,14 @@ pub(crate) fn check(headers: &HeaderMap, uri: &Uri, is_local: bool) -> Result<()
             .filter_map(|scheme| Url::parse(&format!("{scheme}://{host}")).ok());
         let same = origin.is_some_and(|origin| own.into_iter().any(|own| own.origin() == origin.origin()));
         if !same {
-            return Err(Problem::foreign(
-                "requests of web pages of other origins are refused",
-            ));
+            return Err("requests of web pages of other origins are refused");
         }
     }
     if is_local && !host.is_empty() && !is_this_machine(host) {
-        return Err(Problem::foreign(
+        return Err(
             "this node listens on its machine alone, and answers to localhost and to addresses, not to other names: \
              otherwise web pages could reach it",
-        ));
+        );
     }
     Ok(())
 }

@@ -5,56 +5,56 @@ use std::collections::BTreeMap;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use pushrail_api::v1::NewEvent;
 use pushrail_model::limits;
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
 use crate::event_lines::objects::{Object, objects, without_place};
+use crate::v1::NewEvent;
 
 mod objects;
-pub(crate) mod outcome;
+pub mod outcome;
 
 /// The events of a file.
 #[derive(Debug)]
-pub(crate) struct Batch {
+pub struct Batch {
     /// What the numbers count: "line", or "event" if a line has several.
-    pub(crate) unit: &'static str,
+    pub unit: &'static str,
     /// The events in order.
-    pub(crate) events: Vec<Numbered>,
+    pub events: Vec<Numbered>,
 }
 
 /// An event and its position in the file.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Numbered {
+pub struct Numbered {
     /// Its first line, from 1, including blank lines.
-    pub(crate) line: usize,
+    pub line: usize,
     /// Its number in the batch's unit, from 1.
-    pub(crate) number: usize,
+    pub number: usize,
     /// The event.
-    pub(crate) event: NewEvent,
+    pub event: NewEvent,
 }
 
 /// The values of keys that an event leaves out.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Defaults<'a> {
+pub struct Defaults<'a> {
     /// The tenant.
-    pub(crate) tenant: Option<&'a str>,
+    pub tenant: Option<&'a str>,
     /// The content type of the payload.
-    pub(crate) content_type: &'a str,
+    pub content_type: &'a str,
     /// The idempotency key, which the event's number follows: `KEY.17`.
-    pub(crate) key: Option<&'a str>,
+    pub key: Option<&'a str>,
 }
 
 /// What cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Fault {
+pub struct Fault {
     /// The event, such as "line 3"; `None` for the whole.
-    pub(crate) place: Option<String>,
+    pub place: Option<String>,
     /// What is wrong.
-    pub(crate) wrong: String,
+    pub wrong: String,
     /// Whether these are no JSON objects at all, rather than an event with a wrong key.
-    pub(crate) is_form: bool,
+    pub is_form: bool,
 }
 
 /// The keys of one event with their raw JSON.
@@ -93,7 +93,7 @@ fn present<'de, D: Deserializer<'de>>(json: D) -> Result<Option<&'de RawValue>, 
 }
 
 /// Parses the whole file before anything is sent, so that an invalid line stops everything.
-pub(crate) fn read(text: &str, defaults: Defaults<'_>) -> Result<Batch, Fault> {
+pub fn read(text: &str, defaults: Defaults<'_>) -> Result<Batch, Fault> {
     let objects = objects(text).map_err(|fault| Fault {
         place: Some(format!("line {}", fault.line)),
         wrong: fault.wrong,
@@ -134,7 +134,7 @@ pub(crate) fn read(text: &str, defaults: Defaults<'_>) -> Result<Batch, Fault> {
 }
 
 /// Refuses a payload that is too large for every node before anything is sent.
-pub(crate) fn fits(payload_bytes: usize) -> Result<(), String> {
+pub fn fits(payload_bytes: usize) -> Result<(), String> {
     let (most, usual) = (limits::PAYLOAD_BYTES_HARD_MAX, limits::PAYLOAD_BYTES_DEFAULT);
     if payload_bytes <= most {
         return Ok(());

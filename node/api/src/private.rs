@@ -16,17 +16,17 @@ use pushrail_model::limits;
 use pushrail_model::payload::{Encoding, Payload};
 
 /// What stands in place of an error that is sealed.
-pub(crate) const SEALED: &str = "sealed";
+pub const SEALED: &str = "sealed";
 /// The stanza that wraps a file's key by its event's key. Other implementations pass it by.
 const STANZA: &str = "pushrail-event";
 const SALT_BYTES: usize = 16;
 
 /// The key to one event.
 #[derive(Clone, Copy)]
-pub(crate) struct EventKey(pub(crate) [u8; FILE_KEY_BYTES]);
+pub struct EventKey(pub [u8; FILE_KEY_BYTES]);
 
 /// Checks recipients, and returns each once, as age writes them. An error repeats no secret key.
-pub(crate) fn recipients(given: &[String]) -> Result<Vec<String>, String> {
+pub fn recipients(given: &[String]) -> Result<Vec<String>, String> {
     if given.len() > limits::RECIPIENTS_MAX {
         return Err(format!("{}; at most {}", given.len(), limits::RECIPIENTS_MAX));
     }
@@ -56,14 +56,14 @@ pub(crate) fn recipients(given: &[String]) -> Result<Vec<String>, String> {
 }
 
 /// Seals an event's payload, and returns its key; `None` if a recipient is invalid.
-pub(crate) fn seal_payload(recipients: &[String], plain: &[u8]) -> Option<(Payload, EventKey)> {
+pub fn seal_payload(recipients: &[String], plain: &[u8]) -> Option<(Payload, EventKey)> {
     let taken = TakeKey::default();
     let sealed = seal(recipients, &taken, plain)?;
     Some((sealed, taken.key.get()?))
 }
 
 /// Opens an age file; `None` if it is not sealed for this identity, or is damaged.
-pub(crate) fn open(sealed: &[u8], identity: &dyn Identity) -> Option<Bytes> {
+pub fn open(sealed: &[u8], identity: &dyn Identity) -> Option<Bytes> {
     let mut reader = Decryptor::new_buffered(sealed)
         .ok()?
         .decrypt(std::iter::once(identity))
@@ -75,7 +75,7 @@ pub(crate) fn open(sealed: &[u8], identity: &dyn Identity) -> Option<Bytes> {
 
 impl EventKey {
     /// Unwraps the key of a sealed payload.
-    pub(crate) fn of(payload: &[u8], identity: &dyn Identity) -> Option<Self> {
+    pub fn of(payload: &[u8], identity: &dyn Identity) -> Option<Self> {
         let taken = TakeKey {
             identity: Some(identity),
             ..TakeKey::default()
@@ -84,7 +84,7 @@ impl EventKey {
     }
 
     /// Seals something that belongs to this event.
-    pub(crate) fn seal(&self, recipients: &[String], plain: &[u8]) -> Option<Payload> {
+    pub fn seal(&self, recipients: &[String], plain: &[u8]) -> Option<Payload> {
         seal(recipients, self, plain)
     }
 

@@ -9,7 +9,7 @@ const TEMPLATE: &str = "a template's placeholder is left in it: put the value th
 const ADDRESS: &str = "a path is meant: leave out file://";
 
 /// Returns what is suspicious about a path, name, address or number.
-pub(crate) fn reason(text: &str) -> Option<&'static str> {
+pub fn reason(text: &str) -> Option<&'static str> {
     let trimmed = text.trim_matches(is_blank);
     let variable = text.starts_with('$') || text.contains("${") || text.contains("$(");
     if trimmed.starts_with(is_quote) || trimmed.ends_with(is_quote) {
@@ -30,7 +30,7 @@ pub(crate) fn reason(text: &str) -> Option<&'static str> {
 }
 
 /// The same for free text, which may begin or end with a quote of its own.
-pub(crate) fn enclosed(text: &str) -> Option<&'static str> {
+pub fn enclosed(text: &str) -> Option<&'static str> {
     let inner = text.trim_matches(is_blank).strip_prefix(is_quote);
     inner.filter(|inner| inner.ends_with(is_quote)).map(|_| QUOTED)
 }

@@ -1,25 +1,25 @@
 //! What became of the events of a batch, as one JSON object for each.
 
-use pushrail_api::failure::{self, Accepted};
 use serde_json::{Value, json};
 use tonic::Status;
 
 use crate::event_lines::Numbered;
+use crate::failure::{self, Accepted};
 
 /// The error of one event, without its position.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Refusal {
+pub struct Refusal {
     /// What is wrong.
-    pub(crate) wrong: String,
+    pub wrong: String,
     /// The API's reason.
-    pub(crate) reason: Option<String>,
+    pub reason: Option<String>,
     /// Whether it may have been accepted.
-    pub(crate) accepted: Option<Accepted>,
+    pub accepted: Option<Accepted>,
 }
 
 impl Refusal {
     /// Converts the error of an event at this position of its call.
-    pub(crate) fn of(status: &Status, at: usize) -> Self {
+    pub fn of(status: &Status, at: usize) -> Self {
         let path = format!("events[{at}].");
         let mut wrong = status.message().replace(&path, "");
         let violations = failure::violations(status);
@@ -39,7 +39,7 @@ impl Refusal {
 }
 
 /// Converts a result to JSON: the receipt or the error, with the event's line, its position and its idempotency key.
-pub(crate) fn as_json(numbered: &Numbered, index: usize, result: Result<Value, &Refusal>) -> Value {
+pub fn as_json(numbered: &Numbered, index: usize, result: Result<Value, &Refusal>) -> Value {
     let mut value = result.unwrap_or_else(|why| {
         json!({
             "error": why.wrong,

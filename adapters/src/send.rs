@@ -5,14 +5,15 @@ use std::panic::AssertUnwindSafe;
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use pushrail_adapters::adapter::{Dispatch, Fault, Link, Reply};
 use tracing::error;
 
+use crate::adapter::{Dispatch, Fault, Link, Reply};
+
 /// Time beyond the adapter's own limits before a request is cancelled; an adapter that needs it has a defect.
-pub(crate) const GRACE: Duration = Duration::from_secs(1);
+pub const GRACE: Duration = Duration::from_secs(1);
 
 /// Sends these events in one request. A panic of the adapter affects only this request.
-pub(crate) async fn send(link: &dyn Link, batch: &[Dispatch<'_>], within: Duration) -> Reply {
+pub async fn send(link: &dyn Link, batch: &[Dispatch<'_>], within: Duration) -> Reply {
     let event = batch
         .first()
         .map(|first| first.event_id.as_str())
@@ -35,9 +36,9 @@ pub(crate) async fn send(link: &dyn Link, batch: &[Dispatch<'_>], within: Durati
 mod tests {
     use std::future::pending;
 
+    use crate::{registry, rules};
     use async_trait::async_trait;
     use bytes::Bytes;
-    use pushrail_adapters::{registry, rules};
     use pushrail_model::ids::{AttemptNumber, DeliveryId, EventId, EventSeq};
     use pushrail_model::outcome::{Cause, FailureClass, Outcome};
     use pushrail_model::shard::Partition;
