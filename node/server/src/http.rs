@@ -119,7 +119,7 @@ impl HttpApi {
 
     /// The encoded answer of a method.
     async fn ask(&self, grpc_path: &str, message: Bytes, from: &Parts) -> Result<Bytes, Problem> {
-        let answer = grpc::call(self.services.clone(), grpc_path, message, from).await;
+        let answer = grpc::call(self.services.clone(), grpc_path, message, None, from).await;
         answer.map_err(|status| Problem::of(&status))
     }
 }

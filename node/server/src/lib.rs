@@ -5,6 +5,7 @@
 
 pub mod cli;
 pub mod config;
+mod console_backend;
 pub mod grpc;
 mod http;
 pub mod keyring;
@@ -21,7 +22,6 @@ mod text_file;
 mod auth;
 mod backup;
 mod certificates;
-mod console;
 mod convert;
 mod delivery;
 mod housekeeping;

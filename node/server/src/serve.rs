@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use metrics_exporter_prometheus::PrometheusHandle;
 use pushrail_adapters::net::{Names, Net, NetConfig, NetError};
+use pushrail_console::{self, Console};
 use pushrail_raft::config::{LogLimits, OpenFilter, PeerFilter, ReplicaConfig, ScrubPolicy, Timings};
 use pushrail_raft::error::{Cause, Failure, StartError};
 use pushrail_raft::replica::Replica;
@@ -26,7 +27,7 @@ use crate::certificates::{CertificateError, Certificates};
 use crate::config::Config;
 use crate::config::egress::EgressError;
 use crate::config::load::{self, Flags};
-use crate::console::{self, Console};
+use crate::console_backend::ConsoleBackend;
 use crate::delivery::Delivery;
 use crate::delivery::link_cache::LinkCache;
 use crate::http;
@@ -193,16 +194,19 @@ pub async fn start(config: Config, environment: Environment) -> Result<Running, 
     );
     let (routes, services) = grpc::router(&operations, guard.clone()).await;
     let http_tls = certificates.http_port(config.node_id);
+    let in_process = routes.clone().into_axum_router();
     let console = Console {
-        services: routes.clone().into_axum_router(),
-        guard: guard.clone(),
+        backend: Arc::new(ConsoleBackend {
+            services: in_process.clone(),
+            guard: guard.clone(),
+        }),
         // Whoever has a key may use any name.
         is_local: http_listener.1.ip().is_loopback() && !guard.is_on(),
         has_tls: http_tls.is_some(),
         receiver_page: environment.receiver_page,
     };
     // Both ports have the same services.
-    let http_api = http::router(console.services.clone(), console.is_local);
+    let http_api = http::router(in_process, console.is_local);
     let recording = supervisor.task("the record of refused calls", guard.clone().record());
     background.push(tokio::spawn(recording));
     let api_listener = serve_api(
@@ -219,7 +223,7 @@ pub async fn start(config: Config, environment: Environment) -> Result<Running, 
         guard: guard.clone(),
     };
     let http_routes = probes::router(health)
-        .merge(console::router(console))
+        .merge(pushrail_console::router(console))
         .merge(http_api);
     let http_listener = serve_http(http_listener, http_tls, http_routes, &supervisor);
     let certificates = supervisor.task(

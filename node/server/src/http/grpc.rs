@@ -23,6 +23,7 @@ pub(crate) async fn call(
     mut services: Router,
     path: &str,
     message: Bytes,
+    session: Option<SessionToken>,
     from: &Parts,
 ) -> Result<Bytes, Status> {
     let mut framed = BytesMut::with_capacity(HEAD_BYTES + message.len());
@@ -46,8 +47,8 @@ pub(crate) async fn call(
         local_addr: None,
         remote_addr: caller(from),
     });
-    if let Some(session) = from.extensions.get::<SessionToken>() {
-        request.extensions_mut().insert(session.clone());
+    if let Some(session) = session {
+        request.extensions_mut().insert(session);
     }
     let response = services.call(request).await;
     let (head, body) = match response {

@@ -1,0 +1,45 @@
+//! What the console needs from a node: sessions, and calls of the public API on behalf of a session.
+
+use async_trait::async_trait;
+use axum::http::request::Parts;
+use bytes::Bytes;
+use tonic::Status;
+
+/// A visitor's valid session.
+pub struct Session {
+    /// The signed token, which the browser stores in a cookie.
+    pub token: String,
+    /// Whether the session began with a portal link instead of an API key.
+    pub is_portal: bool,
+    /// The only tenant that the visitor may see. `None` means all tenants.
+    pub tenant: Option<String>,
+    /// Whether the visitor may make changes.
+    pub writes: bool,
+    /// The origins whose pages may embed the console.
+    pub origins: Vec<String>,
+}
+
+/// The node behind the console. `from` is the browser's request, whose address the node records.
+#[async_trait]
+pub trait Backend: Send + Sync {
+    /// Whether callers need an API key.
+    fn requires_key(&self) -> bool;
+
+    /// Exchanges an API key for a session token.
+    fn sign_in(&self, key: &str, from: &Parts) -> Result<String, Status>;
+
+    /// Exchanges a portal link's token for a session. Returns `None` if the link is invalid or has expired.
+    fn open_link(&self, link: &str, from: &Parts) -> Result<Option<Session>, Status>;
+
+    /// Checks a session token. Returns `None` if it is invalid or has expired.
+    fn session(&self, token: &str) -> Result<Option<Session>, Status>;
+
+    /// Calls the gRPC method at `path` with the session's permissions, and returns the encoded response.
+    async fn call(
+        &self,
+        path: &str,
+        request: Bytes,
+        session: Option<&Session>,
+        from: &Parts,
+    ) -> Result<Bytes, Status>;
+}

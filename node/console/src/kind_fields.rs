@@ -1,0 +1,173 @@
+//! Draws form fields from a kind's typed fields, and converts between their values and the API's JSON. Pure.
+
+use pushrail_api::v1::{FieldType, KindField, Presence};
+use serde_json::{Map, Value};
+use tonic::Status;
+
+use crate::params::{Params, invalid};
+use crate::view::form::{Control, Field};
+use crate::view::words;
+
+/// A JSON object.
+pub(super) type Object = Map<String, Value>;
+
+/// Reads settings or a credential as the API shows them.
+pub(super) fn object(json: &str) -> Object {
+    serde_json::from_str(json).unwrap_or_default()
+}
+
+/// A value as people type it.
+pub(super) fn text(value: &Value) -> String {
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}
+
+/// The form's fields, named by their paths: `settings.batch.events`.
+pub(super) fn draw(prefix: &str, fields: &[KindField]) -> Vec<Field> {
+    let mut drawn = Vec::new();
+    for field in fields {
+        let path = format!("{prefix}.{}", field.name);
+        let control = match field.r#type() {
+            FieldType::Group => {
+                drawn.extend(draw(&path, &field.fields));
+                continue;
+            }
+            // A single line would drop the line breaks of a key or a certificate.
+            _ if field.example.contains("-----") || field.form.contains("PEM") => Control::Lines,
+            FieldType::Map => Control::Lines,
+            FieldType::Secret => Control::Secret,
+            FieldType::Number => Control::Number,
+            FieldType::Choice => Control::Choice(field.choices.clone()),
+            FieldType::Flag => Control::Choice(vec!["true".to_owned(), "false".to_owned()]),
+            FieldType::Text
+            | FieldType::Url
+            | FieldType::Server
+            | FieldType::Duration
+            | FieldType::Size
+            | FieldType::Unspecified => Control::Line,
+        };
+        let mut one = Field::new(&path, &label(&path), control)
+            .hint(&hint(field))
+            .placeholder(&field.default_value);
+        one.is_required = field.presence() == Presence::Required;
+        drawn.push(one);
+    }
+    drawn
+}
+
+/// "Token URL" for `settings.token_url`.
+fn label(path: &str) -> String {
+    let parts = path.split(['.', '_']).skip(1).map(|word| match word {
+        "url" | "uri" | "id" | "ca" | "api" | "tls" | "sasl" => word.to_uppercase(),
+        word => word.to_owned(),
+    });
+    words::capital(&parts.collect::<Vec<_>>().join(" "))
+}
+
+fn hint(field: &KindField) -> String {
+    let has_example = !field.example.is_empty()
+        && !matches!(
+            field.r#type(),
+            FieldType::Choice | FieldType::Flag | FieldType::Secret
+        );
+    match (field.presence(), has_example) {
+        (Presence::Made, _) => format!("Leave it empty, and Pushrail makes one. {}", field.description),
+        (_, true) => format!("{} Example: `{}`", field.description, field.example),
+        (_, false) => field.description.clone(),
+    }
+}
+
+/// Reads the fields that were filled in.
+pub(super) fn read(prefix: &str, fields: &[KindField], form: &Params) -> Result<Object, Status> {
+    let mut object = Object::new();
+    for field in fields {
+        let path = format!("{prefix}.{}", field.name);
+        let value = match (field.r#type(), form.get(&path)) {
+            (FieldType::Group, _) => Some(read(&path, &field.fields, form)?)
+                .filter(|group| !group.is_empty())
+                .map(Value::Object),
+            (_, "") => None,
+            (FieldType::Map, given) => {
+                let map = serde_json::from_str(given)
+                    .map_err(|error| invalid(&path, &format!("must be a JSON object: {error}")))?;
+                Some(Value::Object(map))
+            }
+            (FieldType::Number, _) => Some(form.number::<u64>(&path)?.into()),
+            (FieldType::Flag, given) => Some((given == "true").into()),
+            (_, given) => Some(given.into()),
+        };
+        object.extend(value.map(|value| (field.name.clone(), value)));
+    }
+    Ok(object)
+}
+
+/// Fills a form with stored settings.
+pub(super) fn fill(prefix: &str, fields: &[KindField], stored: &Object, form: &mut Params) {
+    for field in fields {
+        let path = format!("{prefix}.{}", field.name);
+        match stored.get(&field.name) {
+            None | Some(Value::Null) => {}
+            Some(Value::Object(group)) if field.r#type() == FieldType::Group => {
+                fill(&path, &field.fields, group, form)
+            }
+            Some(value) => form.set(&path, text(value)),
+        }
+    }
+}
+
+/// The change that turns the stored settings into the form's. An emptied field goes back to its default.
+pub(super) fn changes(fields: &[KindField], stored: &Object, form: &Params) -> Result<Object, Status> {
+    let mut untouched = Params::default();
+    fill("settings", fields, stored, &mut untouched);
+    let (before, after) = (
+        read("settings", fields, &untouched)?,
+        read("settings", fields, form)?,
+    );
+    let changed = fields
+        .iter()
+        .map(|field| &field.name)
+        .filter(|name| before.get(*name) != after.get(*name));
+    Ok(changed
+        .map(|name| (name.clone(), after.get(name).cloned().unwrap_or_default()))
+        .collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn an_edit_changes_only_what_was_touched() {
+        let field = |name: &str, of: FieldType, fields| KindField {
+            name: name.to_owned(),
+            r#type: of.into(),
+            fields,
+            ..KindField::default()
+        };
+        let batch = vec![
+            field("events", FieldType::Number, vec![]),
+            field("wait", FieldType::Duration, vec![]),
+        ];
+        let fields = [
+            field("batch", FieldType::Group, batch),
+            field("headers", FieldType::Map, vec![]),
+            field("key", FieldType::Text, vec![]),
+            field("tls", FieldType::Flag, vec![]),
+        ];
+        let stored = object(
+            r#"{"batch": {"events": 5, "wait": "1s"}, "headers": {"a": "b"}, "key": "", "tls": true}"#,
+        );
+        let mut form = Params::default();
+        fill("settings", &fields, &stored, &mut form);
+
+        form.set("settings.batch.events", 9);
+        form.set("settings.tls", "");
+
+        let changes = Value::Object(changes(&fields, &stored, &form).unwrap());
+        assert_eq!(
+            changes,
+            json!({"batch": {"events": 9, "wait": "1s"}, "tls": null})
+        );
+    }
+}

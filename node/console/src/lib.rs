@@ -1,0 +1,96 @@
+//! The console and the customers' portal: pages under `/console`, rendered from answers of the public API.
+//!
+//! Invariant: a page learns and changes nothing except by calls that pass the guard with the visitor's session.
+//! Invariant: only a POST changes data, and only the console's own pages can send one.
+
+#![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test may fail loudly"))]
+
+pub mod backend;
+
+mod assets;
+mod calls;
+mod curl;
+mod frame;
+mod kind_fields;
+mod pages;
+mod params;
+mod policy;
+mod session;
+mod view;
+mod visit;
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::{Request, State};
+use axum::http::{Method, StatusCode};
+use axum::response::{IntoResponse, Response};
+use axum::routing::get;
+use tonic::Status;
+
+use crate::backend::Backend;
+use crate::frame::Outcome;
+use crate::params::Params;
+use crate::visit::Visit;
+
+/// Bytes of a form: settings, credential and transform, each byte escaped.
+const FORM_BYTES_MAX: usize = 256 * 1024;
+
+/// What the console needs.
+#[derive(Clone)]
+pub struct Console {
+    /// The node that checks sessions and handles calls.
+    pub backend: Arc<dyn Backend>,
+    /// Whether callers reach this port from this machine alone, and without a key.
+    pub is_local: bool,
+    /// Whether this port uses TLS.
+    pub has_tls: bool,
+    /// The page of the sandbox's receiver.
+    pub receiver_page: Option<String>,
+}
+
+/// The console's paths.
+pub fn router(console: Console) -> Router {
+    Router::new()
+        .route("/console/assets/{name}", get(assets::file))
+        .route("/console", get(answer))
+        .route("/console/", get(answer))
+        .route("/console/{*page}", get(answer).post(answer))
+        .with_state(console)
+}
+
+async fn answer(State(console): State<Console>, request: Request) -> Response {
+    let (parts, body) = request.into_parts();
+    if let Err(why) = policy::check(&parts, console.is_local) {
+        return (StatusCode::FORBIDDEN, why).into_response();
+    }
+    let Ok(body) = axum::body::to_bytes(body, FORM_BYTES_MAX).await else {
+        return (StatusCode::PAYLOAD_TOO_LARGE, "The form is too large.").into_response();
+    };
+    let params = match parts.method == Method::POST {
+        true => Params::parse(&body),
+        false => Params::parse(parts.uri.query().unwrap_or_default().as_bytes()),
+    };
+    let mut visit = Visit::new(console, parts, params);
+    let outcome = dispatch(&mut visit).await;
+    let mut response = frame::respond(&visit, outcome);
+    policy::protect(response.headers_mut(), &visit.ancestors);
+    response
+}
+
+async fn dispatch(visit: &mut Visit) -> Outcome {
+    let path = visit.parts.uri.path().to_owned();
+    let path: Vec<&str> = path.split('/').filter(|part| !part.is_empty()).skip(1).collect();
+    match path.as_slice() {
+        ["sign-in"] => return session::sign_in(visit),
+        ["sign-out"] if visit.is_post() => return session::sign_out(visit),
+        ["enter"] => return session::enter(visit),
+        _ => {}
+    }
+    if !session::admit(visit)? {
+        return session::turn_away(visit);
+    }
+    let page = pages::find(visit, &path);
+    page.ok_or_else(|| Status::not_found("there is no such page"))?
+        .await
+}

@@ -1,0 +1,88 @@
+//! Finds the page or the action that an address names.
+
+mod catalogue;
+mod changes;
+mod cluster;
+mod credential;
+mod dead_letters;
+mod destination;
+mod destination_edit;
+mod destinations;
+mod event;
+mod events;
+mod jobs;
+mod live;
+mod replay;
+mod route;
+mod sent;
+mod story;
+mod tenants;
+
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
+
+use crate::frame::Outcome;
+use crate::visit::Visit;
+
+type Page<'a> = BoxFuture<'a, Outcome>;
+
+/// Returns what answers the path below `/console`.
+pub(super) fn find<'a>(visit: &'a Visit, path: &[&'a str]) -> Option<Page<'a>> {
+    match path {
+        [] | ["t", _] => Some(tenants::home(visit).boxed()),
+        ["tenants"] => Some(tenants::list(visit).boxed()),
+        ["cluster"] => Some(cluster::show(visit).boxed()),
+        ["t", _, rest @ ..] if !visit.tenant.is_empty() => {
+            form(visit, rest).or_else(|| match visit.is_post() {
+                true => action(visit, rest),
+                false => view(visit, rest),
+            })
+        }
+        _ => None,
+    }
+}
+
+fn view<'a>(visit: &'a Visit, path: &[&'a str]) -> Option<Page<'a>> {
+    Some(match *path {
+        ["live"] => live::show(visit).boxed(),
+        ["live", "rows"] => live::rows(visit).boxed(),
+        ["live", "figures"] => live::headline(visit).boxed(),
+        ["waiting"] => events::waiting(visit).boxed(),
+        ["events"] => events::list(visit).boxed(),
+        ["events", id] => event::show(visit, id).boxed(),
+        ["events", id, "curl"] => event::as_curl(visit, id).boxed(),
+        ["destinations"] => destinations::list(visit).boxed(),
+        ["destinations", id] => destination::show(visit, id).boxed(),
+        ["catalogue"] => catalogue::list(visit).boxed(),
+        ["dead-letters"] => dead_letters::list(visit).boxed(),
+        ["replay"] => replay::show(visit).boxed(),
+        ["replay", "counts"] => replay::counts(visit).boxed(),
+        ["jobs", id] => jobs::show(visit, id).boxed(),
+        ["changes"] => changes::list(visit).boxed(),
+        _ => return None,
+    })
+}
+
+/// These show a form, and take it when it is posted.
+fn form<'a>(visit: &'a Visit, path: &[&'a str]) -> Option<Page<'a>> {
+    Some(match *path {
+        ["catalogue", kind] => catalogue::add(visit, kind).boxed(),
+        ["destinations", id, "edit"] => destination_edit::edit(visit, id).boxed(),
+        ["destinations", id, "rotate"] => credential::rotate(visit, id).boxed(),
+        ["destinations", id, "route"] => route::add(visit, id).boxed(),
+        ["routes", id] => route::edit(visit, id).boxed(),
+        _ => return None,
+    })
+}
+
+fn action<'a>(visit: &'a Visit, path: &[&'a str]) -> Option<Page<'a>> {
+    Some(match *path {
+        ["events", id, "replay"] => event::send_again(visit, id).boxed(),
+        ["events", id, "retry"] => event::try_now(visit, id).boxed(),
+        ["destinations", id] => destination::act(visit, id).boxed(),
+        ["dead-letters"] => dead_letters::start(visit).boxed(),
+        ["replay"] => replay::start(visit).boxed(),
+        ["jobs", id] => jobs::act(visit, id).boxed(),
+        _ => return None,
+    })
+}

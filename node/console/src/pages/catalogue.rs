@@ -1,0 +1,162 @@
+//! The types of destinations, and the form that adds a destination with its first route.
+
+use askama::Template;
+use pushrail_api::v1::{
+    CreateDestinationRequest, CreateRouteRequest, GetKindRequest, Kind, KindRule, ListKindsRequest,
+    RuleClass, TestRouteRequest,
+};
+use serde_json::Value;
+
+use crate::frame::{self, Outcome};
+use crate::kind_fields;
+use crate::pages::{credential, route};
+use crate::params::Params;
+use crate::view::form::{Control, Field, Form};
+use crate::view::marks::Shape;
+use crate::view::table::{Cell, Row, Table};
+use crate::view::words;
+use crate::visit::Visit;
+
+#[derive(Template)]
+#[template(path = "console/catalogue.html")]
+struct Catalogue {
+    families: Vec<(String, Table)>,
+}
+
+pub(super) async fn list(visit: &Visit) -> Outcome {
+    let mut kinds = visit.call(ListKindsRequest {}).await?.kinds;
+    // Most people come for a webhook.
+    kinds.sort_by_key(|kind| {
+        (
+            kind.family != "webhooks",
+            kind.family.clone(),
+            kind.kind != "webhook",
+        )
+    });
+    let families = kinds
+        .chunk_by(|one, other| one.family == other.family)
+        .filter_map(|kinds| {
+            let rows = kinds.iter().map(|kind| {
+                Row::of([
+                    Cell::link(&kind.kind, visit.object("catalogue", &kind.kind)),
+                    Cell::Text(kind.description.replace('`', "")),
+                ])
+            });
+            Some((
+                words::capital(&kinds.first()?.family),
+                Table::new(&[("Type", "kind"), ("What it gets", "soft below")], rows),
+            ))
+        });
+    frame::page(
+        "Add destination",
+        &Catalogue {
+            families: families.collect(),
+        },
+    )
+}
+
+pub(super) async fn add(visit: &Visit, kind: &str) -> Outcome {
+    let kind = visit
+        .call(GetKindRequest {
+            kind: kind.to_owned(),
+        })
+        .await?
+        .kind
+        .unwrap_or_default();
+    if !visit.is_post() {
+        // The address fills in nothing, so that no link can prepare a destination.
+        return form(visit, &kind).page(&Params::parse(b"pattern=**"), None);
+    }
+    create(visit, &kind)
+        .await
+        .or_else(|refusal| form(visit, &kind).page(&visit.params, Some(refusal)))
+}
+
+fn form(visit: &Visit, kind: &Kind) -> Form {
+    let (mut main, more): (Vec<_>, _) = kind_fields::draw("settings", &kind.settings)
+        .into_iter()
+        .partition(|field| field.is_required);
+    main.insert(
+        0,
+        Field::new("destination", "Name", Control::Line)
+            .required()
+            .hint("Letters, digits, `-`, `_` and `.`"),
+    );
+    main.push(route::pattern());
+    // A short credential is shown whole: a password is optional, yet most servers need one.
+    let is_short = kind.credential.len() <= 3;
+    let (credential, optional) = kind_fields::draw("credential", &kind.credential)
+        .into_iter()
+        .partition(|field| field.is_required || is_short);
+    let mut form = Form::new(format!("Add destination: {}", kind.kind), "Create destination")
+        .section("", main)
+        .section("Credential", credential)
+        .folded("Credential options", optional)
+        .folded("More settings", more);
+    form.lead = format!(
+        "{} An event can arrive twice: {}.",
+        kind.description, kind.repeats
+    );
+    form.back = visit.list("catalogue", &[]);
+    form.rules = Some(Table::new(
+        &[("Answer", ""), ("Result", "tight"), ("Why", "soft below")],
+        kind.rules.iter().map(rule),
+    ));
+    form
+}
+
+fn rule(rule: &KindRule) -> Row {
+    let result = match rule.class() {
+        _ if rule.disables_destination => Shape::Dead.says("disables it"),
+        RuleClass::Delivered => Shape::Delivered.says("delivered"),
+        RuleClass::Transient => Shape::Retrying.says("retried"),
+        RuleClass::Permanent | RuleClass::Unspecified => Shape::Dead.says("dead letter"),
+    };
+    Row::of([Cell::text(&rule.on), Cell::State(result), Cell::text(&rule.why)])
+}
+
+async fn create(visit: &Visit, kind: &Kind) -> Outcome {
+    let form = &visit.params;
+    let pattern = form.text("pattern");
+    // Order: a wrong pattern is refused before anything is made.
+    if !pattern.is_empty() {
+        visit
+            .call(TestRouteRequest {
+                pattern: Some(pattern.clone()),
+                ..Default::default()
+            })
+            .await?;
+    }
+    let request = CreateDestinationRequest {
+        destination: form.text("destination"),
+        kind: kind.kind.clone(),
+        settings: Value::Object(kind_fields::read("settings", &kind.settings, form)?).to_string(),
+        credential: credential::given(kind, form)?,
+        request_id: form.text("request_id"),
+        ..Default::default()
+    };
+    let made = visit.call(request).await?;
+    let id = made.destination.unwrap_or_default().destination;
+    // The secret is shown this once, so a refused route does not replace the page.
+    let routed = if pattern.is_empty() {
+        "It gets events once it has a route.".to_owned()
+    } else {
+        let request_id = format!("{}-route", form.get("request_id"));
+        match visit
+            .call(CreateRouteRequest {
+                pattern: pattern.clone(),
+                destination: id.clone(),
+                request_id,
+                ..Default::default()
+            })
+            .await
+        {
+            Ok(_) => format!("It gets new events whose type matches {pattern}"),
+            Err(refusal) => format!(
+                "It gets no events yet, since its route was refused: {}",
+                refusal.message()
+            ),
+        }
+    };
+    credential::show(visit, &id, format!("{id} is created"), routed, &made.credential)
+}

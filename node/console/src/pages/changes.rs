@@ -1,0 +1,83 @@
+//! The change log: who changed what, and when.
+
+use pushrail_api::v1::{Change, ListChangesRequest};
+
+use crate::frame::Outcome;
+use crate::pages::destinations;
+use crate::view::table::{Cell, Filters, ListPage, Row, Table};
+use crate::view::words;
+use crate::visit::Visit;
+
+const COLUMNS: &[(&str, &str)] = &[
+    ("Time", "soft"),
+    ("Change", "below"),
+    ("By", ""),
+    ("Details", "soft lines below"),
+];
+/// Bytes of a value that a row shows.
+const VALUE_BYTES_MAX: usize = 200;
+
+pub(super) async fn list(visit: &Visit) -> Outcome {
+    let params = &visit.params;
+    let request = ListChangesRequest {
+        destination: params.text("destination"),
+        actor: params.text("q"),
+        page_token: params.text("page"),
+        ..Default::default()
+    };
+    let found = visit.call(request).await?;
+    let filters = Some(
+        Filters::new(params, "Who made the change")
+            .destinations(&destinations::first(visit).await?.destinations),
+    );
+    let table = Table::new(COLUMNS, found.changes.iter().map(row))
+        .empty("No change matches. Clear the filters to see all.")
+        .paged(params, &found.next_page_token);
+    ListPage {
+        title: "Changes",
+        filters,
+        table,
+        ..Default::default()
+    }
+    .show()
+}
+
+fn row(change: &Change) -> Row {
+    let what = words::capital(&words::name(change.fact().as_str_name(), "CHANGE_FACT_"))
+        .replace('_', " ")
+        .replace("Api", "API");
+    let objects = [
+        &change.route,
+        &change.job,
+        &change.event,
+        &change.destination,
+        &change.api_key,
+    ];
+    let object = objects
+        .into_iter()
+        .find(|id| !id.is_empty())
+        .unwrap_or(&change.tenant);
+    let value = |text: &String| match text.as_str() {
+        "" => "empty".to_owned(),
+        text => words::body(text.as_bytes(), VALUE_BYTES_MAX),
+    };
+    let fields = change.fields.iter().map(|one| match (&one.before, &one.after) {
+        (Some(before), Some(after)) => format!("{}: {} → {}", one.field, value(before), value(after)),
+        (None, Some(after)) => format!("{}: {}", one.field, value(after)),
+        (Some(before), None) => format!("{} was {}", one.field, value(before)),
+        (None, None) => format!("{}: hidden", one.field),
+    });
+    let touched = (change.deliveries_touched > 0)
+        .then(|| words::count(change.deliveries_touched, "delivery", "deliveries"));
+    let actor = change.actor.clone().unwrap_or_default();
+    Row::of([
+        Cell::time(change.at),
+        Cell::Text(format!("{what}: {object}")),
+        Cell::Text(if actor.name.is_empty() {
+            actor.address
+        } else {
+            actor.name
+        }),
+        Cell::Text(fields.chain(touched).collect::<Vec<_>>().join("\n")),
+    ])
+}

@@ -1,0 +1,94 @@
+//! Rotates a destination's credential, and shows a secret that Pushrail made, once.
+
+use askama::Template;
+use pushrail_api::v1::{Kind, Presence, RotateCredentialRequest};
+use serde_json::Value;
+use tonic::Status;
+
+use crate::frame::{self, Outcome};
+use crate::kind_fields;
+use crate::pages::destination;
+use crate::params::Params;
+use crate::view::form::{Control, Field, Form};
+use crate::visit::Visit;
+
+#[derive(Template)]
+#[template(path = "console/credential.html")]
+struct Made {
+    title: String,
+    lead: String,
+    href: String,
+    secrets: Vec<(String, String)>,
+}
+
+pub(super) async fn rotate(visit: &Visit, id: &str) -> Outcome {
+    let (_, kind) = destination::load(visit, id).await?;
+    let mut fields = kind_fields::draw("credential", &kind.credential);
+    for field in &mut fields {
+        field.is_required = false;
+    }
+    let overlap = Field::new("overlap", "Overlap", Control::Line).placeholder("24h");
+    fields.push(overlap.hint("How long the old credential counts too. `0s` ends it at once."));
+    let mut form =
+        Form::new(format!("Rotate the credential of {id}"), "Rotate credential").section("", fields);
+    form.lead = "An empty field keeps its value, unless Pushrail makes it.".to_owned();
+    form.back = visit.object("destinations", id);
+    match visit.is_post() {
+        true => save(visit, id, &kind)
+            .await
+            .or_else(|refusal| form.page(&visit.params, Some(refusal))),
+        false => form.page(&Params::default(), None),
+    }
+}
+
+async fn save(visit: &Visit, id: &str, kind: &Kind) -> Outcome {
+    let credential = given(kind, &visit.params)?;
+    if credential == "{}"
+        && !kind
+            .credential
+            .iter()
+            .any(|field| field.presence() == Presence::Made)
+    {
+        return Err(Status::invalid_argument(
+            "nothing is rotated: fill in what is new",
+        ));
+    }
+    let request = RotateCredentialRequest {
+        destination: id.to_owned(),
+        credential,
+        overlap: visit.params.duration("overlap")?,
+        request_id: visit.params.text("request_id"),
+        ..Default::default()
+    };
+    let answer = visit.call(request).await?;
+    let lead = "Every attempt from now on uses the new one.".to_owned();
+    show(
+        visit,
+        id,
+        format!("The credential of {id} is rotated"),
+        lead,
+        &answer.credential,
+    )
+}
+
+/// The credential in a form, as the API takes it.
+pub(super) fn given(kind: &Kind, form: &Params) -> Result<String, Status> {
+    Ok(Value::Object(kind_fields::read("credential", &kind.credential, form)?).to_string())
+}
+
+/// Shows those parts of a new credential that the visitor did not enter.
+pub(super) fn show(visit: &Visit, id: &str, title: String, lead: String, credential: &str) -> Outcome {
+    let made = kind_fields::object(credential)
+        .into_iter()
+        .filter(|(name, _)| !visit.params.has(&format!("credential.{name}")));
+    let secrets = made
+        .map(|(name, value)| (name, kind_fields::text(&value)))
+        .collect();
+    let page = Made {
+        title,
+        lead,
+        href: visit.object("destinations", id),
+        secrets,
+    };
+    frame::page(&page.title, &page)
+}

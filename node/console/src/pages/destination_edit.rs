@@ -1,0 +1,147 @@
+//! Changes or removes a destination, and tries its transform.
+
+use pushrail_api::v1::{
+    DeleteDestinationRequest, Destination, Kind, PreviewTransformRequest, RetryPolicy,
+    UpdateDestinationRequest,
+};
+use pushrail_model::units::show_duration;
+use serde_json::Value;
+use tonic::Status;
+
+use crate::frame::{self, Outcome};
+use crate::kind_fields;
+use crate::pages::{destination, route};
+use crate::params::Params;
+use crate::view::form::{Control, Field, Form};
+use crate::view::words;
+use crate::visit::Visit;
+
+pub(super) async fn edit(visit: &Visit, id: &str) -> Outcome {
+    let (present, kind) = destination::load(visit, id).await?;
+    let values = if visit.is_post() {
+        visit.params.clone()
+    } else {
+        stored(&present, &kind)
+    };
+    let mut form = form(id, &kind).hidden("version", values.get("version"));
+    form.back = visit.object("destinations", id);
+    let refusal = if !visit.is_post() {
+        None
+    } else if values.has("try") {
+        preview(visit, id).await.map(|tried| form.tried = tried).err()
+    } else {
+        match save(visit, &present, &kind).await {
+            Ok(reply) => return Ok(reply),
+            Err(refusal) => Some(refusal),
+        }
+    };
+    form.page(&values, refusal)
+}
+
+fn form(id: &str, kind: &Kind) -> Form {
+    let (mut main, more): (Vec<_>, _) = kind_fields::draw("settings", &kind.settings)
+        .into_iter()
+        .partition(|field| field.is_required);
+    main.push(Field::new("description", "Description", Control::Line));
+    let transform =
+        "JavaScript that makes what is sent: `({id: data.id})`, or a function `handler(webhook)`.";
+    let delivery = vec![
+        Field::new("rate_limit", "Rate limit", Control::Number).hint("Events a second; 0 for no limit."),
+        Field::new("concurrency", "Concurrency", Control::Number).hint("Requests at a time, 1 to 256."),
+        Field::new("retry.window", "Retry window", Control::Line)
+            .required()
+            .hint("How long a delivery is retried, such as `24h`."),
+        Field::new("transform", "Transform", Control::Lines).hint(transform),
+    ];
+    let mut form = Form::new(format!("Edit {id}"), "Save")
+        .section("", main)
+        .folded("More settings", more)
+        .section("Delivery", delivery);
+    form.trial = "Try the transform";
+    form.removal = Some((
+        format!("Remove {id}"),
+        "Its routes go with it. Waiting deliveries and dead letters are cancelled for good.",
+    ));
+    form
+}
+
+fn stored(present: &Destination, kind: &Kind) -> Params {
+    let mut values = Params::default();
+    kind_fields::fill(
+        "settings",
+        &kind.settings,
+        &kind_fields::object(&present.settings),
+        &mut values,
+    );
+    values.set("version", present.version);
+    values.set("description", &present.description);
+    values.set("rate_limit", present.rate_limit);
+    values.set("concurrency", present.concurrency);
+    values.set(
+        "retry.window",
+        show_duration(words::duration(
+            present.retry.as_ref().and_then(|retry| retry.window),
+        )),
+    );
+    values.set("transform", &present.transform);
+    values
+}
+
+async fn save(visit: &Visit, present: &Destination, kind: &Kind) -> Outcome {
+    let form = &visit.params;
+    let (destination, version) = (present.destination.clone(), form.number("version")?);
+    if form.has("remove") {
+        let answer = visit
+            .call(DeleteDestinationRequest {
+                destination,
+                version,
+                ..Default::default()
+            })
+            .await?;
+        return frame::done(&visit.list("destinations", &[]), "removed", &answer.token);
+    }
+    let settings = kind_fields::changes(&kind.settings, &kind_fields::object(&present.settings), form)?;
+    let changed = |name, before: &str| (form.get(name) != before).then(|| form.text(name));
+    let request = UpdateDestinationRequest {
+        destination,
+        version,
+        settings: (!settings.is_empty()).then(|| Value::Object(settings).to_string()),
+        description: changed("description", &present.description),
+        transform: changed("transform", &present.transform),
+        rate_limit: Some(form.number("rate_limit")?),
+        concurrency: Some(form.number("concurrency")?),
+        retry: Some(RetryPolicy {
+            window: form.duration("retry.window")?,
+            ..Default::default()
+        }),
+        ..Default::default()
+    };
+    let answer = visit.call(request).await?;
+    frame::done(
+        &visit.object("destinations", &present.destination),
+        "saved",
+        &answer.token,
+    )
+}
+
+async fn preview(visit: &Visit, id: &str) -> Result<String, Status> {
+    let request = PreviewTransformRequest {
+        destination: id.to_owned(),
+        transform: Some(visit.params.text("transform")),
+        ..Default::default()
+    };
+    let answer = visit.call(request).await?;
+    let result = match answer.result {
+        Some(result) if result.cancel => format!("{} would be cancelled.", answer.event),
+        Some(result) => format!(
+            "{} would be sent as:\n{}",
+            answer.event,
+            words::body(&result.payload, 16 * 1024)
+        ),
+        None => answer.error,
+    };
+    Ok(format!(
+        "{}\n{result}",
+        route::recent(&answer.recent.unwrap_or_default())
+    ))
+}

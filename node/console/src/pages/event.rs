@@ -1,0 +1,156 @@
+//! One event: its story and its payload, and how it is sent again.
+
+use askama::Template;
+use axum::response::IntoResponse as _;
+use pushrail_api::v1::{
+    DeliveryResult, Event, ExplainEventRequest, ExplainEventResponse, GetEventRequest, ReplayEventRequest,
+    RetryDeliveriesRequest,
+};
+use tonic::Status;
+
+use crate::curl;
+use crate::frame::{self, Outcome, Reply};
+use crate::pages::sent::{self, Sent};
+use crate::pages::story::{self, Stop};
+use crate::view::words;
+use crate::visit::Visit;
+
+#[derive(Template)]
+#[template(path = "console/event.html")]
+struct EventPage<'a> {
+    href: String,
+    event: &'a Event,
+    stops: Vec<Stop>,
+    payload: String,
+    is_readable: bool,
+    can_replay: bool,
+    /// Whether the story goes on.
+    is_open: bool,
+}
+
+pub(super) async fn show(visit: &Visit, id: &str) -> Outcome {
+    let (event, explained) = load(visit, id).await?;
+    let stops = story::stops(&event, &explained);
+    let payload = sent::payload(&event);
+    let page = EventPage {
+        href: visit.object("events", id),
+        event: &event,
+        is_open: stops.iter().any(|stop| stop.is_ahead),
+        stops,
+        is_readable: payload.is_ok(),
+        payload: payload.map_or_else(|why| why, |body| words::body(body, usize::MAX)),
+        can_replay: visit.writes() && !explained.deliveries.is_empty() && event.payload_dropped.is_none(),
+    };
+    frame::page(&event.event_type, &page)
+}
+
+/// The command that repeats an attempt's request; without an attempt, the one that publishes the payload.
+pub(super) async fn as_curl(visit: &Visit, id: &str) -> Outcome {
+    let (event, explained) = load(visit, id).await?;
+    let command = if visit.params.has("attempt") {
+        let sent = explained.deliveries.iter().find_map(|delivery| {
+            let attempt = delivery
+                .attempts
+                .iter()
+                .find(|one| one.attempt == visit.params.get("attempt"))?;
+            Some(Sent::of(&event, delivery, attempt))
+        });
+        let Some(Sent {
+            target: Some((method, url)),
+            headers,
+            body,
+        }) = sent
+        else {
+            return Err(Status::not_found("the event has no such attempt at a webhook"));
+        };
+        curl::command(
+            &method,
+            &url,
+            &headers,
+            body.map_err(Status::failed_precondition)?,
+        )
+    } else {
+        let body = sent::payload(&event).map_err(Status::failed_precondition)?;
+        let headers = [("content-type".to_owned(), event.content_type.clone())];
+        let key = if visit.console.backend.requires_key() {
+            curl::WITH_KEY
+        } else {
+            ""
+        };
+        curl::command("POST", &visit.publish_url(&event.event_type), &headers, body) + key
+    };
+    Ok(Reply::Bare(command.into_response()))
+}
+
+async fn load(visit: &Visit, id: &str) -> Result<(Event, ExplainEventResponse), Status> {
+    let explained = visit
+        .call(ExplainEventRequest {
+            event: id.to_owned(),
+            ..Default::default()
+        })
+        .await?;
+    let event = match &explained.event {
+        Some(event) if sent::payload(event).is_err() => Some(event.clone()),
+        Some(_) | None => {
+            visit
+                .call(GetEventRequest {
+                    event: id.to_owned(),
+                    ..Default::default()
+                })
+                .await?
+                .event
+        }
+    };
+    Ok((event.unwrap_or_default(), explained))
+}
+
+pub(super) async fn send_again(visit: &Visit, id: &str) -> Outcome {
+    let request = ReplayEventRequest {
+        event: id.to_owned(),
+        destination: visit.params.text("destination"),
+        ..Default::default()
+    };
+    let answer = visit.call(request).await?;
+    started(visit, id, &answer.results)?;
+    frame::done(&visit.object("events", id), "sent", &answer.token)
+}
+
+pub(super) async fn try_now(visit: &Visit, id: &str) -> Outcome {
+    let answer = visit
+        .call(RetryDeliveriesRequest {
+            deliveries: vec![visit.params.text("delivery")],
+            ..Default::default()
+        })
+        .await?;
+    started(visit, id, &answer.results)?;
+    frame::done(&visit.object("events", id), "retried", &answer.token)
+}
+
+/// Fails with the reasons where no delivery was started.
+fn started(visit: &Visit, id: &str, results: &[DeliveryResult]) -> Result<(), Status> {
+    use pushrail_api::v1::delivery_result::Outcome as Delivery;
+    let private = format!(
+        "the payload is sealed, so it needs `{}`",
+        sent::with_identity("replay", &visit.tenant, id)
+    );
+    let mut reasons = Vec::new();
+    for result in results {
+        reasons.push(match result.outcome() {
+            Delivery::Started => return Ok(()),
+            Delivery::Underway => "the delivery is still under way",
+            Delivery::NotWaiting => "the delivery no longer waits for a retry",
+            Delivery::Discarded => "the delivery was discarded",
+            Delivery::DestinationRemoved => "the destination was removed",
+            Delivery::PayloadGone => "the payload is gone",
+            Delivery::KeyNeeded => &private,
+            Delivery::Cancelled => "the transform cancelled the delivery",
+            Delivery::Unknown | Delivery::Unspecified => "there is no such delivery",
+        });
+    }
+    reasons.sort_unstable();
+    reasons.dedup();
+    Err(Status::failed_precondition(format!(
+        "nothing was sent: {}",
+        reasons.join("; ")
+    )))
+}

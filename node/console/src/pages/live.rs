@@ -1,0 +1,219 @@
+//! Live deliveries: the newest attempts, under the last hour's figures. `live.js` asks for both again and again.
+
+use std::collections::BTreeMap;
+
+use askama::Template;
+use askama::filters::HtmlSafe;
+use axum::http::StatusCode;
+use axum::response::{Html, IntoResponse as _};
+use pushrail_api::v1::{
+    Attempt, AttemptOutcome, Destination, GetEventRequest, GetStatsRequest, HealthStatus,
+    ListAttemptsRequest, ListAttemptsResponse, ListDestinationsResponse, ListEventsRequest,
+};
+use tonic::{Code, Status};
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::frame::{self, Outcome, Reply};
+use crate::pages::{destinations, events};
+use crate::view::marks::{Figures, State, Track};
+use crate::view::table::{Cell, Filters, Row, Table};
+use crate::view::words;
+use crate::visit::Visit;
+
+const COLUMNS: &[(&str, &str)] = &[
+    ("Time", "soft"),
+    ("Event", ""),
+    ("Destination", ""),
+    ("Result", "below"),
+    ("Latency", "num wide"),
+    ("Attempts", "wide"),
+];
+const OUTCOMES: [(&str, &str); 3] = [
+    ("", "All results"),
+    ("delivered", "Delivered"),
+    ("failed", "Failed"),
+];
+
+#[derive(Template)]
+#[template(path = "console/live.html")]
+struct Live {
+    figures: Figures,
+    filters: Filters,
+    rows: Rows,
+    is_first_page: bool,
+}
+
+#[derive(Template)]
+#[template(
+    ext = "html",
+    source = r#"<div id="rows" data-version="{{ version }}">{{ table }}</div>"#
+)]
+struct Rows {
+    version: String,
+    table: Table,
+}
+
+impl HtmlSafe for Rows {}
+
+pub(super) async fn show(visit: &Visit) -> Outcome {
+    let query = visit.params.text("q");
+    if query.contains(['=', '*']) || events::named(&query).is_some() {
+        return frame::redirect(&visit.list("events", &[("q", &query)]));
+    }
+    let all = destinations::first(visit).await?;
+    let filters = Filters::new(&visit.params, "Event type or id, status, or attribute=value")
+        .select("outcome", "Result", OUTCOMES)
+        .destinations(&all.destinations);
+    let page = Live {
+        figures: figures(visit, &all).await?,
+        filters,
+        rows: table(visit, &attempts(visit).await?).await?,
+        is_first_page: !visit.params.has("page"),
+    };
+    frame::page("Live deliveries", &page)
+}
+
+/// The list alone; nothing where the browser has it already.
+pub(super) async fn rows(visit: &Visit) -> Outcome {
+    let found = attempts(visit).await?;
+    Ok(Reply::Bare(match version(&found) == visit.params.get("unless") {
+        true => StatusCode::NO_CONTENT.into_response(),
+        false => Html(table(visit, &found).await?.to_string()).into_response(),
+    }))
+}
+
+/// The figures alone.
+pub(super) async fn headline(visit: &Visit) -> Outcome {
+    let figures = figures(visit, &destinations::first(visit).await?).await?;
+    Ok(Reply::Bare(Html(figures.to_string()).into_response()))
+}
+
+async fn figures(visit: &Visit, all: &ListDestinationsResponse) -> Result<Figures, Status> {
+    let total = visit
+        .call(GetStatsRequest::default())
+        .await?
+        .total
+        .unwrap_or_default();
+    let more = if all.next_page_token.is_empty() {
+        ""
+    } else {
+        " or more"
+    };
+    let sum = |of: fn(&Destination) -> u64| {
+        format!("{}{more}", words::number(all.destinations.iter().map(of).sum()))
+    };
+    Ok(Figures(vec![
+        (
+            "Delivered in the last hour",
+            words::number(total.delivered),
+            visit.list("live", &[("outcome", "delivered")]),
+        ),
+        (
+            "Success",
+            words::success(total.delivered, total.failed_attempts),
+            visit.list("live", &[("outcome", "failed")]),
+        ),
+        (
+            "Waiting",
+            sum(|one| one.counts.unwrap_or_default().scheduled),
+            visit.list("waiting", &[]),
+        ),
+        (
+            "Dead letters",
+            sum(|one| one.counts.unwrap_or_default().dead),
+            visit.list("dead-letters", &[]),
+        ),
+        (
+            "Destinations in trouble",
+            sum(|one| {
+                one.health
+                    .as_ref()
+                    .is_some_and(|health| health.status() != HealthStatus::Healthy)
+                    .into()
+            }),
+            visit.list("destinations", &[("health", "trouble")]),
+        ),
+    ]))
+}
+
+async fn attempts(visit: &Visit) -> Result<ListAttemptsResponse, Status> {
+    let params = &visit.params;
+    let mut request = ListAttemptsRequest {
+        destination: params.text("destination"),
+        page_token: params.text("page"),
+        ..Default::default()
+    };
+    request.set_outcome(match params.get("outcome") {
+        "delivered" => AttemptOutcome::Delivered,
+        "failed" => AttemptOutcome::Failed,
+        _ => AttemptOutcome::Unspecified,
+    });
+    match params.number("q") {
+        Ok(status @ 100..600) => request.status = status,
+        Ok(_) | Err(_) => request.event_type = params.text("q"),
+    }
+    visit.call(request).await
+}
+
+fn version(found: &ListAttemptsResponse) -> String {
+    let ids: String = found
+        .attempts
+        .iter()
+        .map(|attempt| attempt.attempt.as_str())
+        .collect();
+    format!("{:x}", xxh3_64(ids.as_bytes()))
+}
+
+async fn table(visit: &Visit, found: &ListAttemptsResponse) -> Result<Rows, Status> {
+    let types = event_types(visit, &found.attempts).await?;
+    let rows = found.attempts.iter().map(|attempt| Row {
+        id: attempt.attempt.clone(),
+        cells: vec![
+            Cell::time(attempt.started),
+            Cell::link(
+                types.get(&attempt.event).unwrap_or(&attempt.event),
+                visit.object("events", &attempt.event),
+            ),
+            Cell::text(&attempt.destination),
+            Cell::State(State::of_attempt(attempt)),
+            Cell::Text(words::length(attempt.took)),
+            Cell::Track(Track::of(attempt)),
+        ],
+    });
+    let table = Table::new(COLUMNS, rows).paged(&visit.params, &found.next_page_token);
+    let table = match ["q", "outcome", "destination"].iter().any(|name| visit.params.has(name)) {
+        true => table.empty("No attempt matches yet. Clear the filters to see all."),
+        false => table.empty("Deliveries appear here as they happen, once a destination has a route and an event is published.").command(events::example(visit)),
+    };
+    Ok(Rows {
+        version: version(found),
+        table,
+    })
+}
+
+/// An attempt does not name its event's type. Most events are among the newest; the others are looked up one by one.
+async fn event_types(visit: &Visit, attempts: &[Attempt]) -> Result<BTreeMap<String, String>, Status> {
+    let newest = visit.call(ListEventsRequest::default()).await?.events;
+    let mut types: BTreeMap<_, _> = newest
+        .into_iter()
+        .map(|event| (event.event, event.event_type))
+        .collect();
+    for attempt in attempts {
+        if types.contains_key(&attempt.event) {
+            continue;
+        }
+        match visit
+            .call(GetEventRequest {
+                event: attempt.event.clone(),
+                ..Default::default()
+            })
+            .await
+        {
+            Ok(found) => types.extend(found.event.map(|event| (event.event, event.event_type))),
+            // Attempts are kept for longer than events.
+            Err(error) if error.code() == Code::NotFound => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(types)
+}

@@ -1,0 +1,117 @@
+//! Replays a span of time. `replay.js` adds up the counts call by call, so the page opens at once however many there are.
+
+use askama::Template;
+use axum::http::header::CONTENT_TYPE;
+use axum::response::IntoResponse as _;
+use pushrail_api::random_id;
+use pushrail_api::v1::{CountReplayRequest, ReplayDeliveriesRequest};
+use serde_json::json;
+
+use crate::frame::{self, Outcome, Reply};
+use crate::pages::{destinations, jobs};
+use crate::view::chart;
+use crate::view::marks::micros;
+use crate::view::table::{Filters, Table};
+use crate::visit::Visit;
+
+/// Bars of the histogram: as many as the API counts.
+const BARS: u32 = 60;
+
+#[derive(Template)]
+#[template(path = "console/replay.html")]
+struct Replay<'a> {
+    visit: &'a Visit,
+    filters: Filters,
+    since_micros: i64,
+    until_micros: i64,
+    earlier: String,
+    /// Empty where the window ends now.
+    later: String,
+    bars: u32,
+    jobs: Table,
+    request_id: String,
+}
+
+pub(super) async fn show(visit: &Visit) -> Outcome {
+    let params = &visit.params;
+    let length = chart::range_minutes(params) * 60_000_000;
+    let now = jiff::Timestamp::now().as_microsecond();
+    let until_micros = match params.number::<i64>("end")? {
+        0 => now,
+        end => end.min(now).max(length),
+    };
+    let ending = |end: i64| {
+        visit.list(
+            "replay",
+            &[
+                ("range", params.get("range")),
+                ("destination", params.get("destination")),
+                ("end", &end.to_string()),
+            ],
+        )
+    };
+    let all = destinations::first(visit).await?.destinations;
+    let page = Replay {
+        visit,
+        filters: chart::range_filter(params).destinations(&all),
+        since_micros: until_micros - length,
+        until_micros,
+        earlier: ending(until_micros - length),
+        later: if until_micros < now {
+            ending(until_micros + length)
+        } else {
+            String::new()
+        },
+        bars: BARS,
+        jobs: jobs::table(visit).await?,
+        request_id: random_id("console"),
+    };
+    frame::page("Replay", &page)
+}
+
+/// One call's part of the counts, as JSON.
+pub(super) async fn counts(visit: &Visit) -> Outcome {
+    let params = &visit.params;
+    let request = CountReplayRequest {
+        destination: params.text("destination"),
+        since: params.time("since")?,
+        until: params.time("until")?,
+        failed_only: !params.has("delivered"),
+        parts: BARS,
+        page_token: params.text("page"),
+        ..Default::default()
+    };
+    let answer = visit.call(request).await?;
+    let edges: Vec<u64> = answer
+        .parts
+        .iter()
+        .map(|part| part.start)
+        .chain([answer.until])
+        .map(micros)
+        .collect();
+    let parts = answer.parts.iter().map(|part| json!({ "delivered": part.delivered, "failed": part.dead + part.expired, "replayed": part.to_replay }));
+    let counts =
+        json!({ "edges": edges, "parts": parts.collect::<Vec<_>>(), "next": answer.next_page_token });
+    Ok(Reply::Bare(
+        ([(CONTENT_TYPE, "application/json")], counts.to_string()).into_response(),
+    ))
+}
+
+pub(super) async fn start(visit: &Visit) -> Outcome {
+    let form = &visit.params;
+    let request = ReplayDeliveriesRequest {
+        destination: form.text("destination"),
+        since: form.time("since")?,
+        until: form.time("until")?,
+        failed_only: !form.has("delivered"),
+        rate_limit: form.number("rate_limit")?,
+        request_id: form.text("request_id"),
+        ..Default::default()
+    };
+    let answer = visit.call(request).await?;
+    frame::done(
+        &visit.object("jobs", &answer.job.unwrap_or_default().job),
+        "",
+        &answer.token,
+    )
+}

@@ -1,0 +1,173 @@
+//! A destination's routes, and the form that adds, tries, changes or removes one.
+
+use pushrail_api::v1::{
+    CreateRouteRequest, DeleteRouteRequest, GetRouteRequest, ListRoutesRequest, RecentEvents, Route,
+    TestRouteRequest, UpdateRouteRequest,
+};
+use tonic::Status;
+
+use crate::frame::{self, Outcome};
+use crate::pages::destination;
+use crate::view::form::{Control, Field, Form};
+use crate::view::table::{Cell, Row, Table};
+use crate::view::words;
+use crate::visit::Visit;
+
+/// Lists the routes to a destination.
+pub(super) async fn table(visit: &Visit, destination: &str) -> Result<Table, Status> {
+    let all = visit
+        .call(ListRoutesRequest {
+            page_size: 1000,
+            ..Default::default()
+        })
+        .await?
+        .routes;
+    let rows = all
+        .iter()
+        .filter(|route| route.destination == destination)
+        .map(|route| {
+            let name = match visit.writes() {
+                true => Cell::link(&route.route, visit.object("routes", &route.route)),
+                false => Cell::text(&route.route),
+            };
+            Row::of([
+                Cell::text(&route.pattern),
+                Cell::Text(words::body(route.filter.as_bytes(), 200)),
+                name,
+            ])
+        });
+    Ok(Table::new(
+        &[("Event types", "id"), ("Filter", "id"), ("Route", "soft")],
+        rows,
+    )
+    .empty("No route leads here, so this destination gets no events."))
+}
+
+pub(super) async fn add(visit: &Visit, id: &str) -> Outcome {
+    let (to, _) = destination::load(visit, id).await?;
+    let form = Form::new(format!("Add a route to {id}"), "Add route");
+    answer(
+        visit,
+        form,
+        &Route {
+            destination: to.destination,
+            ..Default::default()
+        },
+    )
+    .await
+}
+
+pub(super) async fn edit(visit: &Visit, id: &str) -> Outcome {
+    let route = visit
+        .call(GetRouteRequest {
+            route: id.to_owned(),
+            ..Default::default()
+        })
+        .await?
+        .route
+        .unwrap_or_default();
+    let mut form = Form::new(format!("Edit a route to {}", route.destination), "Save");
+    form.removal = Some((
+        "Remove this route".to_owned(),
+        "New events no longer take it. Waiting deliveries go on.",
+    ));
+    answer(visit, form, &route).await
+}
+
+/// The field for a route's pattern.
+pub(super) fn pattern() -> Field {
+    Field::new("pattern", "Event types", Control::Line)
+        .hint("Which events it gets: `order.paid`, `order.*`, or `**` for all.")
+}
+
+async fn answer(visit: &Visit, form: Form, route: &Route) -> Outcome {
+    let mut values = visit.params.clone();
+    if !visit.is_post() {
+        values.set("pattern", &route.pattern);
+        values.set("filter", &route.filter);
+        values.set("version", route.version);
+    }
+    let filter = Field::new("filter", "Filter", Control::Lines)
+        .hint("JavaScript that must be true of an event, such as `data.total > 100`.");
+    let mut form = form
+        .section("", vec![pattern().required(), filter])
+        .hidden("version", values.get("version"));
+    form.back = visit.object("destinations", &route.destination);
+    form.trial = "Try on recent events";
+    let refusal = if !visit.is_post() {
+        None
+    } else if values.has("try") {
+        let request = TestRouteRequest {
+            pattern: Some(values.text("pattern")),
+            filter: Some(values.text("filter")),
+            ..Default::default()
+        };
+        visit
+            .call(request)
+            .await
+            .map(|tried| form.tried = recent(&tried.recent.unwrap_or_default()))
+            .err()
+    } else {
+        match save(visit, route).await {
+            Ok((what, token)) => return frame::done(&form.back, what, &token),
+            Err(refusal) => Some(refusal),
+        }
+    };
+    form.page(&values, refusal)
+}
+
+/// Returns what was done, and the state that holds it.
+async fn save(visit: &Visit, present: &Route) -> Result<(&'static str, String), Status> {
+    let form = &visit.params;
+    let (pattern, filter, request_id) = (form.text("pattern"), form.text("filter"), form.text("request_id"));
+    let (route, version) = (present.route.clone(), form.number("version")?);
+    if route.is_empty() {
+        let request = CreateRouteRequest {
+            pattern,
+            filter,
+            destination: present.destination.clone(),
+            request_id,
+            ..Default::default()
+        };
+        Ok(("saved", visit.call(request).await?.token))
+    } else if form.has("remove") {
+        let request = DeleteRouteRequest {
+            route,
+            version,
+            ..Default::default()
+        };
+        Ok(("removed", visit.call(request).await?.token))
+    } else {
+        let request = UpdateRouteRequest {
+            route,
+            version,
+            pattern: Some(pattern),
+            filter: Some(filter),
+            request_id,
+            ..Default::default()
+        };
+        Ok(("saved", visit.call(request).await?.token))
+    }
+}
+
+/// Says how a script fared with the newest events.
+pub(super) fn recent(recent: &RecentEvents) -> String {
+    let mut lines = vec![format!(
+        "{} of the last {} would be sent.",
+        recent.matched,
+        words::count(recent.events.into(), "event", "events")
+    )];
+    if recent.failed > 0 {
+        lines.push(format!(
+            "The script fails for {}, such as {}: {}",
+            recent.failed, recent.failed_event, recent.error
+        ));
+    }
+    if recent.unreadable > 0 {
+        lines.push(format!(
+            "Not tried, since sealed or erased: {}.",
+            recent.unreadable
+        ));
+    }
+    lines.join("\n")
+}

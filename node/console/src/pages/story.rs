@@ -1,0 +1,257 @@
+//! Turns an event's explanation into the stops of a timeline: what happened in order, then what lies ahead. Pure.
+
+use prost_types::Timestamp;
+use pushrail_api::v1::next_step::Step;
+use pushrail_api::v1::{
+    Attempt, Cause, DecisionReason, Event, ExplainEventResponse, ExplainedDelivery, RoutingDecision,
+};
+
+use crate::pages::sent::{self, Sent};
+use crate::view::marks::{Exchange, Shape, State, Time, micros};
+use crate::view::words;
+
+/// Bytes of the payload that each attempt repeats.
+const BODY_BYTES_MAX: usize = 2048;
+/// Up to so many deliveries, the last exchange of each is unfolded.
+const UNFOLDED_MAX: usize = 4;
+
+/// One stop.
+#[derive(Default)]
+pub(super) struct Stop {
+    at: Option<Timestamp>,
+    pub(super) is_ahead: bool,
+    pub(super) state: State,
+    pub(super) lines: Vec<String>,
+    /// Routes whose pattern does not match.
+    pub(super) other_routes: Vec<String>,
+    pub(super) attempt: String,
+    pub(super) exchange: Option<Exchange>,
+    pub(super) is_unfolded: bool,
+    pub(super) has_curl: bool,
+    /// The delivery that can be tried at once.
+    pub(super) retry: String,
+    /// The destination to which a dead letter can be sent again.
+    pub(super) replay: String,
+}
+
+impl Stop {
+    fn new(at: Option<Timestamp>, state: State, line: impl Into<String>) -> Self {
+        Self {
+            at,
+            state,
+            lines: vec![line.into()],
+            ..Self::default()
+        }
+    }
+
+    fn ahead(self) -> Self {
+        Self {
+            is_ahead: true,
+            ..self
+        }
+    }
+
+    pub(super) fn time(&self) -> Option<Time> {
+        self.at.map(|at| Time::of(Some(at)))
+    }
+}
+
+/// All stops.
+pub(super) fn stops(event: &Event, story: &ExplainEventResponse) -> Vec<Stop> {
+    let mut later = Vec::new();
+    for delivery in &story.deliveries {
+        later.extend(delivery.attempts.iter().map(|one| attempt(event, delivery, one)));
+        if let Some(last) = later.last_mut() {
+            last.is_unfolded = story.deliveries.len() <= UNFOLDED_MAX;
+        }
+        later.extend(next(delivery));
+    }
+    later.sort_by_key(|stop| (stop.is_ahead, micros(stop.at)));
+    let size = words::bytes(story.payload_bytes.into());
+    let accepted = Stop::new(
+        event.accepted,
+        Shape::Waiting.says("Accepted"),
+        format!("By node {}: {size} of {}.", event.door_node, event.content_type),
+    );
+    [accepted, routing(event, story)]
+        .into_iter()
+        .chain(later)
+        .collect()
+}
+
+fn routing(event: &Event, story: &ExplainEventResponse) -> Stop {
+    let title = match story.deliveries.len() {
+        0 if story.decisions.is_empty() => "Not routed: there were no routes".to_owned(),
+        0 => "Not routed: no route matched".to_owned(),
+        count => format!(
+            "Routed to {}",
+            words::count(count as u64, "destination", "destinations")
+        ),
+    };
+    let mut stop = Stop {
+        at: event.accepted,
+        state: Shape::Waiting.says(title),
+        ..Stop::default()
+    };
+    for decision in &story.decisions {
+        let RoutingDecision {
+            destination,
+            pattern,
+            filter,
+            filter_error,
+            ..
+        } = decision;
+        let line = match decision.reason() {
+            DecisionReason::Matched if filter.is_empty() => {
+                format!("To {destination}: the type matches {pattern}")
+            }
+            DecisionReason::Matched => {
+                format!("To {destination}: the type matches {pattern}, and its filter gave true: {filter}")
+            }
+            DecisionReason::AlreadyChosen => {
+                format!("To {destination} only once, although {pattern} matches too")
+            }
+            DecisionReason::FilterFalse => format!("Not to {destination}: its filter gave false: {filter}"),
+            DecisionReason::FilterFailed => {
+                format!("Not to {destination}: its filter failed: {filter_error}")
+            }
+            DecisionReason::TypeDiffers | DecisionReason::Unspecified => {
+                stop.other_routes
+                    .push(format!("Not to {destination}: the type does not match {pattern}"));
+                continue;
+            }
+        };
+        stop.lines.push(line);
+    }
+    stop
+}
+
+fn attempt(event: &Event, delivery: &ExplainedDelivery, attempt: &Attempt) -> Stop {
+    let mut state = State::of_attempt(attempt);
+    state.text = format!("{}: {}", attempt.destination, state.text);
+    let mut said = vec![match attempt.run {
+        ..2 => format!("Attempt {}, by node {}.", attempt.number, attempt.node),
+        run => format!(
+            "Attempt {} of replay {}, by node {}.",
+            attempt.number,
+            run - 1,
+            attempt.node
+        ),
+    }];
+    said.extend(
+        attempt
+            .failure
+            .as_ref()
+            .map(|failure| words::sentence(&failure.why)),
+    );
+    said.extend(
+        attempt
+            .exchange
+            .as_ref()
+            .map(|batch| format!("Sent in a batch of {}.", batch.events)),
+    );
+    said.extend(
+        attempt
+            .retry_after
+            .map(|wait| format!("The destination asked to wait {}.", words::length(Some(wait)))),
+    );
+    said.extend((!attempt.transformed_by.is_empty()).then(|| "A transform made the payload.".to_owned()));
+    let sent = Sent::of(event, delivery, attempt);
+    let is_unsent = attempt
+        .failure
+        .as_ref()
+        .is_some_and(|failure| matches!(failure.cause(), Cause::Script | Cause::Expired));
+    Stop {
+        attempt: attempt.attempt.clone(),
+        has_curl: !is_unsent && sent.target.is_some() && sent.body.is_ok(),
+        exchange: Some(Exchange {
+            sent: if is_unsent {
+                "Nothing was sent.".to_owned()
+            } else {
+                sent.text(BODY_BYTES_MAX)
+            },
+            answer: answer(event, attempt),
+            took: words::length(attempt.took),
+        }),
+        ..Stop::new(attempt.started, state, said.join(" "))
+    }
+}
+
+fn answer(event: &Event, attempt: &Attempt) -> String {
+    let status = attempt
+        .status
+        .map(|status| status.to_string())
+        .unwrap_or_default();
+    let text = match attempt.excerpt_sealed {
+        true => format!("{status}\n\n{}", sent::sealed("explain", event)),
+        false => {
+            let status = if attempt.detail.contains(&status) {
+                ""
+            } else {
+                &status
+            };
+            let cut = if attempt.excerpt_cut { "…" } else { "" };
+            format!(
+                "{status} {}\n\n{}{cut}",
+                attempt.detail,
+                words::body(&attempt.excerpt, usize::MAX)
+            )
+        }
+    };
+    text.trim().to_owned()
+}
+
+fn next(explained: &ExplainedDelivery) -> Option<Stop> {
+    let delivery = explained.delivery.as_ref()?;
+    let says = |shape: Shape, what: &str| shape.says(format!("{}: {what}", delivery.destination));
+    Some(match explained.next.as_ref()?.step.as_ref()? {
+        Step::Delivered(_) if !explained.attempts.is_empty() => return None,
+        Step::Delivered(end) => Stop::new(
+            end.at,
+            says(Shape::Delivered, "delivered"),
+            "Its attempts are no longer kept.",
+        ),
+        Step::Attempt(next) if next.retry == 0 => {
+            Stop::new(next.due, says(Shape::Waiting, "first attempt"), &next.locked).ahead()
+        }
+        Step::Attempt(next) => {
+            let line = format!("Retry {} of {}. {}", next.retry, next.retries_max, next.locked);
+            Stop {
+                retry: delivery.delivery.clone(),
+                ..Stop::new(next.due, says(Shape::Waiting, "next attempt"), line).ahead()
+            }
+        }
+        Step::Waiting(first) => {
+            let line = format!("{} has the same ordering key, and goes first.", first.event);
+            Stop::new(None, says(Shape::Waiting, "waits for its turn"), line).ahead()
+        }
+        Step::Held(held) => Stop::new(
+            None,
+            says(Shape::Waiting, "waits until the destination is resumed"),
+            &held.why,
+        )
+        .ahead(),
+        Step::Dead(dead) => Stop {
+            replay: delivery.destination.clone(),
+            ..Stop::new(
+                dead.at,
+                says(Shape::Dead, "dead letter"),
+                words::death(dead.reason()),
+            )
+        },
+        Step::Expired(end) => Stop::new(
+            end.at,
+            says(Shape::Dead, "expired"),
+            "Nobody replayed the dead letter in time.",
+        ),
+        Step::Discarded(end) => Stop::new(end.at, says(Shape::Waiting, "discarded"), &end.by),
+        Step::Cancelled(end) => {
+            let why = if end.by_transform {
+                "Its transform cancelled it."
+            } else {
+                "The destination was removed."
+            };
+            Stop::new(end.at.or(end.removed), says(Shape::Waiting, "cancelled"), why)
+        }
+    })
+}

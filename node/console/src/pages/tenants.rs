@@ -1,0 +1,68 @@
+//! Where a visitor begins, and the list of tenants.
+
+use pushrail_api::v1::ListTenantsRequest;
+use pushrail_model::ids::TenantId;
+use tonic::Status;
+
+use crate::frame::{self, Outcome};
+use crate::view::table::{Cell, Filters, ListPage, Row, Table};
+use crate::visit::{Visit, base_of};
+
+/// Leads to the visitor's tenant, to the only one, or to the list.
+pub(super) async fn home(visit: &Visit) -> Outcome {
+    let mut tenant = visit.own_tenant().unwrap_or(&visit.tenant).to_owned();
+    if tenant.is_empty() {
+        let first = visit
+            .call(ListTenantsRequest {
+                page_size: 2,
+                ..Default::default()
+            })
+            .await?;
+        let [only] = first.tenants.as_slice() else {
+            return frame::redirect("/console/tenants");
+        };
+        tenant.clone_from(&only.tenant);
+    }
+    frame::redirect(&format!("{}/live", base_of(&tenant)))
+}
+
+pub(super) async fn list(visit: &Visit) -> Outcome {
+    if visit.params.has("q") {
+        let tenant = visit
+            .params
+            .text("q")
+            .parse::<TenantId>()
+            .map_err(|_| Status::not_found("no tenant has this id"))?;
+        return frame::redirect(&base_of(tenant.as_str()));
+    }
+    let found = visit
+        .call(ListTenantsRequest {
+            page_size: 200,
+            page_token: visit.params.text("page"),
+            consistency: None,
+        })
+        .await?;
+    let rows = found.tenants.iter().map(|tenant| {
+        let base = base_of(&tenant.tenant);
+        Row::of([
+            Cell::link(&tenant.tenant, format!("{base}/live")),
+            Cell::text(&tenant.description),
+            Cell::link(tenant.destinations, format!("{base}/destinations")),
+        ])
+    });
+    let table = Table::new(
+        &[("Tenant", ""), ("Description", "soft"), ("Destinations", "num")],
+        rows,
+    )
+    .empty("Each of your customers is a tenant. Create the first:")
+    .command("pushrail tenants create acme".to_owned())
+    .paged(&visit.params, &found.next_page_token);
+    let filters = Some(Filters::new(&visit.params, "A tenant's whole id"));
+    ListPage {
+        title: "Tenants",
+        filters,
+        table,
+        ..Default::default()
+    }
+    .show()
+}

@@ -1,0 +1,152 @@
+//! Signs in and out, opens portal links, and keeps sessions in cookies that no script can read.
+//!
+//! Invariant: a portal's cookie counts under its tenant's path alone, so no link changes who the visitor is elsewhere.
+
+use axum::http::HeaderValue;
+use axum::http::header::{COOKIE, SET_COOKIE};
+use axum::response::{AppendHeaders, IntoResponse, Redirect};
+use pushrail_api::ACTOR;
+use tonic::Status;
+
+use crate::frame::{self, Outcome, Reply};
+use crate::params::{Params, address};
+use crate::view::form::{Control, Field, Form};
+use crate::visit::{Visit, base_of};
+
+const CONSOLE: &str = "pushrail-console";
+const PORTAL: &str = "pushrail-portal";
+/// Browsers keep such a cookie in a frame of another site, and for that site alone.
+const EMBEDDED: &str = "SameSite=None; Secure; Partitioned";
+
+/// Finds the visitor's session, and says whether the visitor may come in.
+pub(super) fn admit(visit: &mut Visit) -> Result<bool, Status> {
+    for token in [cookies(visit, PORTAL), cookies(visit, CONSOLE)].concat() {
+        if let Some(session) = visit.console.backend.session(&token)? {
+            visit.ancestors.clone_from(&session.origins);
+            visit.session = Some(session);
+            visit.is_admitted = true;
+            return Ok(true);
+        }
+    }
+    visit
+        .parts
+        .headers
+        .insert(ACTOR, HeaderValue::from_static("console"));
+    visit.is_admitted = !visit.console.backend.requires_key();
+    Ok(visit.is_admitted)
+}
+
+/// Answers a visitor without a session.
+pub(super) fn turn_away(visit: &mut Visit) -> Outcome {
+    if visit.header("sec-fetch-dest") == "iframe" || !cookies(visit, PORTAL).is_empty() {
+        return ended(visit);
+    }
+    let wanted = visit.parts.uri.path_and_query().filter(|_| !visit.is_post());
+    frame::redirect(&address(
+        "/console/sign-in",
+        &[("next", wanted.map_or("", |wanted| wanted.as_str()))],
+    ))
+}
+
+/// Asks for a key, and exchanges it for a session.
+pub(super) fn sign_in(visit: &Visit) -> Outcome {
+    let next = visit.params.get("next");
+    let is_ours = next.starts_with("/console/") && next.bytes().all(|byte| byte.is_ascii_graphic());
+    let next = if is_ours { next } else { "/console" };
+    if !visit.console.backend.requires_key() {
+        return frame::redirect(next);
+    }
+    let refusal = match visit.is_post().then(|| {
+        visit
+            .console
+            .backend
+            .sign_in(visit.params.get("key").trim(), &visit.parts)
+    }) {
+        Some(Ok(token)) => {
+            return with_cookies(next, vec![cookie(CONSOLE, &token, "/console", own_site(visit))]);
+        }
+        Some(Err(status)) => Some(status),
+        None => None,
+    };
+    let key = Field::new("key", "API key", Control::Key).required();
+    let key = key.hint("An administrator makes one with `pushrail keys create`.");
+    let form = Form::new("Sign in to Pushrail", "Sign in")
+        .hidden("next", next)
+        .section("", vec![key]);
+    form.page(&Params::default(), refusal)
+}
+
+/// Removes this browser's sessions.
+pub(super) fn sign_out(visit: &Visit) -> Outcome {
+    let mut cookies = without_portal(visit, &visit.base());
+    cookies.push(cookie(CONSOLE, "", "/console", own_site(visit)));
+    with_cookies("/console/sign-in", cookies)
+}
+
+/// Exchanges a link for a session, and leaves the link's address at once.
+pub(super) fn enter(visit: &mut Visit) -> Outcome {
+    let Some(session) = visit
+        .console
+        .backend
+        .open_link(visit.params.get("link"), &visit.parts)?
+    else {
+        return ended(visit);
+    };
+    let base = base_of(&session.tenant.unwrap_or_default());
+    let scope = if session.origins.is_empty() {
+        own_site(visit)
+    } else {
+        EMBEDDED
+    };
+    let mut cookies = without_portal(visit, &base);
+    cookies.push(cookie(PORTAL, &session.token, &base, scope));
+    visit.ancestors = session.origins;
+    with_cookies(&format!("{base}/live"), cookies)
+}
+
+/// This page has neither data nor a form, so any site may show it.
+fn ended(visit: &mut Visit) -> Outcome {
+    visit.ancestors = vec!["*".to_owned()];
+    Err(Status::unauthenticated(
+        "open the portal again from the page that led you here",
+    ))
+}
+
+fn cookies(visit: &Visit, name: &str) -> Vec<String> {
+    let mut found = Vec::new();
+    for header in visit.parts.headers.get_all(COOKIE) {
+        let header = String::from_utf8_lossy(header.as_bytes());
+        let pairs = header.split(';').filter_map(|pair| pair.trim().split_once('='));
+        found.extend(
+            pairs
+                .filter(|(given, _)| *given == name)
+                .map(|(_, value)| value.to_owned()),
+        );
+    }
+    found
+}
+
+fn own_site(visit: &Visit) -> &'static str {
+    if visit.is_secure() {
+        "SameSite=Lax; Secure"
+    } else {
+        "SameSite=Lax"
+    }
+}
+
+fn without_portal(visit: &Visit, base: &str) -> Vec<String> {
+    [own_site(visit), EMBEDDED]
+        .map(|scope| cookie(PORTAL, "", base, scope))
+        .to_vec()
+}
+
+/// An empty token removes the cookie.
+fn cookie(name: &str, token: &str, path: &str, scope: &str) -> String {
+    let end = if token.is_empty() { "; Max-Age=0" } else { "" };
+    format!("{name}={token}; Path={path}; HttpOnly; {scope}{end}")
+}
+
+fn with_cookies(to: &str, cookies: Vec<String>) -> Outcome {
+    let cookies = AppendHeaders(cookies.into_iter().map(|cookie| (SET_COOKIE, cookie)));
+    Ok(Reply::Bare((cookies, Redirect::to(to)).into_response()))
+}

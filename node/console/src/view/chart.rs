@@ -1,0 +1,111 @@
+//! Bars over time, drawn as SVG from the API's counters.
+
+use askama::Template;
+use askama::filters::HtmlSafe;
+use pushrail_api::v1::{GetStatsRequest, StatsRow};
+
+use crate::params::Params;
+use crate::view::table::Filters;
+
+/// The lengths of time that pages offer: value in the address, text, minutes.
+const RANGES: [(&str, &str, i64); 5] = [
+    ("", "1 hour", 60),
+    ("6h", "6 hours", 6 * 60),
+    ("24h", "24 hours", 24 * 60),
+    ("7d", "7 days", 7 * 24 * 60),
+    ("30d", "30 days", 30 * 24 * 60),
+];
+
+/// The minutes that the address chooses.
+pub(crate) fn range_minutes(params: &Params) -> i64 {
+    let chosen = RANGES.iter().find(|(value, ..)| *value == params.get("range"));
+    chosen.map_or(60, |(.., minutes)| *minutes)
+}
+
+/// The filter that chooses them.
+pub(crate) fn range_filter(params: &Params) -> Filters {
+    Filters::new(params, "").select(
+        "range",
+        "Length of time",
+        RANGES.map(|(value, text, _)| (value, text)),
+    )
+}
+
+/// A time up to now, in steps of whole minutes.
+#[derive(Clone, Copy)]
+pub(crate) struct Window {
+    since_seconds: i64,
+    step_seconds: i64,
+    steps: i64,
+}
+
+impl Window {
+    /// The last step has the minute of `now`.
+    pub(crate) fn until(now: jiff::Timestamp, minutes: i64, steps: i64) -> Self {
+        Self {
+            since_seconds: (now.as_second() / 60 + 1 - minutes) * 60,
+            step_seconds: minutes / steps * 60,
+            steps,
+        }
+    }
+
+    pub(crate) fn request(self) -> GetStatsRequest {
+        GetStatsRequest {
+            since: Some(prost_types::Timestamp {
+                seconds: self.since_seconds,
+                nanos: 0,
+            }),
+            every: Some(prost_types::Duration {
+                seconds: self.step_seconds,
+                nanos: 0,
+            }),
+            ..GetStatsRequest::default()
+        }
+    }
+
+    /// Draws a bar for each row; `values` gives its ordinary part and its failed part.
+    pub(crate) fn bars(self, label: String, rows: &[StatsRow], values: fn(&StatsRow) -> (u64, u64)) -> Bars {
+        let peak = rows
+            .iter()
+            .map(values)
+            .map(|(good, bad)| good + bad)
+            .max()
+            .unwrap_or_default();
+        // Rounded up, so that a single failure shows.
+        let height = |value: u64| (value * 99).div_ceil(peak.max(1));
+        let bars = rows.iter().map(|row| {
+            let step = (row.begins.unwrap_or_default().seconds - self.since_seconds) / self.step_seconds;
+            let (good, bad) = values(row);
+            Bar {
+                x: step.clamp(0, self.steps - 1) * 5,
+                good: height(good),
+                bad: height(bad),
+            }
+        });
+        Bars {
+            label,
+            peak,
+            width: self.steps * 5,
+            bars: bars.collect(),
+        }
+    }
+}
+
+/// A chart.
+#[derive(Template)]
+#[template(path = "console/parts/bars.html")]
+pub(crate) struct Bars {
+    label: String,
+    /// The value of the highest bar.
+    pub(crate) peak: u64,
+    width: i64,
+    bars: Vec<Bar>,
+}
+
+impl HtmlSafe for Bars {}
+
+struct Bar {
+    x: i64,
+    good: u64,
+    bad: u64,
+}

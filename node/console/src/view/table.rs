@@ -1,0 +1,176 @@
+//! Lists as tables, the filters above them, and a page that is nothing else.
+
+use askama::Template;
+use askama::filters::HtmlSafe;
+use prost_types::Timestamp;
+
+use crate::frame::{self, Outcome};
+use crate::params::Params;
+use crate::view::chart::Bars;
+use crate::view::marks::{Figures, State, Time, Track};
+
+/// A list.
+#[derive(Default, Template)]
+#[template(path = "console/parts/table.html")]
+pub(crate) struct Table {
+    /// The head and the classes of each column: `num` aligns figures, `wide` is left out on narrow screens.
+    columns: &'static [(&'static str, &'static str)],
+    pub(crate) rows: Vec<Row>,
+    empty: &'static str,
+    command: String,
+    next: String,
+}
+
+impl HtmlSafe for Table {}
+
+impl Table {
+    pub(crate) fn new(
+        columns: &'static [(&'static str, &'static str)],
+        rows: impl IntoIterator<Item = Row>,
+    ) -> Self {
+        Self {
+            columns,
+            rows: rows.into_iter().collect(),
+            ..Self::default()
+        }
+    }
+
+    /// Says what will stand here.
+    pub(crate) fn empty(self, empty: &'static str) -> Self {
+        Self { empty, ..self }
+    }
+
+    /// Gives the command that fills an empty list.
+    pub(crate) fn command(self, command: String) -> Self {
+        Self { command, ..self }
+    }
+
+    /// Leads to the next page, if there is one.
+    pub(crate) fn paged(self, params: &Params, token: &str) -> Self {
+        Self {
+            next: params.at_page(token),
+            ..self
+        }
+    }
+}
+
+/// A row; a click on it follows its first link.
+pub(crate) struct Row {
+    /// Tells new rows from known ones in a live list.
+    pub(crate) id: String,
+    pub(crate) cells: Vec<Cell>,
+}
+
+impl Row {
+    pub(crate) fn of(cells: impl Into<Vec<Cell>>) -> Self {
+        Self {
+            id: String::new(),
+            cells: cells.into(),
+        }
+    }
+}
+
+/// What a cell shows.
+pub(crate) enum Cell {
+    Text(String),
+    /// A text and its address.
+    Link(String, String),
+    Time(Time),
+    State(State),
+    Track(Track),
+    Bars(Bars),
+}
+
+impl Cell {
+    pub(crate) fn text(text: impl ToString) -> Self {
+        Self::Text(text.to_string())
+    }
+
+    pub(crate) fn link(text: impl ToString, href: String) -> Self {
+        Self::Link(text.to_string(), href)
+    }
+
+    pub(crate) fn time(time: Option<Timestamp>) -> Self {
+        Self::Time(Time::of(time))
+    }
+}
+
+/// A form that puts its fields into the address.
+#[derive(Default, Template)]
+#[template(path = "console/parts/filters.html")]
+pub(crate) struct Filters {
+    params: Params,
+    /// What the search field `q` takes; empty: there is none.
+    search: &'static str,
+    selects: Vec<Select>,
+}
+
+impl HtmlSafe for Filters {}
+
+struct Select {
+    name: &'static str,
+    label: &'static str,
+    /// Value, text, and whether it is chosen.
+    options: Vec<(String, String, bool)>,
+}
+
+impl Filters {
+    pub(crate) fn new(params: &Params, search: &'static str) -> Self {
+        Self {
+            params: params.clone(),
+            search,
+            selects: Vec::new(),
+        }
+    }
+
+    /// Adds a choice of values with their texts. A value of the address that is not among them is shown, too.
+    pub(crate) fn select<'a>(
+        mut self,
+        name: &'static str,
+        label: &'static str,
+        options: impl IntoIterator<Item = (&'a str, &'a str)>,
+    ) -> Self {
+        let given = self.params.get(name);
+        let mut options: Vec<_> = options
+            .into_iter()
+            .map(|(value, text)| (value.to_owned(), text.to_owned(), value == given))
+            .collect();
+        if !options.iter().any(|(.., is_chosen)| *is_chosen) {
+            options.push((given.to_owned(), given.to_owned(), true));
+        }
+        self.selects.push(Select { name, label, options });
+        self
+    }
+
+    pub(crate) fn destinations(self, all: &[pushrail_api::v1::Destination]) -> Self {
+        let names = all
+            .iter()
+            .map(|one| (one.destination.as_str(), one.destination.as_str()));
+        self.select(
+            "destination",
+            "Destination",
+            [("", "All destinations")].into_iter().chain(names),
+        )
+    }
+}
+
+/// A page with one list.
+#[derive(Default, Template)]
+#[template(path = "console/list.html")]
+pub(crate) struct ListPage {
+    pub(crate) title: &'static str,
+    /// The text and address of the page's button.
+    pub(crate) action: Option<(&'static str, String)>,
+    pub(crate) warning: String,
+    pub(crate) figures: Figures,
+    pub(crate) filters: Option<Filters>,
+    pub(crate) table: Table,
+    /// Whether the page renews itself.
+    pub(crate) refreshes: bool,
+}
+
+impl ListPage {
+    pub(crate) fn show(&self) -> Outcome {
+        frame::page(self.title, self)
+    }
+}
