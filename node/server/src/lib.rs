@@ -3,7 +3,7 @@
 
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test may fail loudly"))]
 
-pub mod cli;
+pub mod commands;
 pub mod config;
 mod console_backend;
 pub mod grpc;

@@ -2,8 +2,7 @@
 
 use std::process::ExitCode;
 
-use pushrail_server::cli;
-use pushrail_server::serve;
+use pushrail_server::commands;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -15,8 +14,5 @@ fn main() -> ExitCode {
     {
         return pushrail_scripts::work();
     }
-    match cli::read() {
-        Ok(cli) => cli::run(cli.verb, |flags| serve::main(&flags)),
-        Err(code) => code,
-    }
+    commands::main()
 }

@@ -3,7 +3,6 @@
 
 mod directory;
 mod messages;
-pub(crate) mod ports;
 mod receiver;
 mod requests;
 mod setup;
@@ -15,6 +14,8 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use futures::future::{join_all, select_all};
+use pushrail_cli::ports::NoPort;
+use pushrail_cli::ports::loopback;
 use pushrail_model::ids::NodeId;
 use pushrail_raft::supervisor::Supervisor;
 use tokio::signal::unix::{SignalKind, signal};
@@ -23,7 +24,6 @@ use crate::config::problem::ConfigError;
 use crate::config::units;
 use crate::config::{Config, LogConfig, LogFormat};
 use crate::sandbox::directory::{Directory, NODES, NodePorts};
-use crate::sandbox::ports::loopback;
 use crate::sandbox::receiver::Receiver;
 use crate::serve::{self, Environment, Running, ServeError, exit, open_files};
 use crate::telemetry::{self, chain, say};
@@ -79,8 +79,8 @@ pub enum SandboxError {
         path: PathBuf,
     },
     /// All ports are taken.
-    #[error("no port of 127.0.0.1 between 10000 and 18000 is free: end what listens there")]
-    NoPort,
+    #[error(transparent)]
+    NoPort(#[from] NoPort),
     /// Threads or signal handlers could not be set up.
     #[error("begin")]
     Begin(#[source] io::Error),

@@ -65,6 +65,15 @@ fn split(text: &str) -> Option<(u64, &str)> {
     Some((number.parse().ok()?, unit.trim_start()))
 }
 
+/// Describes a range of sizes for an error message.
+pub fn allowed_sizes(min: usize, max: usize) -> String {
+    format!(
+        "a number with its unit (B, KiB, MiB, GiB), from {} to {}",
+        show_size(min),
+        show_size(max)
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

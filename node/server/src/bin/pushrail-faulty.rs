@@ -4,10 +4,8 @@
 use std::io::Write as _;
 use std::process::ExitCode;
 
-use clap::Parser as _;
 use pushrail_raft::faulty::{self, Bug};
-use pushrail_server::cli::{self, Cli};
-use pushrail_server::serve;
+use pushrail_server::commands;
 
 fn main() -> ExitCode {
     let wanted = std::env::var("FAULTY").unwrap_or_default();
@@ -21,5 +19,5 @@ fn main() -> ExitCode {
         return ExitCode::from(2);
     };
     faulty::give(bug);
-    cli::run(Cli::parse().verb, |flags| serve::main(&flags))
+    commands::main()
 }

@@ -9,7 +9,7 @@ use pushrail_adapters::net::guard::Guard;
 use pushrail_adapters::net::proxy::{PROXY_FORM, Proxy};
 use pushrail_model::ids::TenantId;
 use pushrail_model::stray;
-use pushrail_model::units::{parse_duration, parse_size, show_size};
+use pushrail_model::units::{allowed_sizes, parse_duration, parse_size, show_size};
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::LevelFilter;
 
@@ -172,14 +172,9 @@ pub fn duration(min: &'static str, max: &'static str) -> Rule<Duration> {
 
 /// A number of bytes.
 pub fn size(min: usize, max: usize) -> Rule<usize> {
-    rule(
-        format!(
-            "a number with its unit (B, KiB, MiB, GiB), from {} to {}",
-            show_size(min),
-            show_size(max)
-        ),
-        move |text| parse_size(text).filter(|value| (min..=max).contains(value)),
-    )
+    rule(allowed_sizes(min, max), move |text| {
+        parse_size(text).filter(|value| (min..=max).contains(value))
+    })
 }
 
 #[cfg(test)]

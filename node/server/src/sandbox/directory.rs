@@ -9,11 +9,11 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use pushrail_cli::ports;
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
 use crate::sandbox::SandboxError;
-use crate::sandbox::ports;
 
 /// The number of nodes.
 pub(super) const NODES: usize = 3;

@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
+use pushrail_cli::ports::loopback;
 use serde_json::{Value, json};
 
 use crate::sandbox::directory::Directory;
-use crate::sandbox::ports::loopback;
 use crate::sandbox::receiver::Receiver;
 use crate::sandbox::setup::{DESTINATION, PATTERN, TENANT};
 

@@ -9,11 +9,11 @@ use pushrail_api::v1::{
     InitClusterRequest, ListRoutesRequest, MemberAddresses, RetryPolicy, consistency, retry_policy,
 };
 use pushrail_api::{Client, ClientError, ClientOptions, Patience, failure, random_id};
+use pushrail_cli::ports::loopback;
 use serde_json::json;
 use tonic::Code;
 
 use crate::sandbox::directory::{NODES, NodePorts};
-use crate::sandbox::ports::loopback;
 use crate::sandbox::{SandboxError, say};
 
 /// The tenant.

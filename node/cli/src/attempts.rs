@@ -1,0 +1,213 @@
+//! `pushrail attempts`: lists, follows and exports attempts.
+
+use clap::{Args, Subcommand};
+use pushrail_api::v1::{Attempt, AttemptOutcome, Cause, ListAttemptsRequest};
+use serde_json::Value;
+
+use crate::connection_args::{ConnectionArgs, Fresh, Pages, TenantFlag, number, text};
+use crate::error::CliError;
+use crate::filter_args::{self, FilterArgs};
+use crate::resource::Resource;
+use crate::session::Session;
+use crate::times::{self, Times};
+use crate::{format, json};
+
+mod export;
+mod tail;
+
+/// List, follow and export delivery attempts
+#[derive(Debug, Args)]
+pub struct Noun {
+    #[command(flatten)]
+    pub(crate) connection: ConnectionArgs,
+    #[command(subcommand)]
+    pub(crate) verb: Verb,
+}
+
+/// The command.
+#[derive(Debug, Subcommand)]
+pub(crate) enum Verb {
+    /// List a tenant's attempts, newest first
+    List(List),
+    /// Show a tenant's attempts as they end, until Ctrl-C
+    Tail(tail::Tail),
+    /// Export a tenant's attempts as NDJSON or CSV, in the order in which they were recorded
+    Export(export::Export),
+}
+
+/// Which attempts.
+#[derive(Debug, Args)]
+struct Which {
+    #[command(flatten)]
+    tenant: TenantFlag,
+    /// Only attempts of this event
+    #[arg(long, value_parser = text)]
+    event: Option<String>,
+    /// Only attempts at this destination
+    #[arg(long, value_parser = text)]
+    destination: Option<String>,
+    /// Only attempts with this outcome: delivered or failed
+    #[arg(long, value_parser = filter_args::outcome())]
+    outcome: Option<AttemptOutcome>,
+    /// Only attempts that failed with this cause: network, timeout, throttle, server, auth, …
+    #[arg(long, value_parser = filter_args::cause())]
+    cause: Option<Cause>,
+    /// Only attempts that got this status
+    #[arg(long, value_parser = number(1, 999))]
+    status: Option<u32>,
+}
+
+impl Which {
+    fn request(self) -> ListAttemptsRequest {
+        ListAttemptsRequest {
+            tenant: self.tenant.tenant,
+            event: self.event.unwrap_or_default(),
+            destination: self.destination.unwrap_or_default(),
+            outcome: i32::from(self.outcome.unwrap_or_default()),
+            cause: i32::from(self.cause.unwrap_or_default()),
+            status: self.status.unwrap_or_default(),
+            ..ListAttemptsRequest::default()
+        }
+    }
+}
+
+/// The filters of the list.
+#[derive(Debug, Args)]
+pub(crate) struct List {
+    #[command(flatten)]
+    which: Which,
+    #[command(flatten)]
+    filters: FilterArgs,
+    #[command(flatten)]
+    pages: Pages,
+    #[command(flatten)]
+    fresh: Fresh,
+}
+
+pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
+    let list = match verb {
+        Verb::List(list) => list,
+        Verb::Tail(tail) => return tail::run(session, tail).await,
+        Verb::Export(export) => return export::run(session, export).await,
+    };
+    let (since, until) = list.filters.period.span(session)?;
+    let request = ListAttemptsRequest {
+        since,
+        until,
+        order: list.filters.period.order(),
+        event_type: list.filters.event_type.unwrap_or_default(),
+        consistency: Some(list.fresh.consistency),
+        ..list.which.request()
+    };
+    let page = |page_size, page_token| {
+        session.client.list_attempts(ListAttemptsRequest {
+            page_size,
+            page_token,
+            ..request.clone()
+        })
+    };
+    session
+        .list(&list.pages, || "list attempts".to_owned(), page)
+        .await
+}
+
+impl Resource for Attempt {
+    const ONE: &'static str = "attempt";
+    const MANY: &'static str = "attempts";
+    const HEADS: &'static [&'static str] = &["started", "outcome", "destination", "event"];
+    const WIDE: &'static [&'static str] = &["run.no", "status", "took", "node", "reason", "why"];
+
+    fn id(&self) -> String {
+        self.attempt.clone()
+    }
+
+    fn row(&self, times: &Times) -> Vec<String> {
+        vec![
+            times.brief(self.started),
+            brief_outcome(self),
+            self.destination.clone(),
+            self.event.clone(),
+        ]
+    }
+
+    fn wide(&self) -> Vec<String> {
+        vec![
+            format!("{}.{}", self.run, self.number),
+            self.status
+                .map_or_else(|| "-".to_owned(), |status| status.to_string()),
+            times::length_of(self.took).map(times::length).unwrap_or_default(),
+            self.node.to_string(),
+            outcome(self),
+            reason(self),
+        ]
+    }
+
+    fn json(&self) -> Value {
+        json::attempt(self)
+    }
+}
+
+/// Returns the outcome for a narrow table: "delivered", "failed 500", "failed timeout".
+fn brief_outcome(attempt: &Attempt) -> String {
+    match (&attempt.failure, attempt.status) {
+        (None, _) => "delivered".to_owned(),
+        (Some(_), Some(status)) => format!("failed {status}"),
+        (Some(failure), None) => format!("failed {}", format::plain(&format::cause(failure.cause))),
+    }
+}
+
+/// Returns the outcome of an attempt in a few words.
+pub(crate) fn outcome(attempt: &Attempt) -> String {
+    match &attempt.failure {
+        None => "delivered".to_owned(),
+        Some(failure) => format!(
+            "{} ({})",
+            format::class(failure.class),
+            format::plain(&format::cause(failure.cause))
+        ),
+    }
+}
+
+fn reason(attempt: &Attempt) -> String {
+    let why = attempt
+        .failure
+        .as_ref()
+        .map(|failure| failure.why.as_str())
+        .unwrap_or_default();
+    let late = if attempt.effective {
+        ""
+    } else {
+        " (came too late to change anything)"
+    };
+    format!("{why}{late}")
+}
+
+#[cfg(test)]
+mod tests {
+    use pushrail_api::v1::Failure;
+
+    use super::*;
+    use crate::table::table;
+
+    #[test]
+    fn a_row_of_another_day_fits_into_80_columns() {
+        let attempt = Attempt {
+            event: "evt_00r001k3a04chhyg0000000".to_owned(),
+            destination: "billing-hook".to_owned(),
+            started: Some(prost_types::Timestamp {
+                seconds: 1_700_000_000,
+                nanos: 0,
+            }),
+            failure: Some(Failure {
+                cause: Cause::Bystander.into(),
+                ..Failure::default()
+            }),
+            ..Attempt::default()
+        };
+
+        let text = table(Attempt::HEADS, [attempt.row(&Times::new(true))]);
+
+        assert!(text.contains("2023-11-14 22:13:20  failed bystander"), "{text}");
+        assert!(text.lines().all(|line| line.len() <= 80), "{text}");
+    }
+}

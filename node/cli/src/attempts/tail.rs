@@ -1,0 +1,142 @@
+//! `pushrail attempts tail`: shows a tenant's attempts as they are recorded, each once, whichever nodes answer. The place to go on
+//! from is the token of the answer before, which stands in the order of the log.
+
+use clap::Args;
+use pushrail_api::v1::{Attempt, Consistency, ListAttemptsRequest, consistency};
+
+use crate::attempts::Which;
+use crate::change_args::linearizable;
+use crate::connection_args::{Format, text};
+use crate::error::CliError;
+use crate::filter_args::moment;
+use crate::follow::{self, Nodes, Reader};
+use crate::session::Session;
+use crate::times::{self, Times};
+use crate::{format, json};
+
+/// Columns of a terminal that nobody has widened.
+const WIDTH: usize = 80;
+/// Attempts fetched at a time.
+const PAGE: u32 = 500;
+
+/// Which attempts, and from when on.
+#[derive(Debug, Args)]
+pub(crate) struct Tail {
+    #[command(flatten)]
+    which: Which,
+    /// Only attempts of events of this type
+    #[arg(long = "type", value_name = "TYPE", value_parser = text)]
+    event_type: Option<String>,
+    /// Begin with attempts that ended at or after this time, such as 10m (ago) or 08:26 [default: from now on]
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    since: Option<String>,
+}
+
+pub(super) async fn run(session: &Session, tail: Tail) -> Result<(), CliError> {
+    let since = tail.since.as_deref();
+    let request = ListAttemptsRequest {
+        event_type: tail.event_type.unwrap_or_default(),
+        since: since.map(|text| moment(session, "--since", text)).transpose()?,
+        by_record: true,
+        // The first answer comes at once: with its token any other node can go on.
+        wait: Some(times::duration(std::time::Duration::from_millis(1))),
+        page_size: PAGE,
+        consistency: linearizable(),
+        ..tail.which.request()
+    };
+    follow::until_asked_to_end(show(session, request)).await
+}
+
+/// Shows attempts until nobody reads them.
+async fn show(session: &Session, mut request: ListAttemptsRequest) -> Result<(), CliError> {
+    let mut nodes = Nodes::new(session, "follow attempts");
+    loop {
+        let asked = &request;
+        let answer = nodes
+            .answer(async |client| client.list_attempts(asked.clone()).await)
+            .await?;
+        for attempt in &answer.attempts {
+            let line = match session.format {
+                Format::Table => line(&session.times, attempt),
+                Format::Json => json::attempt(attempt).to_string(),
+                Format::Name => attempt.attempt.clone(),
+            };
+            if follow::print(&line)? == Reader::Gone {
+                return Ok(());
+            }
+        }
+        if request.page_token.is_empty() {
+            session.warn("following attempts; Ctrl-C ends it");
+        }
+        request.page_token = answer.next_page_token;
+        request.wait = Some(times::duration(follow::WAIT));
+        // Another node may be behind the one that has answered.
+        request.consistency = Some(Consistency {
+            level: Some(consistency::Level::AtLeast(answer.applied)),
+        });
+    }
+}
+
+/// When it ended, what came of it, how long it took, where it went and with what.
+fn line(times: &Times, attempt: &Attempt) -> String {
+    let outcome = match &attempt.failure {
+        None => "delivered".to_owned(),
+        Some(failure) => format::plain(&format::cause(failure.cause)),
+    };
+    let status = attempt.status.map_or("-".to_owned(), |status| status.to_string());
+    let took = times::length_of(attempt.took)
+        .map(times::length)
+        .unwrap_or_default();
+    let begin = format!(
+        "{}  {outcome:9}  {status:>3}  {took:>7}",
+        times.brief(attempt.recorded)
+    );
+    let room = WIDTH.saturating_sub(begin.len() + attempt.event.len() + 4);
+    let destination = match attempt.destination.get(..room) {
+        Some(whole) if whole.len() == attempt.destination.len() => whole.to_owned(),
+        // Ids have one byte a letter.
+        Some(_) => format!(
+            "{}…",
+            attempt
+                .destination
+                .get(..room.saturating_sub(1))
+                .unwrap_or_default()
+        ),
+        None => attempt.destination.clone(),
+    };
+    format::one_line(&format!("{begin}  {destination:room$}  {}", attempt.event))
+}
+
+#[cfg(test)]
+mod tests {
+    use pushrail_api::v1::{Cause, Failure};
+
+    use super::*;
+    use crate::times::tests::{fixed, proto};
+
+    #[test]
+    fn a_line_fits_a_terminal_whatever_the_destination_is_called() {
+        let attempt = |destination: &str, failure| Attempt {
+            event: "evt_00gg01k3aaprvg1y0000000".to_owned(),
+            destination: destination.to_owned(),
+            recorded: proto("2026-11-24T12:03:11Z"),
+            took: Some(times::duration(std::time::Duration::from_millis(12))),
+            status: Some(200),
+            failure,
+            ..Attempt::default()
+        };
+        let failed = Failure {
+            cause: Cause::TooLarge.into(),
+            ..Failure::default()
+        };
+
+        assert_eq!(
+            line(&fixed(), &attempt("hook", None)),
+            "14:03:11  delivered  200    12 ms  hook              evt_00gg01k3aaprvg1y0000000"
+        );
+        assert_eq!(
+            line(&fixed(), &attempt("a-long-name-of-a-destination", Some(failed))),
+            "14:03:11  too large  200    12 ms  a-long-name-of-…  evt_00gg01k3aaprvg1y0000000"
+        );
+    }
+}

@@ -1,0 +1,142 @@
+//! Publishes numbered events: as fast as they are acknowledged, or at a steady rate.
+
+use std::cell::{Cell, RefCell};
+use std::time::{Duration, Instant};
+
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use pushrail_api::{Client, v1};
+use rand::distr::{Alphanumeric, SampleString as _};
+
+use crate::bench::Options;
+use crate::bench::receiver::Receiver;
+use crate::bench::tenant::Tenant;
+use crate::error::CliError;
+use crate::session::Trying as _;
+
+/// Room for the fields that every payload has.
+pub(super) const PAYLOAD_BYTES_MIN: usize = 128;
+/// Payloads are cut from so much text, so that neighbours do not compress each other.
+const TEXT_BYTES: usize = 4 * 1024 * 1024;
+
+/// The callers of one measurement. They use all nodes that the client knows in turn.
+pub(super) struct Load<'a> {
+    clients: Vec<Client>,
+    tenant: &'a Tenant,
+    receiver: &'a Receiver,
+    options: &'a Options,
+    text: Vec<u8>,
+    made: Cell<usize>,
+    latencies: RefCell<Vec<Duration>>,
+}
+
+impl<'a> Load<'a> {
+    pub(super) fn new(
+        client: &Client,
+        tenant: &'a Tenant,
+        receiver: &'a Receiver,
+        options: &'a Options,
+    ) -> Self {
+        // It compresses to about half, as JSON documents do.
+        let mut text = String::new();
+        while text.len() < TEXT_BYTES {
+            text.push_str(" one item with the number ");
+            Alphanumeric.append_string(&mut rand::rng(), &mut text, 16);
+        }
+        Self {
+            clients: client.others().chain([client.clone()]).collect(),
+            tenant,
+            receiver,
+            options,
+            text: text.into_bytes(),
+            made: Cell::new(0),
+            latencies: RefCell::default(),
+        }
+    }
+
+    /// The number of events so far.
+    pub(super) fn events(&self) -> usize {
+        self.made.get()
+    }
+
+    /// Takes the times from call to acknowledgement.
+    pub(super) fn take_latencies(&self) -> Vec<Duration> {
+        self.latencies.take()
+    }
+
+    /// Makes calls of these numbers of events, `callers` at a time.
+    pub(super) async fn saturate(
+        &self,
+        callers: u32,
+        sizes: impl Iterator<Item = u32>,
+    ) -> Result<(), CliError> {
+        let calls = stream::iter(sizes.enumerate()).map(|(turn, size)| self.call(turn, size));
+        calls.buffer_unordered(callers as usize).try_collect().await
+    }
+
+    /// Publishes at the steady rate. A slow answer does not delay the next call, which would hide it.
+    pub(super) async fn steady(&self) -> Result<(), CliError> {
+        let (began, step) = (
+            tokio::time::Instant::now(),
+            Duration::from_secs(1) / self.options.rate,
+        );
+        let offsets = (0..)
+            .map(|turn| step * turn)
+            .take_while(|offset| *offset < self.options.time);
+        let ticks = stream::iter(offsets).then(|offset| tokio::time::sleep_until(began + offset));
+        ticks
+            .enumerate()
+            .map(Ok)
+            .try_for_each_concurrent(None, |(turn, ())| self.call(turn, 1))
+            .await
+    }
+
+    async fn call(&self, turn: usize, size: u32) -> Result<(), CliError> {
+        let client = &self.clients[turn % self.clients.len()];
+        let began = Instant::now();
+        let tried = || "publish".to_owned();
+        if size == 1 {
+            client
+                .publish(v1::PublishRequest {
+                    event: Some(self.event()),
+                })
+                .await
+                .trying(tried)?;
+        } else {
+            let events = (0..size).map(|_| self.event()).collect();
+            let answer = client
+                .publish_batch(v1::PublishBatchRequest { events })
+                .await
+                .trying(tried)?;
+            for result in answer.results {
+                if let Some(v1::publish_result::Result::Error(status)) = result.result {
+                    return Err(CliError::failed(tried(), status.message));
+                }
+            }
+        }
+        self.latencies.borrow_mut().push(began.elapsed());
+        Ok(())
+    }
+
+    fn event(&self) -> v1::NewEvent {
+        let number = self.made.replace(self.made.get() + 1);
+        let mut payload = self.receiver.expect().into_bytes();
+        payload.extend(br#","total":120,"country":"CH","text":""#);
+        let length = self.options.size - payload.len() - 2;
+        let start = rand::random_range(0..TEXT_BYTES - length);
+        payload.reserve_exact(length + 2);
+        payload.extend(&self.text[start..start + length]);
+        payload.extend(br#""}"#);
+        v1::NewEvent {
+            tenant: self.tenant.id.clone(),
+            event_type: self.tenant.destinations[number % self.tenant.destinations.len()].clone(),
+            content_type: "application/json".to_owned(),
+            payload: payload.into(),
+            idempotency_key: if self.options.idempotency_keys {
+                number.to_string()
+            } else {
+                String::new()
+            },
+            ..Default::default()
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! Measures what this machine does without Pushrail, so that results from different machines can be compared.
+
+use std::error::Error;
+use std::io::{self, Write as _};
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use http_body_util::Full;
+use hyper::client::conn::http1;
+use hyper_util::rt::TokioIo;
+use serde::Serialize;
+
+use crate::bench::receiver::Receiver;
+use crate::bench::{Options, failed};
+use crate::error::CliError;
+use crate::ports::loopback;
+
+const TIME_MAX: Duration = Duration::from_secs(1);
+const CONNECTIONS: usize = 64;
+
+/// The machine that runs the command.
+#[derive(Serialize)]
+pub(super) struct Machine {
+    pub(super) cores: usize,
+    /// Payloads appended to a file, each followed by `fdatasync`.
+    pub(super) fdatasync_per_second: f64,
+    /// Payloads posted over loopback, with sender and receiver on one thread.
+    pub(super) http_requests_per_second: f64,
+}
+
+pub(super) async fn measure(options: &Options) -> Result<Machine, CliError> {
+    let (payload, time) = (Bytes::from(vec![b'x'; options.size]), options.time.min(TIME_MAX));
+    let syncs = tempfile::tempfile_in(&options.dir).and_then(|file| sync_rate(file, &payload, time));
+    let fdatasync_per_second =
+        syncs.map_err(failed(format!("write in {} (--dir)", options.dir.display())))?;
+    let receiver = Receiver::start(loopback(0)).await?;
+    let began = Instant::now();
+    let senders = (0..CONNECTIONS).map(|_| post(receiver.address, &payload, began + time));
+    let requests = futures::future::try_join_all(senders)
+        .await
+        .map_err(failed("send requests over loopback"))?;
+    Ok(Machine {
+        cores: std::thread::available_parallelism().map_or(1, usize::from),
+        fdatasync_per_second,
+        http_requests_per_second: requests.iter().sum::<f64>() / began.elapsed().as_secs_f64(),
+    })
+}
+
+fn sync_rate(mut file: std::fs::File, payload: &[u8], time: Duration) -> io::Result<f64> {
+    let (began, mut syncs) = (Instant::now(), 0.0);
+    while began.elapsed() < time {
+        file.write_all(payload)?;
+        file.sync_data()?;
+        syncs += 1.0;
+    }
+    Ok(syncs / began.elapsed().as_secs_f64())
+}
+
+/// Returns the number of requests that one connection made.
+async fn post(address: SocketAddr, payload: &Bytes, until: Instant) -> Result<f64, Box<dyn Error>> {
+    let stream = tokio::net::TcpStream::connect(address).await?;
+    stream.set_nodelay(true)?;
+    let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
+    tokio::spawn(connection);
+    let mut requests = 0.0;
+    loop {
+        sender.ready().await?;
+        sender
+            .send_request(
+                hyper::Request::post("/")
+                    .header("host", "localhost")
+                    .body(Full::new(payload.clone()))?,
+            )
+            .await?;
+        requests += 1.0;
+        if Instant::now() >= until {
+            return Ok(requests);
+        }
+    }
+}

@@ -1,0 +1,178 @@
+//! Fresh nodes on this machine, each a process of its own, and what they use of it.
+
+use std::fs::{self, File};
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use pushrail_api::{Client, ClientOptions, Patience, v1};
+use tempfile::TempDir;
+
+use crate::bench::{Options, failed};
+use crate::error::CliError;
+use crate::ports::{self, loopback};
+use crate::session::Trying as _;
+
+const START_LIMIT: Duration = Duration::from_secs(30);
+const POLL: Duration = Duration::from_millis(50);
+/// The unit of times in `/proc`.
+const TICK: Duration = Duration::from_millis(10);
+
+/// A running cluster; it is killed and removed when it is dropped.
+pub(super) struct Nodes {
+    pub(super) client: Client,
+    processes: Vec<Child>,
+    dir: TempDir,
+}
+
+impl Nodes {
+    /// Starts the nodes, forms their cluster, and waits until the shards are spread.
+    pub(super) async fn start(count: u32, options: &Options) -> Result<Self, CliError> {
+        let dir = tempfile::Builder::new()
+            .prefix("pushrail-bench-")
+            .tempdir_in(&options.dir);
+        let ports = ports::free(3 * count as usize).map_err(failed("start nodes"))?;
+        let member = |(ports, node): (&[u16], u64)| v1::MemberAddresses {
+            node,
+            client: loopback(ports[0]).to_string(),
+            peer: loopback(ports[1]).to_string(),
+            http: loopback(ports[2]).to_string(),
+        };
+        let members: Vec<_> = ports.chunks(3).zip(1..).map(member).collect();
+        let patient = ClientOptions {
+            deadline: START_LIMIT,
+            patience: Patience::Whole,
+            ..ClientOptions::default()
+        };
+        let mut nodes = Self {
+            client: Client::with_options(members.iter().map(|member| &member.client), patient)
+                .trying(|| "start nodes".to_owned())?,
+            processes: Vec::new(),
+            dir: dir.map_err(failed(format!("write in {}", options.dir.display())))?,
+        };
+        let program = options
+            .program
+            .clone()
+            .map_or_else(std::env::current_exe, Ok)
+            .map_err(failed("find this program"))?;
+        for member in &members {
+            let process = spawn(&program, nodes.dir.path(), member);
+            nodes
+                .processes
+                .push(process.map_err(failed(format!("run {}", program.display())))?);
+        }
+        tokio::time::timeout(START_LIMIT, nodes.form(members))
+            .await
+            .map_err(failed("form the cluster"))??;
+        Ok(nodes)
+    }
+
+    async fn form(&mut self, members: Vec<v1::MemberAddresses>) -> Result<(), CliError> {
+        for (process, member) in self.processes.iter_mut().zip(&members) {
+            while tokio::net::TcpStream::connect(&member.client).await.is_err() {
+                if let Ok(Some(status)) = process.try_wait() {
+                    let log = fs::read_to_string(self.dir.path().join("log")).unwrap_or_default();
+                    let error = CliError::failed(format!("start node {}", member.node), status.to_string());
+                    return Err(error.noting(log.lines().map(str::to_owned)));
+                }
+                tokio::time::sleep(POLL).await;
+            }
+        }
+        let tried = || "form the cluster".to_owned();
+        self.client
+            .init_cluster(v1::InitClusterRequest { members })
+            .await
+            .trying(tried)?;
+        loop {
+            let status = self
+                .client
+                .cluster_status(v1::ClusterStatusRequest {})
+                .await
+                .trying(tried)?;
+            let owned = status.members.iter().map(|member| member.shards_owned);
+            let (least, most) = (owned.clone().min().unwrap_or(0), owned.max().unwrap_or(0));
+            if status.shards_unowned == 0 && least > most * 9 / 10 {
+                return Ok(());
+            }
+            tokio::time::sleep(POLL).await;
+        }
+    }
+
+    /// CPU time so far of all processes: this one, the nodes, and their children that run scripts.
+    pub(super) fn cpu_time(&self) -> Option<Duration> {
+        let ours: Vec<u32> = self
+            .processes
+            .iter()
+            .map(Child::id)
+            .chain([std::process::id()])
+            .collect();
+        let ticks = fs::read_dir("/proc").ok()?.flatten().filter_map(|entry| {
+            let pid: u32 = entry.file_name().to_str()?.parse().ok()?;
+            let stat = fs::read_to_string(entry.path().join("stat")).ok()?;
+            // Numbered as in proc_pid_stat(5); the name before them may contain spaces.
+            let field = |number: usize| {
+                stat.rsplit_once(") ")?
+                    .1
+                    .split(' ')
+                    .nth(number - 3)?
+                    .parse::<u32>()
+                    .ok()
+            };
+            (ours.contains(&pid) || ours.contains(&field(4)?)).then_some(field(14)? + field(15)?)
+        });
+        Some(TICK * ticks.sum())
+    }
+
+    /// The most resident memory that any node has had.
+    pub(super) fn peak_memory_bytes(&self) -> Option<u64> {
+        let peak = |process: &Child| {
+            let status = fs::read_to_string(format!("/proc/{}/status", process.id())).ok()?;
+            let kib: u64 = status
+                .split_once("VmHWM:")?
+                .1
+                .split_whitespace()
+                .next()?
+                .parse()
+                .ok()?;
+            Some(kib * 1024)
+        };
+        self.processes.iter().filter_map(peak).max()
+    }
+}
+
+fn spawn(program: &Path, dir: &Path, member: &v1::MemberAddresses) -> std::io::Result<Child> {
+    let node = member.node.to_string();
+    Command::new(program)
+        .args(["serve", "--node-id", &node, "--data-dir"])
+        .arg(dir.join(&node))
+        .args([
+            "--listen",
+            &member.client,
+            "--peer-listen",
+            &member.peer,
+            "--http-listen",
+            &member.http,
+        ])
+        .args([
+            "--set",
+            "delivery.allowed_networks=127.0.0.0/8",
+            "--set",
+            "log.level=error",
+        ])
+        // The settings of a real node on this machine are not meant for these.
+        .env_clear()
+        .envs(std::env::vars_os().filter(|(name, _)| !name.as_encoded_bytes().starts_with(b"PUSHRAIL_")))
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(File::options().create(true).append(true).open(dir.join("log"))?)
+        .spawn()
+}
+
+impl Drop for Nodes {
+    fn drop(&mut self) {
+        for process in &mut self.processes {
+            // An error says that it has ended.
+            drop(process.kill().and_then(|()| process.wait()));
+        }
+    }
+}

@@ -1,0 +1,51 @@
+//! Shared by commands that change or remove objects: the expected version, the confirmation, and the output for a
+//! removed object.
+
+use clap::Args;
+use pushrail_api::v1::{Consistency, consistency};
+use serde_json::json;
+
+use crate::error::CliError;
+use crate::resource::index;
+use crate::session::{Output, Session};
+
+/// The expected version.
+#[derive(Clone, Copy, Debug, Args)]
+pub(crate) struct Version {
+    /// Change only this version [default: the present one]
+    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u64).range(1..))]
+    pub(crate) version: Option<u64>,
+}
+
+/// The confirmation.
+#[derive(Clone, Copy, Debug, Args)]
+pub(crate) struct Confirm {
+    /// Confirm this command, which cannot be undone
+    #[arg(long)]
+    yes: bool,
+}
+
+impl Confirm {
+    /// Fails without the confirmation.
+    pub(crate) fn check(self, tried: &str) -> Result<(), CliError> {
+        if self.yes {
+            return Ok(());
+        }
+        Err(CliError::usage(tried, "it cannot be undone").helping("the same command with --yes"))
+    }
+}
+
+/// Requests the latest state, because changes must not be based on an old one.
+pub(crate) fn linearizable() -> Option<Consistency> {
+    let level = consistency::Level::Linearizable(consistency::Linearizable {});
+    Some(Consistency { level: Some(level) })
+}
+
+/// Reports that an object was removed.
+pub(crate) fn removed(session: &Session, what: &str, id: &str, token: &str) -> Result<(), CliError> {
+    session.show(&Output {
+        text: format!("{what} {id} is removed\n"),
+        json: json!({ "removed": id, "token": token, "token_index": index(token) }),
+        names: vec![id.to_owned()],
+    })
+}

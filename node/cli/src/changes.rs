@@ -1,0 +1,179 @@
+//! `pushrail changes`: lists, exports and verifies changes of settings.
+
+use clap::{Args, Subcommand};
+use pushrail_api::json::of;
+use pushrail_api::v1::{Change, FieldChange, ListChangesRequest};
+use serde_json::Value;
+
+use crate::connection_args::{ConnectionArgs, Fresh, Pages, bare, text};
+use crate::error::CliError;
+use crate::filter_args::Period;
+use crate::format;
+use crate::free_text::FreeText;
+use crate::resource::Resource;
+use crate::session::Session;
+use crate::times::Times;
+
+mod export;
+mod verify;
+
+/// List, export and verify changes of settings
+#[derive(Debug, Args)]
+pub struct Noun {
+    #[command(flatten)]
+    pub(crate) connection: ConnectionArgs,
+    #[command(subcommand)]
+    pub(crate) verb: Verb,
+}
+
+/// The command.
+#[derive(Debug, Subcommand)]
+pub(crate) enum Verb {
+    /// List changes that match all filters, newest first; includes removed objects
+    List(List),
+    /// Export changes as NDJSON or CSV, oldest first
+    Export(export::Export),
+    /// Check an export without a cluster: that no change was altered, left out or put in between
+    Verify(verify::Verify),
+}
+
+/// The filters of the list.
+#[derive(Debug, Args)]
+pub(crate) struct List {
+    /// Only changes of this tenant
+    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = bare)]
+    tenant: Option<String>,
+    /// Only changes of destinations with this id
+    #[arg(long, value_parser = text)]
+    destination: Option<String>,
+    /// Only changes of routes with this id
+    #[arg(long, conflicts_with = "destination", value_parser = text)]
+    route: Option<String>,
+    /// Only changes made by this caller
+    #[arg(long = "by", value_name = "NAME", allow_hyphen_values = true, value_parser = FreeText(text))]
+    by: Option<String>,
+    #[command(flatten)]
+    period: Period,
+    #[command(flatten)]
+    pages: Pages,
+    #[command(flatten)]
+    fresh: Fresh,
+}
+
+pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
+    let list = match verb {
+        Verb::List(list) => list,
+        Verb::Export(export) => return export::run(session, export).await,
+        Verb::Verify(verify) => return verify::run(session, &verify),
+    };
+    let (since, until) = list.period.span(session)?;
+    let request = ListChangesRequest {
+        tenant: list.tenant.unwrap_or_default(),
+        destination: list.destination.unwrap_or_default(),
+        route: list.route.unwrap_or_default(),
+        actor: list.by.unwrap_or_default(),
+        since,
+        until,
+        order: list.period.order(),
+        consistency: Some(list.fresh.consistency),
+        ..ListChangesRequest::default()
+    };
+    let page = |page_size, page_token| {
+        session.client.list_changes(ListChangesRequest {
+            page_size,
+            page_token,
+            ..request.clone()
+        })
+    };
+    session
+        .list(&list.pages, || "list changes".to_owned(), page)
+        .await
+}
+
+impl Resource for Change {
+    const ONE: &'static str = "change";
+    const MANY: &'static str = "changes";
+    const HEADS: &'static [&'static str] = &["at", "by", "from", "tenant", "object", "what", "fields"];
+
+    fn id(&self) -> String {
+        self.change.clone()
+    }
+
+    fn row(&self, times: &Times) -> Vec<String> {
+        let actor = self.actor.clone().unwrap_or_default();
+        vec![
+            times.moment(self.at),
+            some(&actor.name),
+            some(&actor.address),
+            some(&self.tenant),
+            some(&match self.node {
+                0 => format!("{}{}{}", self.destination, self.route, self.event),
+                node => format!("node {node}"),
+            }),
+            format::plain(&format::change(self.fact)),
+            fields(self),
+        ]
+    }
+
+    fn json(&self) -> Value {
+        of(self)
+    }
+}
+
+fn some(text: &str) -> String {
+    if text.is_empty() { "-" } else { text }.to_owned()
+}
+
+/// Returns the changed fields on one line.
+fn fields(change: &Change) -> String {
+    let mut parts = Vec::new();
+    if !change.job.is_empty() {
+        parts.push(change.job.clone());
+    }
+    parts.extend(change.fields.iter().map(field));
+    if change.deliveries_touched > 0 {
+        parts.push(format!("{} deliveries", change.deliveries_touched));
+    }
+    parts.join(", ")
+}
+
+fn field(field: &FieldChange) -> String {
+    if field.secret {
+        return format!("{}: changed", field.field);
+    }
+    let said = |text: &Option<String>| text.as_deref().unwrap_or("-").to_owned();
+    match (&field.before, &field.after) {
+        (None, after) => format!("{}: {}", field.field, said(after)),
+        (before, after) => format!("{}: {} → {}", field.field, said(before), said(after)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_differs_reads_in_one_line_and_a_secret_only_as_changed() {
+        let of = |field: &str, before: Option<&str>, after: Option<&str>, secret| FieldChange {
+            field: field.to_owned(),
+            before: before.map(str::to_owned),
+            after: after.map(str::to_owned),
+            secret,
+        };
+        let change = Change {
+            fields: vec![
+                of("concurrency", Some("16"), Some("3"), false),
+                of("pattern", None, Some("order.*"), false),
+                of("state", Some("active"), None, false),
+                of("credential", None, None, true),
+            ],
+            deliveries_touched: 2,
+            ..Change::default()
+        };
+
+        assert_eq!(
+            fields(&change),
+            "concurrency: 16 → 3, pattern: order.*, state: active → -, credential: changed, 2 deliveries"
+        );
+    }
+}

@@ -1,0 +1,104 @@
+//! `pushrail changes export`. A line is the text that the change's hash is made of, with the hash at its end.
+
+use clap::Args;
+use pushrail_api::v1::{Change, ListChangesRequest, Order};
+
+use crate::changes::fields;
+use crate::connection_args::bare;
+use crate::error::CliError;
+use crate::export::{self, Exported, Page};
+use crate::format;
+use crate::session::Session;
+
+/// Whose changes, and where to. There are no other filters: an export with gaps could not be verified.
+#[derive(Debug, Args)]
+pub(crate) struct Export {
+    /// Only changes of this tenant
+    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = bare)]
+    tenant: Option<String>,
+    #[command(flatten)]
+    export: export::Export,
+}
+
+pub(super) async fn run(session: &Session, export: Export) -> Result<(), CliError> {
+    let request = ListChangesRequest {
+        tenant: export.tenant.unwrap_or_default(),
+        order: Order::OldestFirst.into(),
+        records: true,
+        ..ListChangesRequest::default()
+    };
+    let which = match request.tenant.as_str() {
+        "" => "changes of all".to_owned(),
+        tenant => format!("changes of {tenant}"),
+    };
+    let fetch = async |client: &pushrail_api::Client, asked: export::Asked| {
+        let answer = client
+            .list_changes(ListChangesRequest {
+                since: asked.since,
+                until: asked.until,
+                page_size: asked.page_size,
+                page_token: asked.page_token,
+                consistency: asked.consistency,
+                ..request.clone()
+            })
+            .await?;
+        Ok(Page {
+            rows: answer.changes,
+            next_page_token: answer.next_page_token,
+            applied: answer.applied,
+        })
+    };
+    export::run(session, &export.export, &which, ["change", "changes"], fetch).await
+}
+
+impl Exported for Change {
+    const HEADS: &'static [&'static str] = &[
+        "at",
+        "by",
+        "from",
+        "tenant",
+        "what",
+        "destination",
+        "route",
+        "node",
+        "api_key",
+        "event",
+        "version",
+        "fields",
+        "change",
+        "number",
+        "hash",
+    ];
+
+    fn line(&self) -> String {
+        match (self.record.strip_suffix('}'), self.hash.as_str()) {
+            (Some(record), hash) if !hash.is_empty() => format!("{record},\"hash\":\"{hash}\"}}"),
+            _ => self.record.clone(),
+        }
+    }
+
+    fn cells(&self) -> Vec<String> {
+        let actor = self.actor.clone().unwrap_or_default();
+        let number = |number: u64| match number {
+            0 => String::new(),
+            number => number.to_string(),
+        };
+        vec![
+            self.at.map(|at| at.to_string()).unwrap_or_default(),
+            actor.name,
+            actor.address,
+            self.tenant.clone(),
+            format::plain(&format::change(self.fact)),
+            self.destination.clone(),
+            self.route.clone(),
+            number(self.node),
+            self.api_key.clone(),
+            self.event.clone(),
+            number(self.version),
+            fields(self),
+            self.change.clone(),
+            number(self.number),
+            self.hash.clone(),
+        ]
+    }
+}

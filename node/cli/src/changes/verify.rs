@@ -1,0 +1,289 @@
+//! `pushrail changes verify`: checks an export of changes without a cluster. Each tenant's changes are a chain: a change has the
+//! hash of the one before it, and its own over all that its line says.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, BufRead, BufReader};
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use serde::Deserialize;
+use serde_json::json;
+use sha2::{Digest as _, Sha256};
+
+use crate::error::CliError;
+use crate::format;
+use crate::session::{Output, Session};
+
+/// Which file.
+#[derive(Debug, Args)]
+pub(crate) struct Verify {
+    /// The export, as `pushrail changes export` writes it as NDJSON; - is stdin
+    file: PathBuf,
+}
+
+pub(super) fn run(session: &Session, verify: &Verify) -> Result<(), CliError> {
+    let path = &verify.file;
+    let tried = || format!("verify {}", path.display());
+    let lines: Box<dyn BufRead> = if path == Path::new("-") {
+        Box::new(BufReader::new(io::stdin()))
+    } else {
+        let file = File::open(path).map_err(|error| CliError::failed(tried(), error.to_string()))?;
+        Box::new(BufReader::new(file))
+    };
+    let chains = check(lines).map_err(|wrong| CliError::failed(tried(), wrong))?;
+    session.show(&output(&chains))
+}
+
+/// What is known of a tenant's chain so far.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct Chain {
+    /// Changes from before there was one: they have no hash.
+    unchecked: u64,
+    /// The number of the first change.
+    first: u64,
+    /// The number of the last one; 0: there was none yet.
+    last: u64,
+    /// Its hash.
+    hash: String,
+}
+
+/// What of a line places it in its chain.
+#[derive(Deserialize)]
+struct Line {
+    change: String,
+    #[serde(default)]
+    tenant: String,
+    #[serde(default)]
+    number: u64,
+    #[serde(default)]
+    previous: String,
+    #[serde(default)]
+    hash: String,
+}
+
+/// The chains of all tenants; or which line is the first that is wrong, and why.
+fn check(mut lines: impl BufRead) -> Result<BTreeMap<String, Chain>, String> {
+    let mut chains = BTreeMap::new();
+    let mut text = Vec::new();
+    for number in 1_u64.. {
+        text.clear();
+        lines
+            .read_until(b'\n', &mut text)
+            .map_err(|error| error.to_string())?;
+        if text.is_empty() {
+            break;
+        }
+        let wrong = |why: String| format!("line {number}{why}");
+        let Some(text) = text.strip_suffix(b"\n") else {
+            let why = " ends in its middle: the export was interrupted, and the same command goes on with it";
+            return Err(wrong(why.to_owned()));
+        };
+        let line: Line = serde_json::from_slice(text)
+            .map_err(|error| wrong(format!(" is no change as an export has it: {error}")))?;
+        let chain: &mut Chain = chains.entry(line.tenant.clone()).or_default();
+        follow(chain, &line, text).map_err(|why| wrong(format!(", {}, {why}", line.change)))?;
+    }
+    Ok(chains)
+}
+
+/// Checks the next change of a chain.
+fn follow(chain: &mut Chain, line: &Line, text: &[u8]) -> Result<(), String> {
+    if line.hash.is_empty() {
+        if line.number > 0 || chain.last > 0 {
+            return Err("has lost its hash".to_owned());
+        }
+        chain.unchecked += 1;
+        return Ok(());
+    }
+    // The hash stands at the end of the line, and is made of the line without it.
+    let end = format!(",\"hash\":\"{}\"}}", line.hash);
+    let Some(record) = text.strip_suffix(end.as_bytes()) else {
+        return Err("was altered: its hash is not the last that it says".to_owned());
+    };
+    let found = Sha256::new().chain_update(record).chain_update("}").finalize();
+    let found: String = found.iter().map(|byte| format!("{byte:02x}")).collect();
+    if found != line.hash {
+        return Err(format!(
+            "was altered: its hash is {}, and should be {found}",
+            line.hash
+        ));
+    }
+    if line.number == 0 {
+        return Err("has a hash, and no number".to_owned());
+    }
+    let next = chain.last + 1;
+    match chain.last {
+        0 if chain.unchecked > 0 && line.number > 1 => {
+            return Err(format!(
+                "is number {}, and those before it have lost their hashes",
+                line.number
+            ));
+        }
+        0 => chain.first = line.number,
+        last if line.number <= last => {
+            return Err(format!("is number {}, and follows number {last}", line.number));
+        }
+        last if line.number > next => {
+            let missing = line.number - next;
+            let missing = format::count(
+                usize::try_from(missing).unwrap_or(usize::MAX),
+                "change is",
+                "changes are",
+            );
+            return Err(format!(
+                "is number {}, and follows number {last}: {missing} missing",
+                line.number
+            ));
+        }
+        _ if line.previous != chain.hash => {
+            return Err("follows another change than the one before it: that one was exchanged".to_owned());
+        }
+        _ => {}
+    }
+    (chain.last, chain.hash) = (line.number, line.hash.clone());
+    Ok(())
+}
+
+fn output(chains: &BTreeMap<String, Chain>) -> Output {
+    let checked = |chain: &Chain| match chain.last {
+        0 => 0,
+        last => last - chain.first + 1,
+    };
+    let total: u64 = chains.values().map(checked).sum();
+    let count = format::count(usize::try_from(total).unwrap_or(usize::MAX), "change", "changes");
+    let mut text = format!("{count}: none was altered, left out or put in between\n");
+    for (tenant, chain) in chains {
+        let name = if tenant.is_empty() { "the cluster" } else { tenant };
+        if chain.unchecked > 0 {
+            let unchecked = chain.unchecked;
+            text.push_str(&format!(
+                "{name}: {unchecked} from before data format 2 cannot be checked\n"
+            ));
+        }
+        if chain.last > 0 {
+            let Chain {
+                first, last, hash, ..
+            } = chain;
+            text.push_str(&format!(
+                "{name}: number {first} to {last}, whose hash is\n  {hash}\n"
+            ));
+        }
+    }
+    let tenants = chains.iter().map(|(tenant, chain)| {
+        json!({
+            "tenant": (!tenant.is_empty()).then_some(tenant),
+            "first": (chain.last > 0).then_some(chain.first),
+            "last": (chain.last > 0).then_some(chain.last),
+            "hash": (chain.last > 0).then_some(&chain.hash),
+            "unchecked": chain.unchecked,
+        })
+    });
+    Output {
+        text,
+        json: json!({ "verified": total, "tenants": tenants.collect::<Vec<_>>() }),
+        names: chains
+            .keys()
+            .filter(|tenant| !tenant.is_empty())
+            .cloned()
+            .collect(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Four changes of `acme` with one of `globex` between them, and one of `acme` from before there were hashes.
+    fn export() -> Vec<String> {
+        let mut lines = vec!["{\"change\":\"chg_0\",\"tenant\":\"acme\"}".to_owned()];
+        let mut heads: BTreeMap<&str, (u64, String)> = BTreeMap::new();
+        for (place, tenant) in ["acme", "acme", "globex", "acme", "acme"].iter().enumerate() {
+            let head = heads.entry(tenant).or_default();
+            let number = head.0 + 1;
+            let previous = match head.1.as_str() {
+                "" => String::new(),
+                hash => format!(",\"previous\":\"{hash}\""),
+            };
+            let record = format!(
+                "{{\"change\":\"chg_{}\",\"number\":{number}{previous},\"tenant\":\"{tenant}\"",
+                place + 1
+            );
+            let hash = Sha256::digest(format!("{record}}}").as_bytes());
+            let hash: String = hash.iter().map(|byte| format!("{byte:02x}")).collect();
+            lines.push(format!("{record},\"hash\":\"{hash}\"}}"));
+            *head = (number, hash);
+        }
+        lines
+    }
+
+    fn verdict(lines: &[String]) -> Result<BTreeMap<String, Chain>, String> {
+        let text: String = lines.iter().map(|line| format!("{line}\n")).collect();
+        check(text.as_bytes())
+    }
+
+    #[test]
+    fn a_whole_export_fits_and_so_does_any_piece_of_it_without_a_gap() {
+        let lines = export();
+
+        let whole = verdict(&lines).unwrap();
+        let later = verdict(&lines[2..]).unwrap();
+
+        let acme = &whole["acme"];
+        assert_eq!((acme.unchecked, acme.first, acme.last), (1, 1, 4));
+        assert_eq!((later["acme"].first, later["acme"].last), (2, 4));
+        assert_eq!(later["acme"].hash, acme.hash);
+    }
+
+    #[test]
+    fn the_first_change_that_is_wrong_is_named() {
+        let without = |place: usize| {
+            let mut lines = export();
+            lines.remove(place);
+            lines
+        };
+        let changed = |place: usize, from: &str, to: &str| {
+            let mut lines = export();
+            lines[place] = lines[place].replace(from, to);
+            lines
+        };
+        let mut swapped = export();
+        swapped.swap(4, 5);
+        let mut twice = export();
+        twice.insert(3, twice[2].clone());
+        let mut bare = export();
+        let end = bare[2].find(",\"hash\"").unwrap();
+        bare[2].replace_range(end.., "}");
+        // Somebody who knows how it is done makes a change anew, with a hash that fits it.
+        let mut forged = export();
+        let record = "{\"change\":\"chg_2\",\"number\":2,\"tenant\":\"acme\",\"object\":\"x\"";
+        let hash: String = Sha256::digest(format!("{record}}}").as_bytes())
+            .iter()
+            .map(|byte| format!("{byte:02x}"))
+            .collect();
+        forged[2] = format!("{record},\"hash\":\"{hash}\"}}");
+
+        for (lines, expected) in [
+            (
+                without(2),
+                "line 4, chg_4, is number 3, and follows number 1: 1 change is missing",
+            ),
+            (changed(4, "chg_4", "chg_9"), "line 5, chg_9, was altered"),
+            (swapped, "line 5, chg_5, is number 4, and follows number 2"),
+            (twice, "line 4, chg_2, is number 2, and follows number 2"),
+            (bare, "line 3, chg_2, has lost its hash"),
+            (forged, "line 3, chg_2, follows another change"),
+            (without(1), "line 2, chg_2, is number 2, and those before it"),
+            (changed(1, "{", "["), "line 2 is no change as an export has it"),
+        ] {
+            let wrong = verdict(&lines).unwrap_err();
+            assert!(wrong.starts_with(expected), "{wrong}");
+        }
+        let half = export().concat();
+        assert!(
+            check(half.as_bytes())
+                .unwrap_err()
+                .starts_with("line 1 ends in its middle")
+        );
+    }
+}

@@ -1,0 +1,358 @@
+//! `pushrail cluster`.
+
+mod members;
+mod resume;
+mod verify;
+
+use clap::Subcommand;
+use pushrail_api::v1::{
+    ClusterStatusRequest, ClusterStatusResponse, Copying, InitClusterRequest, Member, MemberAddresses,
+    RaiseFormatRequest,
+};
+use pushrail_api::{Client, ClientError};
+use serde_json::json;
+
+use crate::error::CliError;
+use crate::resource::{StateInfo, index};
+use crate::session::{Output, Session, Trying as _};
+use crate::table::{pairs, table};
+use crate::{format, json as to_json, times};
+
+/// The command.
+#[derive(Debug, Subcommand)]
+pub enum Verb {
+    /// Form the cluster from running nodes; needed once, and repeating it changes nothing
+    Init {
+        /// A member: NODE=PEER,CLIENT,HTTP, each host:port as others reach it; repeat the flag for each member
+        #[arg(long = "member", value_name = "NODE=PEER,CLIENT,HTTP", required = true, value_parser = member)]
+        members: Vec<MemberAddresses>,
+    },
+    /// Show the leader, the members and their shards
+    Status,
+    /// Add a running node; it needs a new number and an empty data directory
+    Add(members::Put),
+    /// Remove a member for good, live or dead; its number is never used again
+    Remove(members::Remove),
+    /// Replace a member, live or dead, by a new node once that has caught up
+    Replace(members::Replace),
+    /// Update the addresses of a member
+    Update(members::Put),
+    /// Finish an upgrade: raise the data format to the newest that all nodes support; this cannot be undone
+    RaiseFormat,
+    /// Show what a restored cluster would send, and let it begin
+    #[command(display_order = 100)]
+    Resume(resume::Resume),
+    /// Compare the nodes' states; a node that differs from an agreeing majority stops
+    #[command(display_order = 101)]
+    Verify(verify::Verify),
+}
+
+/// Parses a member in the form `NODE=PEER,CLIENT,HTTP`.
+pub fn member(text: &str) -> Result<MemberAddresses, String> {
+    let wrong = || "NODE=PEER,CLIENT,HTTP, such as 1=127.0.0.1:7401,127.0.0.1:7400,127.0.0.1:7402".to_owned();
+    let (node, addresses) = text.split_once('=').ok_or_else(wrong)?;
+    let node: u64 = node.trim().parse().map_err(|_| wrong())?;
+    let addresses: Vec<&str> = addresses.split(',').map(str::trim).collect();
+    let [peer, client, http] = addresses.as_slice() else {
+        return Err(wrong());
+    };
+    if node == 0 || addresses.iter().any(|address| !address.contains(':')) {
+        return Err(wrong());
+    }
+    Ok(MemberAddresses {
+        node,
+        peer: (*peer).to_owned(),
+        client: (*client).to_owned(),
+        http: (*http).to_owned(),
+    })
+}
+
+/// Runs a command.
+pub async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
+    match verb {
+        Verb::Init { members } => {
+            let count = members.len();
+            let answer = session.client.init_cluster(InitClusterRequest { members }).await;
+            let answer = answer.trying(|| format!("form a cluster of {count}"))?;
+            session.show(&Output {
+                text: pairs(&[
+                    ("cluster", answer.cluster.clone()),
+                    ("members", count.to_string()),
+                ]),
+                json: json!({ "cluster": answer.cluster, "token": answer.token, "token_index": index(&answer.token) }),
+                names: vec![answer.cluster.clone()],
+            })
+        }
+        Verb::Status => {
+            let status = status(&session.client).await;
+            let status = status.trying(|| "see how the cluster stands".to_owned())?;
+            session.show(&Output {
+                text: details(&status),
+                json: to_json::cluster(&status),
+                names: status
+                    .members
+                    .iter()
+                    .map(|member| node(member).to_string())
+                    .collect(),
+            })?;
+            session.reflects(&StateInfo::new(&status.applied, status.age));
+            Ok(())
+        }
+        Verb::Add(put) => members::add(session, put).await,
+        Verb::Remove(remove) => members::remove(session, remove).await,
+        Verb::Replace(replace) => members::replace(session, replace).await,
+        Verb::Update(put) => members::update(session, put).await,
+        Verb::Resume(args) => resume::run(session, args).await,
+        Verb::Verify(args) => verify::run(session, args).await,
+        Verb::RaiseFormat => {
+            let answer = session.client.raise_format(RaiseFormatRequest {}).await;
+            let answer = answer.trying(|| "raise the format of the cluster's data".to_owned())?;
+            session.show(&Output {
+                text: pairs(&[("format", answer.format.to_string())]),
+                json: json!({ "format": answer.format, "token": answer.token, "token_index": index(&answer.token) }),
+                names: vec![answer.format.to_string()],
+            })
+        }
+    }
+}
+
+/// Returns the status from a node that belongs to the cluster, if there is one. A node that lost its disk knows no
+/// cluster until the leader has restored it.
+pub(crate) async fn status(client: &Client) -> Result<ClusterStatusResponse, ClientError> {
+    let first = client.cluster_status(ClusterStatusRequest {}).await?;
+    if !is_blank(&first) {
+        return Ok(first);
+    }
+    for other in client.others() {
+        match other.cluster_status(ClusterStatusRequest {}).await {
+            Ok(status) if !is_blank(&status) => return Ok(status),
+            Ok(_) | Err(_) => {}
+        }
+    }
+    Ok(first)
+}
+
+pub(crate) fn is_blank(status: &ClusterStatusResponse) -> bool {
+    status.cluster.is_empty() && status.members.is_empty()
+}
+
+pub(crate) fn node(member: &Member) -> u64 {
+    member.addresses.as_ref().map_or(0, |addresses| addresses.node)
+}
+
+fn details(status: &ClusterStatusResponse) -> String {
+    if is_blank(status) {
+        return format!(
+            "node {} runs, and belongs to no cluster yet\n\
+             if it joins a cluster (`pushrail cluster add`) or replaces a lost node, wait: the members fill it; name them by \
+             --server to see how far it is\n\
+             for a new cluster: pushrail cluster init --help\n",
+            status.answering_node
+        );
+    }
+    let leader = match status.leader_node {
+        0 => "none known".to_owned(),
+        node => format!("node {node}"),
+    };
+    let log_bytes = usize::try_from(status.log_bytes).unwrap_or(usize::MAX);
+    let mut text = pairs(&[
+        ("cluster", status.cluster.clone()),
+        ("leader", format!("{leader}, term {}", status.term)),
+        ("committed", format!("index {}", status.committed_index)),
+        ("unowned", format!("{} of 1024 shards", status.shards_unowned)),
+        ("data format", data_format(status)),
+        ("answered by", format!("node {}", status.answering_node)),
+        (
+            "its log",
+            format!("{} entries, {}", status.log_entries, format::bytes(log_bytes)),
+        ),
+        (
+            "snapshot",
+            match status.snapshot_index {
+                0 => "none: its log is short".to_owned(),
+                index => format!("up to index {index}"),
+            },
+        ),
+    ]);
+    if status.members.iter().all(|member| member.live.is_none()) {
+        text.push_str(&format!(
+            "\nno leader answered with a majority behind it: this is what node {} knows by itself\n",
+            status.answering_node
+        ));
+    }
+    if !status.clocks_apart.is_empty() {
+        text.push_str(&format!("\nnothing is accepted: {}\n", status.clocks_apart));
+    }
+    if status.awaits_resume {
+        text.push_str("\nrestored: nothing is accepted or delivered until `pushrail cluster resume`\n");
+    }
+    if status.disk_reserve_reached {
+        text.push_str("\nno event is accepted: the nodes above their disk reserve are no majority\n");
+    }
+    text.push('\n');
+    let length = |length| times::length_of(length).map_or_else(|| "-".to_owned(), times::length);
+    let rows = status.members.iter().map(|member| {
+        let addresses = member.addresses.clone().unwrap_or_default();
+        let role = match member {
+            Member { removing: true, .. } => "leaving",
+            Member { joining: true, .. } => "joining",
+            Member { leader: true, .. } => "leader",
+            Member { .. } => "follower",
+        };
+        // Nothing is known about a member that never reported, but a node knows itself.
+        let heard = member.last_seen.is_some() || addresses.node == status.answering_node;
+        let known = |figure: u64| if heard { figure.to_string() } else { "-".to_owned() };
+        let live = match (member.copying, member.live) {
+            (Some(copying), _) => copied(copying),
+            (None, Some(true)) if member.drained => "drained".to_owned(),
+            (None, Some(true)) => "live".to_owned(),
+            (None, Some(false)) => "silent".to_owned(),
+            (None, None) => "?".to_owned(),
+        };
+        vec![
+            addresses.node.to_string(),
+            role.to_owned(),
+            live,
+            length(member.last_seen),
+            member.clock_ahead.map_or_else(|| "-".to_owned(), times::signed),
+            known(member.applied_index),
+            known(member.lag_entries),
+            length(member.lease_remaining),
+            member.shards_owned.to_string(),
+            if member.last_seen.is_some() {
+                member.queue_depth.to_string()
+            } else {
+                "-".to_owned()
+            },
+            length(member.oldest_due_age),
+            addresses.client,
+            addresses.peer,
+            addresses.http,
+            member
+                .disk_free_bytes
+                .map_or_else(|| "-".to_owned(), format::disk_bytes),
+        ]
+    });
+    let heads = [
+        "node",
+        "role",
+        "state",
+        "seen",
+        "clock",
+        "applied",
+        "lag",
+        "lease",
+        "shards",
+        "queued",
+        "oldest due",
+        "client",
+        "peer",
+        "http",
+        "disk free",
+    ];
+    text.push_str(&table(&heads, rows));
+    text
+}
+
+/// Returns the progress of a member that gets a copy of the state.
+fn copied(copying: Copying) -> String {
+    let percent = copying.sent_bytes.saturating_mul(100) / copying.total_bytes.max(1);
+    format!("copying {}%", percent.min(100))
+}
+
+/// Returns the data format. If some nodes support a newer one, says which nodes do not, or how to raise it.
+fn data_format(status: &ClusterStatusResponse) -> String {
+    let present = status.format;
+    let newest = status.members.iter().map(|member| member.format).max();
+    let Some(newest) = newest.filter(|newest| *newest > present) else {
+        return present.to_string();
+    };
+    let behind = status.members.iter().filter(|member| member.format <= present);
+    let behind: Vec<String> = behind.map(|member| format!("node {}", node(member))).collect();
+    if behind.is_empty() {
+        format!("{present}; all nodes read {newest}: pushrail cluster raise-format ends the upgrade")
+    } else {
+        format!("{present}; {newest} once {} can read it", behind.join(" and "))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_member_is_a_number_and_three_addresses() {
+        let parsed = member("2=10.0.0.2:7401,10.0.0.2:7400,10.0.0.2:7402").unwrap();
+
+        assert_eq!(parsed.node, 2);
+        assert_eq!(parsed.peer, "10.0.0.2:7401");
+        assert_eq!(parsed.client, "10.0.0.2:7400");
+        assert_eq!(parsed.http, "10.0.0.2:7402");
+        for wrong in ["", "1", "x=a:1,b:2,c:3", "0=a:1,b:2,c:3", "1=a:1,b:2", "1=a,b,c"] {
+            assert!(member(wrong).is_err(), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn the_status_of_three_nodes_is_a_table() {
+        let seconds = |seconds| Some(prost_types::Duration { seconds, nanos: 0 });
+        let status = ClusterStatusResponse {
+            cluster: "00ff".to_owned(),
+            leader_node: 1,
+            term: 4,
+            committed_index: 120,
+            answering_node: 2,
+            members: vec![
+                Member {
+                    addresses: Some(member("1=h:1,h:2,h:3").unwrap()),
+                    leader: true,
+                    live: Some(true),
+                    applied_index: 120,
+                    shards_owned: 1024,
+                    queue_depth: 7,
+                    lease_remaining: seconds(2),
+                    last_seen: seconds(0),
+                    oldest_due_age: seconds(63),
+                    clock_ahead: seconds(0),
+                    format: 2,
+                    ..Member::default()
+                },
+                Member {
+                    addresses: Some(member("2=i:1,i:2,i:3").unwrap()),
+                    live: Some(false),
+                    last_seen: seconds(9),
+                    applied_index: 100,
+                    lag_entries: 20,
+                    clock_ahead: seconds(-3600),
+                    format: 1,
+                    ..Member::default()
+                },
+            ],
+            clocks_apart: "the clocks of the nodes differ".to_owned(),
+            format: 1,
+            log_bytes: 1536,
+            log_entries: 121,
+            ..ClusterStatusResponse::default()
+        };
+
+        assert_eq!(
+            details(&status),
+            "\
+cluster      00ff
+leader       node 1, term 4
+committed    index 120
+unowned      0 of 1024 shards
+data format  1; 2 once node 2 can read it
+answered by  node 2
+its log      121 entries, 1.5 KiB
+snapshot     none: its log is short
+
+nothing is accepted: the clocks of the nodes differ
+
+NODE  ROLE      STATE   SEEN   CLOCK  APPLIED  LAG  LEASE  SHARDS  QUEUED  OLDEST DUE  CLIENT  PEER  HTTP  DISK FREE
+1     leader    live    0 ms   0 ms   120      0    2.0 s  1024    7       1 m 3 s     h:2     h:1   h:3   -
+2     follower  silent  9.0 s  -1 h   100      20   -      0       0       -           i:2     i:1   i:3   -
+"
+        );
+    }
+}

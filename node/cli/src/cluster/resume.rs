@@ -1,0 +1,114 @@
+//! `pushrail cluster resume`: shows what a restored cluster would send, and lets it begin.
+
+use clap::Args;
+use pushrail_api::v1::{
+    ClusterStatusRequest, PreviewResumeRequest, PreviewResumeResponse, ResumeClusterRequest,
+};
+
+use crate::connection_args::Format;
+use crate::error::CliError;
+use crate::format;
+use crate::session::{Output, Session, Trying as _};
+use crate::table::{pairs, table};
+
+/// The options for resuming a restored cluster.
+#[derive(Debug, Args)]
+pub struct Resume {
+    /// Only show what would be sent
+    #[arg(long, conflicts_with = "yes")]
+    dry_run: bool,
+    /// Confirm that the old cluster has stopped for good; this cannot be undone
+    #[arg(long)]
+    yes: bool,
+}
+
+pub(super) async fn run(session: &Session, args: Resume) -> Result<(), CliError> {
+    let tried = || "resume the cluster".to_owned();
+    let preview = session
+        .client
+        .preview_resume(PreviewResumeRequest {})
+        .await
+        .trying(tried)?;
+    let mut output = Output {
+        text: String::new(),
+        json: pushrail_api::json::of(&preview),
+        names: Vec::new(),
+    };
+    output.json["resumed"] = false.into();
+    if !preview.awaits_resume {
+        output
+            .text
+            .push_str("the cluster is in service: there is nothing to resume\n");
+        return session.show(&output);
+    }
+    if session.format == Format::Table {
+        session.write(format::harmless(&details(session, &preview)).as_bytes())?;
+    }
+    if preview.dead_letters_expire {
+        session.warn(
+            "warning: the retention of some dead letters is over, and resuming drops them; to keep them, lengthen it \
+             first with `pushrail tenants update`",
+        );
+    }
+    let status = session
+        .client
+        .cluster_status(ClusterStatusRequest {})
+        .await
+        .trying(tried)?;
+    if status.members.iter().filter(|member| !member.joining).count() < 3 {
+        session.warn("warning: the cluster has fewer than three nodes; `pushrail cluster add` adds one");
+    }
+    if args.yes {
+        session
+            .client
+            .resume_cluster(ResumeClusterRequest {})
+            .await
+            .trying(tried)?;
+        output.text.push_str("\nthe cluster is resumed\n");
+        output.json["resumed"] = true.into();
+        output.json["awaits_resume"] = false.into();
+    }
+    session.show(&output)?;
+    if args.yes || args.dry_run {
+        return Ok(());
+    }
+    let error = CliError::usage(
+        tried(),
+        "it sends this to the real destinations, and cannot be undone",
+    );
+    Err(error.helping("the same command with --yes, once the old cluster has stopped for good"))
+}
+
+fn details(session: &Session, preview: &PreviewResumeResponse) -> String {
+    let keys = if preview.api_keys.is_empty() {
+        "none".to_owned()
+    } else {
+        preview.api_keys.join(", ")
+    };
+    let totals = pairs(&[
+        ("restored from cluster", preview.source_cluster.clone()),
+        ("data as of", session.times.with_distance(preview.data_time)),
+        ("deliveries to send", preview.deliveries.to_string()),
+        ("deliveries paused", preview.deliveries_paused.to_string()),
+        ("dead letters", preview.dead_letters.to_string()),
+        ("jobs that go on", preview.running_jobs.to_string()),
+        ("API keys valid again", keys),
+    ]);
+    if preview.destinations.is_empty() {
+        return totals;
+    }
+    let rows = preview.destinations.iter().cloned().map(|backlog| {
+        let state = if backlog.paused { "paused" } else { "active" };
+        vec![
+            backlog.tenant,
+            backlog.destination,
+            backlog.kind,
+            state.to_owned(),
+            backlog.deliveries.to_string(),
+        ]
+    });
+    format!(
+        "{totals}\n{}",
+        table(&["tenant", "destination", "kind", "state", "deliveries"], rows)
+    )
+}

@@ -1,0 +1,213 @@
+//! Counts what a replay would send, and shows when it was accepted, or when it died: a row of small bars for each state.
+
+use std::time::Duration;
+
+use pushrail_api::json::of;
+use pushrail_api::v1::{
+    CountDeadLettersRequest, CountDeadLettersResponse, CountReplayRequest, CountReplayResponse, ReplayPart,
+};
+use serde_json::json;
+
+use crate::error::CliError;
+use crate::resource::StateInfo;
+use crate::session::{Output, Session, Trying as _};
+use crate::times::{self, Times};
+
+/// Bars from none to the largest.
+const BARS: [char; 9] = [' ', '▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
+
+/// Counts a replay of a span of time and prints it. `rate_limit` is that of the replay.
+pub(crate) async fn deliveries(
+    session: &Session,
+    request: CountReplayRequest,
+    rate_limit: u32,
+) -> Result<(), CliError> {
+    let mut counted = CountReplayResponse::default();
+    loop {
+        let answer = session.client.count_replay(CountReplayRequest {
+            page_token: counted.next_page_token.clone(),
+            ..request.clone()
+        });
+        let answer = answer.await;
+        let answer = answer.trying(|| format!("count the events of {}", request.tenant))?;
+        counted = add(counted, answer);
+        if counted.next_page_token.is_empty() {
+            return show(session, &counted, "accepted", rate_limit);
+        }
+    }
+}
+
+/// Counts a replay of dead letters and prints it; without a rate limit it is 0.
+pub(crate) async fn dead_letters(
+    session: &Session,
+    request: CountDeadLettersRequest,
+    rate_limit: u32,
+) -> Result<(), CliError> {
+    let mut counted = CountReplayResponse::default();
+    loop {
+        let answer = session.client.count_dead_letters(CountDeadLettersRequest {
+            page_token: counted.next_page_token.clone(),
+            ..request.clone()
+        });
+        let answer = answer.await;
+        let answer = answer.trying(|| format!("count the dead letters of {}", request.destination))?;
+        counted = add(counted, all_dead(answer));
+        if counted.next_page_token.is_empty() {
+            return show(session, &counted, "died", rate_limit);
+        }
+    }
+}
+
+/// A replay of dead letters takes all of them.
+fn all_dead(answer: CountDeadLettersResponse) -> CountReplayResponse {
+    let parts = answer.parts.into_iter().map(|part| ReplayPart {
+        start: part.start,
+        to_replay: part.dead,
+        dead: part.dead,
+        ..ReplayPart::default()
+    });
+    CountReplayResponse {
+        parts: parts.collect(),
+        until: answer.until,
+        next_page_token: answer.next_page_token,
+        applied: answer.applied,
+        age: answer.age,
+    }
+}
+
+fn show(
+    session: &Session,
+    counted: &CountReplayResponse,
+    what: &str,
+    rate_limit: u32,
+) -> Result<(), CliError> {
+    let to_replay = sum(&counted.parts, |part| part.to_replay);
+    let reflected = StateInfo::new(&counted.applied, counted.age);
+    session.show(&Output {
+        text: render(counted, what, rate_limit, &session.times),
+        json: reflected.beside(
+            "count",
+            json!({
+                "to_replay": to_replay,
+                "until": crate::json::time(counted.until),
+                "parts": counted.parts.iter().map(of).collect::<Vec<_>>(),
+            }),
+        ),
+        names: vec![to_replay.to_string()],
+    })?;
+    session.reflects(&reflected);
+    Ok(())
+}
+
+/// Adds the parts of the next call to those so far.
+fn add(so_far: CountReplayResponse, mut next: CountReplayResponse) -> CountReplayResponse {
+    for (part, before) in next.parts.iter_mut().zip(so_far.parts) {
+        part.to_replay += before.to_replay;
+        part.delivered += before.delivered;
+        part.dead += before.dead;
+        part.expired += before.expired;
+        part.scheduled += before.scheduled;
+        part.discarded += before.discarded;
+    }
+    next
+}
+
+fn sum(parts: &[ReplayPart], count: impl Fn(&ReplayPart) -> u64) -> u64 {
+    parts.iter().map(count).sum()
+}
+
+fn render(counted: &CountReplayResponse, what: &str, rate_limit: u32, times: &Times) -> String {
+    type Count = fn(&ReplayPart) -> u64;
+    let rows: [(&str, Count); 5] = [
+        ("delivered", |part| part.delivered),
+        ("dead", |part| part.dead),
+        ("expired", |part| part.expired),
+        ("waiting", |part| part.scheduled),
+        ("discarded", |part| part.discarded),
+    ];
+    let to_replay = sum(&counted.parts, |part| part.to_replay);
+    let since = counted.parts.first().and_then(|part| part.start);
+    let mut text = String::new();
+    for (name, count) in rows {
+        let total = sum(&counted.parts, count);
+        if total > 0 {
+            let bars = bars(&counted.parts.iter().map(count).collect::<Vec<_>>());
+            text.push_str(&format!("{name:9}  {bars}  {total}\n"));
+        }
+    }
+    if !text.is_empty() {
+        let (since, until) = (times.moment(since), times.moment(counted.until));
+        text = format!("{what} from {since} to {until}\n\n{text}\n");
+    }
+    let takes = Duration::from_secs(to_replay.div_ceil(rate_limit.max(1).into()));
+    text.push_str(&match (to_replay, rate_limit) {
+        (0, _) => "nothing to replay\n".to_owned(),
+        (_, 0) => format!("to replay: {to_replay}\n"),
+        _ => {
+            let takes = times::length(takes);
+            format!("to replay: {to_replay}; at {rate_limit} events a second this takes {takes} or more\n")
+        }
+    });
+    text
+}
+
+/// Draws one bar for each count; the largest has full height, and zero is empty.
+fn bars(counts: &[u64]) -> String {
+    let largest = counts.iter().copied().max().unwrap_or_default().max(1);
+    let bar = |count: u64| {
+        // From 0 to the number of bars, rounded up: whatever is there can be seen.
+        let height = (u128::from(count) * 8).div_ceil(u128::from(largest));
+        let height = usize::try_from(height).unwrap_or_default();
+        BARS.get(height).copied().unwrap_or(' ')
+    };
+    counts.iter().map(|count| bar(*count)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::times::tests::{fixed, proto};
+
+    #[test]
+    fn the_largest_part_has_the_full_height_and_an_empty_one_none() {
+        assert_eq!(bars(&[0, 1, 50, 100]), " ▁▄█");
+        assert_eq!(bars(&[0, 0]), "  ");
+        assert_eq!(bars(&[u64::MAX, 1]), "█▁");
+    }
+
+    #[test]
+    fn a_count_fits_eighty_columns_and_says_how_long_it_takes() {
+        let part = |delivered, dead| ReplayPart {
+            start: proto("2026-11-24T10:00:00Z"),
+            to_replay: delivered + dead,
+            delivered,
+            dead,
+            ..ReplayPart::default()
+        };
+        let first = CountReplayResponse {
+            parts: vec![part(1_000_000, 0); 60],
+            until: proto("2026-11-24T12:00:00Z"),
+            ..CountReplayResponse::default()
+        };
+        let second = CountReplayResponse {
+            parts: vec![part(0, 10); 60],
+            ..first.clone()
+        };
+
+        let text = render(&add(first, second), "accepted", 100, &fixed());
+
+        assert!(
+            text.starts_with("accepted from 12:00:00 +02:00 to 14:00:00 +02:00\n"),
+            "{text}"
+        );
+        assert!(
+            text.contains("  60000000\n") && text.contains("  600\n"),
+            "{text}"
+        );
+        assert!(
+            text.contains("to replay: 60000600; at 100 events a second this takes 6 d 22 h or more"),
+            "{text}"
+        );
+        assert!(text.lines().all(|line| line.chars().count() <= 81), "{text}");
+    }
+}

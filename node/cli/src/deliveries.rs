@@ -1,0 +1,126 @@
+//! `pushrail deliveries`: lists deliveries and sends them again.
+
+mod replay;
+mod retry;
+
+use clap::{Args, Subcommand};
+use pushrail_api::json::of;
+use pushrail_api::v1::{Delivery, DeliveryState, ListDeliveriesRequest};
+use serde_json::Value;
+
+use crate::connection_args::{ConnectionArgs, Fresh, Pages, TenantFlag, text};
+use crate::error::CliError;
+use crate::filter_args::{self, FilterArgs};
+use crate::format;
+use crate::resource::Resource;
+use crate::session::Session;
+use crate::times::Times;
+
+/// List deliveries and send them again
+#[derive(Debug, Args)]
+pub struct Noun {
+    #[command(flatten)]
+    pub(crate) connection: ConnectionArgs,
+    #[command(subcommand)]
+    pub(crate) verb: Verb,
+}
+
+/// The command.
+#[derive(Debug, Subcommand)]
+pub(crate) enum Verb {
+    /// List a tenant's deliveries by the acceptance of their events, newest first
+    List(List),
+    /// Send deliveries at once that wait for a retry: chosen ones, or all of a destination
+    Retry(retry::Retry),
+    /// Send the events of a time span again, to one destination or to all; --dry-run counts them first
+    Replay(replay::Replay),
+}
+
+/// The filters of the list.
+#[derive(Debug, Args)]
+pub(crate) struct List {
+    #[command(flatten)]
+    tenant: TenantFlag,
+    /// Only deliveries to this destination
+    #[arg(long, value_parser = text)]
+    destination: Option<String>,
+    /// Only deliveries in this state: scheduled, delivered, dead, discarded, expired, cancelled
+    #[arg(long, value_parser = filter_args::state())]
+    state: Option<DeliveryState>,
+    #[command(flatten)]
+    filters: FilterArgs,
+    #[command(flatten)]
+    pages: Pages,
+    #[command(flatten)]
+    fresh: Fresh,
+}
+
+pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
+    match verb {
+        Verb::List(list) => self::list(session, list).await,
+        Verb::Retry(retry) => retry::run(session, retry).await,
+        Verb::Replay(replay) => replay::run(session, replay).await,
+    }
+}
+
+async fn list(session: &Session, list: List) -> Result<(), CliError> {
+    let (since, until) = list.filters.period.span(session)?;
+    let request = ListDeliveriesRequest {
+        tenant: list.tenant.tenant,
+        destination: list.destination.unwrap_or_default(),
+        state: i32::from(list.state.unwrap_or_default()),
+        order: list.filters.period.order(),
+        event_type: list.filters.event_type.unwrap_or_default(),
+        since,
+        until,
+        consistency: Some(list.fresh.consistency),
+        ..ListDeliveriesRequest::default()
+    };
+    let page = |page_size, page_token| {
+        session.client.list_deliveries(ListDeliveriesRequest {
+            page_size,
+            page_token,
+            ..request.clone()
+        })
+    };
+    session
+        .list(&list.pages, || "list deliveries".to_owned(), page)
+        .await
+}
+
+impl Resource for Delivery {
+    const ONE: &'static str = "delivery";
+    const MANY: &'static str = "deliveries";
+    const HEADS: &'static [&'static str] = &[
+        "delivery",
+        "destination",
+        "type",
+        "accepted",
+        "state",
+        "due or ended",
+        "run",
+        "attempts",
+    ];
+    const OPTIONAL: &'static [&'static str] = &["run", "accepted", "due or ended", "type"];
+
+    fn id(&self) -> String {
+        self.delivery.clone()
+    }
+
+    fn row(&self, times: &Times) -> Vec<String> {
+        vec![
+            self.delivery.clone(),
+            self.destination.clone(),
+            self.event_type.clone(),
+            times.moment(self.accepted),
+            format::plain(&format::delivery_state(self.state)),
+            times.moment(self.due.or(self.ended)),
+            self.run.to_string(),
+            self.attempts_made.to_string(),
+        ]
+    }
+
+    fn json(&self) -> Value {
+        of(self)
+    }
+}

@@ -1,0 +1,64 @@
+//! `pushrail deliveries retry`: sends at once what waits for a retry.
+
+use clap::{ArgGroup, Args};
+use pushrail_api::v1::{RetryAllDeliveriesRequest, StartDeadLetterJobResponse};
+use pushrail_model::limits;
+
+use crate::connection_args::{RequestId, TenantFlag, number, text};
+use crate::dlq::{chosen, jobs};
+use crate::error::CliError;
+use crate::session::Session;
+
+/// The deliveries.
+#[derive(Debug, Args)]
+#[command(group(ArgGroup::new("which").required(true).args(["deliveries", "all"])))]
+pub(crate) struct Retry {
+    #[command(flatten)]
+    tenant: TenantFlag,
+    /// The deliveries' ids (dlv_…); - reads them from stdin, one a line, as printed by deliveries list --all -o name
+    #[arg(value_name = "DELIVERY", value_parser = text)]
+    deliveries: Vec<String>,
+    /// All deliveries of a destination that wait for a retry, by a background job
+    #[arg(long, requires = "destination")]
+    all: bool,
+    /// The destination, with --all
+    #[arg(long, value_parser = text, requires = "all", conflicts_with = "deliveries")]
+    destination: Option<String>,
+    /// Largest number of events a second [default: as many as the destination keeps up with]
+    #[arg(
+        long,
+        value_name = "EVENTS",
+        requires = "all",
+        conflicts_with = "deliveries",
+        value_parser = number(1, limits::JOB_RATE_MAX)
+    )]
+    rate_limit: Option<u32>,
+    /// Wait for the job and report its progress
+    #[arg(long, requires = "all", conflicts_with = "deliveries")]
+    wait: bool,
+    #[command(flatten)]
+    request: RequestId,
+}
+
+pub(super) async fn run(session: &Session, retry: Retry) -> Result<(), CliError> {
+    let tenant = retry.tenant.tenant;
+    if !retry.all {
+        return chosen::retry(session, &tenant, retry.deliveries, &retry.request).await;
+    }
+    let destination = retry.destination.unwrap_or_default();
+    let tried = || format!("retry the deliveries of {destination}");
+    let ask = |request_id| {
+        session.client.retry_all_deliveries(RetryAllDeliveriesRequest {
+            tenant: tenant.clone(),
+            destination: destination.clone(),
+            rate_limit: retry.rate_limit.unwrap_or_default(),
+            request_id,
+        })
+    };
+    let answer = session.change(tried, &retry.request, ask).await?;
+    let started = StartDeadLetterJobResponse {
+        job: answer.job,
+        token: answer.token,
+    };
+    jobs::started(session, started, retry.wait).await
+}

@@ -1,0 +1,235 @@
+//! `pushrail destinations create`: reads settings and credential.
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use pushrail_adapters::registry;
+use pushrail_api::v1::CreateDestinationRequest;
+use serde_json::{Map, Value, json};
+
+use crate::connection_args::{RequestId, TenantFlag, text};
+use crate::destinations::field_args::FieldArgs;
+use crate::error::CliError;
+use crate::input;
+use crate::resource::ChangeResponse;
+use crate::session::Session;
+
+/// The new destination.
+#[derive(Debug, Args)]
+pub(crate) struct Create {
+    /// The destination's id: letters, digits, -, _ and ., at most 128 [default: generated]
+    #[arg(value_parser = text)]
+    pub(super) destination: Option<String>,
+    #[command(flatten)]
+    pub(super) tenant: TenantFlag,
+    /// The kind of destination; `pushrail kinds list` shows all
+    #[arg(long, default_value = "webhook", value_parser = text)]
+    pub(super) kind: String,
+    /// Value of the setting `url`
+    #[arg(long, value_parser = text)]
+    url: Option<String>,
+    /// Value of a setting, such as table=events or batch.wait=5s. Can be repeated
+    #[arg(long, value_name = "NAME=VALUE", value_parser = input::pair)]
+    set: Vec<(String, String)>,
+    /// JSON object with the settings; - is stdin
+    #[arg(long, value_name = "FILE")]
+    settings_file: Option<PathBuf>,
+    /// JSON object with the credential; - is stdin [default: generated, if the kind supports it]
+    #[arg(long, value_name = "FILE")]
+    credential_file: Option<PathBuf>,
+    /// File with only the credential's `secret`, such as whsec_…; - is stdin
+    #[arg(long, value_name = "FILE", conflicts_with = "credential_file")]
+    secret_file: Option<PathBuf>,
+    #[command(flatten)]
+    pub(super) request: RequestId,
+    #[command(flatten)]
+    fields: FieldArgs,
+}
+
+impl Create {
+    /// Returns the request without its id.
+    pub(super) fn request(&self) -> Result<CreateDestinationRequest, CliError> {
+        let mut settings = match &self.settings_file {
+            Some(path) => object(&input::read_text(path)?, "settings")?,
+            None => Map::new(),
+        };
+        if let Some(url) = &self.url {
+            settings.insert("url".to_owned(), json!(url));
+        }
+        if settings.is_empty() && self.set.is_empty() && self.kind == "webhook" {
+            return Err(CliError::usage("create a webhook", "it needs --url"));
+        }
+        for (name, value) in &self.set {
+            set(&mut settings, &self.kind, name, value);
+        }
+        let credential = credential(self.credential_file.as_deref(), self.secret_file.as_deref())?;
+        Ok(self.fields.create(CreateDestinationRequest {
+            tenant: self.tenant.tenant.clone(),
+            destination: self.destination.clone().unwrap_or_default(),
+            kind: self.kind.clone(),
+            settings: Value::Object(settings).to_string(),
+            credential,
+            ..CreateDestinationRequest::default()
+        }))
+    }
+}
+
+/// Sets a value; a dot in the name selects a member of an object, whose others stay as they are, or as the kind has them.
+pub(super) fn set(settings: &mut Map<String, Value>, kind: &str, name: &str, value: &str) {
+    let Some((object, member)) = name.split_once('.') else {
+        settings.insert(name.to_owned(), json!(value));
+        return;
+    };
+    let mut members = match settings.remove(object) {
+        Some(Value::Object(members)) => members,
+        // An object that was given as text.
+        Some(Value::String(text)) => serde_json::from_str(&text).unwrap_or_default(),
+        None | Some(_) => registry::default_members(kind, object),
+    };
+    members.insert(member.to_owned(), json!(value));
+    settings.insert(object.to_owned(), Value::Object(members));
+}
+
+/// Reads a credential from its files; empty if there is none.
+pub(super) fn credential(whole: Option<&Path>, secret: Option<&Path>) -> Result<String, CliError> {
+    match (whole, secret) {
+        (Some(path), _) => match input::read_text(path)? {
+            // An empty secret would count as none, and one would be generated.
+            text if text.trim().is_empty() => Err(CliError::usage(
+                "read the credential",
+                format!("{} is empty", path.display()),
+            )),
+            text => Ok(text),
+        },
+        (None, Some(path)) => Ok(json!({ "secret": input::read_text(path)?.trim() }).to_string()),
+        (None, None) => Ok(String::new()),
+    }
+}
+
+/// Parses a JSON object.
+pub(super) fn object(text: &str, what: &str) -> Result<Map<String, Value>, CliError> {
+    match serde_json::from_str(text) {
+        Ok(Value::Object(map)) => Ok(map),
+        Ok(_) => Err(CliError::usage(
+            format!("read the {what}"),
+            "it is not a JSON object",
+        )),
+        Err(error) => Err(CliError::usage(format!("read the {what}"), error.to_string())),
+    }
+}
+
+/// Prints a destination with its new credential. What Pushrail made of it is shown only once. People are not shown the rest:
+/// they know it, and terminals are recorded.
+pub(super) fn once(
+    session: &Session,
+    answer: impl ChangeResponse,
+    kind: &str,
+    credential: &str,
+) -> Result<(), CliError> {
+    let made = registry::made_fields(kind, credential.as_bytes());
+    if credential.is_empty() {
+        session.warn("what this request brought has been followed by another credential, and is not shown");
+    } else if made.is_some()
+        && let Some(again) = session.unseen()
+    {
+        session.warn(&format!(
+            "the credential is not shown with -o name; to see it, within a day and before another follows: {again}"
+        ));
+    }
+    let text = match &made {
+        Some(made) => String::from_utf8_lossy(made).into_owned(),
+        None if credential.is_empty() => String::new(),
+        None => "as given".to_owned(),
+    };
+    let whole = serde_json::from_str::<Value>(credential).unwrap_or_default();
+    session.show_change_with(answer, &[("credential", text, whole)])?;
+    if made.is_some() {
+        session.note("the credential is shown this once: keep it");
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+    use pushrail_api::v1::{ExplicitWaits, ExponentialWaits, retry_policy};
+
+    use super::*;
+
+    #[derive(Parser)]
+    struct Line {
+        #[command(flatten)]
+        create: Create,
+    }
+
+    fn request(line: &[&str]) -> CreateDestinationRequest {
+        given(line)
+            .unwrap_or_else(|error| panic!("{error}"))
+            .request()
+            .unwrap()
+    }
+
+    fn given(line: &[&str]) -> Result<Create, clap::Error> {
+        let fixed = ["x", "--tenant", "acme", "--url", "https://example.com/h"];
+        Line::try_parse_from(fixed.iter().chain(line)).map(|line| line.create)
+    }
+
+    #[test]
+    fn waits_are_a_list_or_grow() {
+        let explicit = request(&["--retry-waits", "1s,5s"]).retry.unwrap();
+        let none = request(&["--retry-waits", ""]).retry.unwrap();
+        let growing = request(&["--retry-first", "2s", "--retries", "0", "--retry-window", "1h"])
+            .retry
+            .unwrap();
+
+        let seconds = |seconds| prost_types::Duration { seconds, nanos: 0 };
+        assert_eq!(
+            explicit.waits,
+            Some(retry_policy::Waits::Explicit(ExplicitWaits {
+                waits: vec![seconds(1), seconds(5)]
+            }))
+        );
+        assert_eq!(
+            none.waits,
+            Some(retry_policy::Waits::Explicit(ExplicitWaits { waits: vec![] }))
+        );
+        assert_eq!(
+            growing.waits,
+            Some(retry_policy::Waits::Exponential(ExponentialWaits {
+                first: Some(seconds(2)),
+                factor: 0,
+                cap: None,
+                retries: Some(0)
+            }))
+        );
+        assert_eq!(growing.window, Some(seconds(3600)));
+    }
+
+    #[test]
+    fn a_secret_comes_from_a_file() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(file.path(), "whsec_abc\n").unwrap();
+
+        let request = request(&["--secret-file", file.path().to_str().unwrap()]);
+
+        assert_eq!(request.credential, r#"{"secret":"whsec_abc"}"#);
+        assert_eq!(request.settings, r#"{"url":"https://example.com/h"}"#);
+    }
+
+    #[test]
+    fn a_wrong_value_is_refused_with_its_option_and_what_is_allowed() {
+        for (line, fields) in [
+            (["--concurrency", "0"], "a whole number from 1 to 256"),
+            (["--retries", "51"], "a whole number from 0 to 50"),
+            (
+                ["--retry-waits", "1s,,2s"],
+                "wait 2 is ``: it must be a length of time",
+            ),
+            (["--retry-waits", "1s,2"], "wait 2 is `2`"),
+            (["--kind", ""], "must not be empty"),
+        ] {
+            let error = given(&line).unwrap_err().to_string();
+            assert!(error.contains(line[0]) && error.contains(fields), "{error}");
+        }
+    }
+}

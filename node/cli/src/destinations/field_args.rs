@@ -1,0 +1,195 @@
+//! The flags for a destination's other fields, shared by `create` and `update`, and the list of destinations.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use clap::Args;
+use clap::builder::StringValueParser;
+use pushrail_api::v1::{
+    CreateDestinationRequest, Destination, HealthStatus, Labels, ListDestinationsRequest,
+    UpdateDestinationRequest,
+};
+use pushrail_model::limits;
+use pushrail_model::units::show_duration;
+
+use crate::connection_args::{Fresh, Pages, bare, number, text};
+use crate::destinations::health::HealthList;
+use crate::destinations::retry::Retry;
+use crate::destinations::show::retries;
+use crate::error::CliError;
+use crate::filter_args::health;
+use crate::format;
+use crate::free_text::FreeText;
+use crate::input::pair;
+use crate::preview::TransformFlags;
+use crate::session::Session;
+use crate::times;
+
+/// The shared flags.
+#[derive(Debug, Args)]
+pub(super) struct FieldArgs {
+    /// Attempts at a time, 1 to 256 [default: 16]
+    #[arg(long, value_name = "NUMBER", value_parser = number(1, limits::DESTINATION_CONCURRENCY_MAX))]
+    concurrency: Option<u32>,
+    /// Events a second, on average; 0: as many as its kind allows
+    #[arg(long, value_name = "NUMBER", value_parser = number(0, limits::DESTINATION_RATE_MAX))]
+    rate_limit: Option<u32>,
+    /// Whether events wait behind a dead letter with the same ordering key, until it is replayed or discarded [default:
+    /// false]
+    #[arg(long, value_name = "BOOL")]
+    hold_behind_dead: Option<bool>,
+    /// Disable it when all attempts of so long have failed, such as 5d, 1h to 30d, or never [new destinations: 5d]
+    #[arg(long, value_name = "DURATION", value_parser = span_or_never)]
+    disable_after: Option<Duration>,
+    #[command(flatten)]
+    transform: TransformFlags,
+    /// A description
+    #[arg(long, allow_hyphen_values = true, value_parser = FreeText(StringValueParser::new()))]
+    description: Option<String>,
+    /// A label, such as team=payments; an empty value removes it. Can be repeated
+    #[arg(long = "label", value_name = "NAME=VALUE", value_parser = pair)]
+    labels: Vec<(String, String)>,
+    #[command(flatten)]
+    retry: Retry,
+}
+
+/// Zero for `never`.
+fn span_or_never(text: &str) -> Result<Duration, String> {
+    match text {
+        "never" => Ok(Duration::ZERO),
+        text => times::span(text).map_err(|why| format!("{why}, or never")),
+    }
+}
+
+impl FieldArgs {
+    /// Adds the flags to a creation.
+    pub(super) fn create(&self, request: CreateDestinationRequest) -> CreateDestinationRequest {
+        CreateDestinationRequest {
+            retry: self.retry.given(),
+            concurrency: self.concurrency.unwrap_or_default(),
+            description: self.description.clone().unwrap_or_default(),
+            labels: self.labels_over(BTreeMap::new()),
+            rate_limit: self.rate_limit.unwrap_or_default(),
+            hold_behind_dead: self.hold_behind_dead.unwrap_or_default(),
+            transform: self.transform.clone().source().unwrap_or_default(),
+            disable_after: self.disable_after.map(times::duration),
+            ..request
+        }
+    }
+
+    /// Adds the flags to a change of the `present` destination.
+    pub(super) fn update(
+        &self,
+        request: UpdateDestinationRequest,
+        present: &Destination,
+    ) -> UpdateDestinationRequest {
+        UpdateDestinationRequest {
+            retry: self.retry.given(),
+            concurrency: self.concurrency,
+            description: self.description.clone(),
+            labels: self.labels_over(present.labels.clone()),
+            rate_limit: self.rate_limit,
+            hold_behind_dead: self.hold_behind_dead,
+            transform: self.transform.clone().source(),
+            disable_after: self.disable_after.map(times::duration),
+            ..request
+        }
+    }
+}
+
+impl FieldArgs {
+    fn labels_over(&self, mut labels: BTreeMap<String, String>) -> Option<Labels> {
+        labels.extend(self.labels.iter().cloned());
+        labels.retain(|_, text| !text.is_empty());
+        (!self.labels.is_empty()).then_some(Labels { labels })
+    }
+}
+
+/// The filters of the list.
+#[derive(Debug, Args)]
+pub(crate) struct List {
+    /// The tenant [default: all]
+    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = bare)]
+    tenant: Option<String>,
+    /// Only destinations with this health, such as failing; several with commas between
+    #[arg(long, value_delimiter = ',', value_parser = health())]
+    health: Vec<HealthStatus>,
+    /// Only destinations of this kind
+    #[arg(long, value_parser = text)]
+    kind: Option<String>,
+    /// Only destinations with this label. Can be repeated
+    #[arg(long = "label", value_name = "NAME=VALUE", value_parser = pair)]
+    labels: Vec<(String, String)>,
+    #[command(flatten)]
+    pages: Pages,
+    #[command(flatten)]
+    fresh: Fresh,
+}
+
+/// Lists destinations.
+pub(super) async fn list(session: &Session, list: List) -> Result<(), CliError> {
+    let request = ListDestinationsRequest {
+        tenant: list.tenant.unwrap_or_default(),
+        health: list.health.into_iter().map(i32::from).collect(),
+        kind: list.kind.unwrap_or_default(),
+        labels: list.labels.into_iter().collect(),
+        consistency: Some(list.fresh.consistency),
+        ..ListDestinationsRequest::default()
+    };
+    let tried = || match request.tenant.as_str() {
+        "" => "list destinations of all tenants".to_owned(),
+        tenant => format!("list destinations of {tenant}"),
+    };
+    let page = |page_size, page_token| {
+        session.client.list_destinations(ListDestinationsRequest {
+            page_size,
+            page_token,
+            ..request.clone()
+        })
+    };
+    if request.tenant.is_empty() || !request.health.is_empty() {
+        let page = |page_size, page_token| async move { page(page_size, page_token).await.map(HealthList) };
+        return session.list(&list.pages, tried, page).await;
+    }
+    session.list(&list.pages, tried, page).await
+}
+
+/// Prints these fields of a destination.
+pub(super) fn rows(destination: &Destination) -> Vec<(&'static str, String)> {
+    let labels = destination.labels.iter();
+    let labels = labels.map(|(name, text)| format!("{name}={text}"));
+    vec![
+        ("description", destination.description.clone()),
+        ("labels", labels.collect::<Vec<_>>().join(", ")),
+        ("retries", retries(destination.retry.as_ref())),
+        ("concurrency", destination.concurrency.to_string()),
+        (
+            "rate limit",
+            match destination.rate_limit {
+                0 => "none".to_owned(),
+                rate_limit => format!("{rate_limit} events a second"),
+            },
+        ),
+        (
+            "ordering",
+            match destination.hold_behind_dead {
+                true => "events wait behind a dead letter with the same ordering key",
+                false => "a dead letter lets the next event with its ordering key go",
+            }
+            .to_owned(),
+        ),
+        ("disabled", disabled(destination)),
+        ("transform", format::beginning(&destination.transform)),
+    ]
+}
+
+/// When it disables itself.
+fn disabled(destination: &Destination) -> String {
+    let after = destination
+        .disable_after
+        .and_then(|after| Duration::try_from(after).ok());
+    match after.filter(|after| !after.is_zero()) {
+        Some(after) => format!("when all attempts of {} have failed", show_duration(after)),
+        None => "only by its receiver or a person".to_owned(),
+    }
+}

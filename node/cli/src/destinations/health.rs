@@ -1,0 +1,76 @@
+//! Prints how deliveries to destinations go, the reason beside the word.
+
+use pushrail_api::json::of;
+use pushrail_api::v1::{Destination, HealthStatus, ListDestinationsResponse};
+use serde_json::Value;
+
+use crate::format;
+use crate::resource::{ListResponse, Resource, StateInfo};
+use crate::times::Times;
+
+/// A list of destinations by their health.
+pub(super) struct HealthList(pub(super) ListDestinationsResponse);
+
+/// A destination in it.
+pub(super) struct HealthRow(Destination);
+
+impl ListResponse for HealthList {
+    type Row = HealthRow;
+
+    fn open(self) -> (Vec<HealthRow>, String, StateInfo) {
+        let (rows, next, info) = self.0.open();
+        (rows.into_iter().map(HealthRow).collect(), next, info)
+    }
+}
+
+impl Resource for HealthRow {
+    const ONE: &'static str = Destination::ONE;
+    const MANY: &'static str = Destination::MANY;
+    const HEADS: &'static [&'static str] = &["tenant", "destination", "health", "since", "why"];
+
+    fn id(&self) -> String {
+        self.0.id()
+    }
+
+    fn row(&self, times: &Times) -> Vec<String> {
+        let health = self.0.health.clone().unwrap_or_default();
+        vec![
+            self.0.tenant.clone(),
+            self.0.destination.clone(),
+            word(&self.0),
+            times.distance(health.failing_since).unwrap_or_default(),
+            health.why,
+        ]
+    }
+
+    fn json(&self) -> Value {
+        of(&self.0)
+    }
+}
+
+/// Its health in a word.
+pub(super) fn word(destination: &Destination) -> String {
+    let status = destination.health.as_ref().map(|health| health.status);
+    match status {
+        Some(status) => format::health(status),
+        None => "-".to_owned(),
+    }
+}
+
+/// Its health with the numbers behind it.
+pub(super) fn in_words(destination: &Destination, times: &Times) -> String {
+    let Some(health) = &destination.health else {
+        return "-".to_owned();
+    };
+    let mut text = word(destination);
+    if health.status() != HealthStatus::Healthy {
+        text = format!("{text}: {}", health.why);
+    }
+    if health.failing_since.is_some() && health.status() != HealthStatus::Healthy {
+        text = format!("{text}, since {}", times.with_distance(health.failing_since));
+    }
+    format!(
+        "{text}; in 15 minutes {} delivered, {} failed",
+        health.recent_delivered, health.recent_failed
+    )
+}

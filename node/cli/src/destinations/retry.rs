@@ -1,0 +1,84 @@
+//! The retry flags of a destination. The cluster fills in omitted ones: defaults for a new destination, present
+//! values for an existing one.
+
+use std::time::Duration;
+
+use clap::Args;
+use pushrail_api::v1::retry_policy::Waits;
+use pushrail_api::v1::{ExplicitWaits, ExponentialWaits, RetryPolicy};
+use pushrail_model::limits;
+
+use crate::connection_args::number;
+use crate::times;
+
+/// The retry flags.
+#[derive(Debug, Args)]
+#[command(next_help_heading = "Retries")]
+pub(super) struct Retry {
+    /// Delays before each retry, such as 1s,5s,1m; empty for no retries
+    #[arg(
+        long,
+        value_name = "DURATIONS",
+        value_parser = waits,
+        conflicts_with_all = ["retry_first", "retry_factor", "retry_cap", "retries"]
+    )]
+    retry_waits: Option<Delays>,
+    /// First delay [new destinations: 5s]
+    #[arg(long, value_name = "DURATION", value_parser = times::span)]
+    retry_first: Option<Duration>,
+    /// Growth factor of the delays [new destinations: 4]
+    #[arg(long, value_name = "NUMBER", value_parser = number(1, u32::MAX))]
+    retry_factor: Option<u32>,
+    /// Longest delay [new destinations: 6h]
+    #[arg(long, value_name = "DURATION", value_parser = times::span)]
+    retry_cap: Option<Duration>,
+    /// Number of retries [new destinations: 10]
+    #[arg(long, value_name = "NUMBER", value_parser = number(0, limits::RETRIES_MAX))]
+    retries: Option<u32>,
+    /// Time after the first attempt in which retries are made [new destinations: 24h]
+    #[arg(long, value_name = "DURATION", value_parser = times::span)]
+    retry_window: Option<Duration>,
+    /// Minimum delay after a 429, 502, 503, 504 or timeout without Retry-After [new destinations: 60s]
+    #[arg(long, value_name = "DURATION", value_parser = times::span)]
+    retry_floor: Option<Duration>,
+}
+
+/// A list of delays; empty for `--retry-waits ''`.
+#[derive(Clone, Debug)]
+struct Delays(Vec<Duration>);
+
+fn waits(text: &str) -> Result<Delays, String> {
+    if text.trim().is_empty() {
+        return Ok(Delays(Vec::new()));
+    }
+    let waits = text.split(',').enumerate().map(|(at, wait)| {
+        let wrong = |why| format!("wait {} is `{wait}`: it must be {why}", at + 1);
+        times::span(wait.trim()).map_err(wrong)
+    });
+    Ok(Delays(waits.collect::<Result<_, _>>()?))
+}
+
+impl Retry {
+    /// Returns the given flags, if there are any.
+    pub(super) fn given(&self) -> Option<RetryPolicy> {
+        let growing = ExponentialWaits {
+            first: self.retry_first.map(times::duration),
+            factor: self.retry_factor.unwrap_or_default(),
+            cap: self.retry_cap.map(times::duration),
+            retries: self.retries,
+        };
+        let waits = match &self.retry_waits {
+            Some(waits) => Some(Waits::Explicit(ExplicitWaits {
+                waits: waits.0.iter().copied().map(times::duration).collect(),
+            })),
+            None if growing == ExponentialWaits::default() => None,
+            None => Some(Waits::Exponential(growing)),
+        };
+        let given = RetryPolicy {
+            waits,
+            window: self.retry_window.map(times::duration),
+            floor: self.retry_floor.map(times::duration),
+        };
+        (given != RetryPolicy::default()).then_some(given)
+    }
+}

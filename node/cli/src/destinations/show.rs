@@ -1,0 +1,177 @@
+//! Prints destinations.
+
+use pushrail_api::json::of;
+use pushrail_api::v1::{Destination, DestinationState, RetryPolicy, retry_policy};
+use serde_json::Value;
+
+use crate::destinations::{field_args, health};
+use crate::format;
+use crate::resource::{Detailed, Resource};
+use crate::times::{self, Times};
+
+impl Resource for Destination {
+    const ONE: &'static str = "destination";
+    const MANY: &'static str = "destinations";
+    const HEADS: &'static [&'static str] = &[
+        "destination",
+        "kind",
+        "state",
+        "health",
+        "scheduled",
+        "dead",
+        "delivered",
+        "target",
+    ];
+    const OPTIONAL: &'static [&'static str] = &["target", "kind", "delivered"];
+
+    fn id(&self) -> String {
+        self.destination.clone()
+    }
+
+    fn row(&self, _: &Times) -> Vec<String> {
+        let counts = self.counts.unwrap_or_default();
+        vec![
+            self.destination.clone(),
+            self.kind.clone(),
+            format::destination_state(self.state),
+            health::word(self),
+            counts.scheduled.to_string(),
+            counts.dead.to_string(),
+            counts.delivered.to_string(),
+            target(self),
+        ]
+    }
+
+    fn json(&self) -> Value {
+        of(self)
+    }
+}
+
+impl Detailed for Destination {
+    fn details(&self, times: &Times) -> Vec<(&'static str, String)> {
+        let counts = self.counts.unwrap_or_default();
+        let state = format::destination_state(self.state);
+        let state = match self.state() {
+            DestinationState::Paused => {
+                format!("{state}, {}", times.with_distance(self.held_since))
+            }
+            DestinationState::Disabled => format!(
+                "{state}, {}: {}",
+                times.with_distance(self.held_since),
+                self.disabled_why
+            ),
+            DestinationState::Active if self.probing => {
+                format!("{state}, but its last attempts failed: it gets single events until one arrives")
+            }
+            DestinationState::Active | DestinationState::Removed | DestinationState::Unspecified => state,
+        };
+        let owner = match self.owner_node {
+            0 => "nobody".to_owned(),
+            node => format!("node {node}"),
+        };
+        let mut details = vec![
+            ("destination", self.destination.clone()),
+            ("tenant", self.tenant.clone()),
+            ("kind", self.kind.clone()),
+            ("settings", self.settings.clone()),
+            ("state", state),
+            ("health", health::in_words(self, times)),
+            (
+                "queue",
+                format!(
+                    "{} scheduled, {} dead, {} delivered",
+                    counts.scheduled, counts.dead, counts.delivered
+                ),
+            ),
+            ("credential", sealed(self, times)),
+            ("delivered by", format!("{owner}, shard {}", self.shard)),
+            ("created", times.with_distance(self.created)),
+            ("version", self.version.to_string()),
+        ];
+        details.extend(field_args::rows(self));
+        details
+    }
+}
+
+/// Prints how the credential is sealed, and whether a previous one is still valid.
+fn sealed(destination: &Destination, times: &Times) -> String {
+    let lies = match destination.credential_key.as_str() {
+        "" => "not sealed: the nodes have no key (credentials.keys_file)".to_owned(),
+        key => format!("sealed by key {key}"),
+    };
+    match destination.credential_overlap_until {
+        None => lies,
+        until => format!(
+            "{lies}; earlier ones count until {} at the latest",
+            times.with_distance(until)
+        ),
+    }
+}
+
+/// Returns a destination's URL, or its settings.
+pub(crate) fn target(destination: &Destination) -> String {
+    let settings: Value = serde_json::from_str(&destination.settings).unwrap_or_default();
+    match settings.get("url").and_then(Value::as_str) {
+        Some(url) => url.to_owned(),
+        None => destination.settings.clone(),
+    }
+}
+
+/// Prints a retry policy.
+pub(super) fn retries(policy: Option<&RetryPolicy>) -> String {
+    let Some(policy) = policy else {
+        return String::new();
+    };
+    let length = |length| times::length_of(length).map(times::length).unwrap_or_default();
+    let waits = match &policy.waits {
+        Some(retry_policy::Waits::Exponential(waits)) => format!(
+            "{} after {} × {}ⁿ (jitter 50–100 %), each at most {}",
+            format::count(
+                usize::try_from(waits.retries()).unwrap_or_default(),
+                "retry",
+                "retries"
+            ),
+            length(waits.first),
+            waits.factor,
+            length(waits.cap)
+        ),
+        Some(retry_policy::Waits::Explicit(waits)) if waits.waits.is_empty() => "none".to_owned(),
+        Some(retry_policy::Waits::Explicit(waits)) => {
+            let waits: Vec<String> = waits.waits.iter().map(|wait| length(Some(*wait))).collect();
+            format!("after {}", waits.join(", "))
+        }
+        None => String::new(),
+    };
+    format!(
+        "{waits}; within {}; floor {}",
+        length(policy.window),
+        length(policy.floor)
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use pushrail_api::v1::ExponentialWaits;
+
+    use super::*;
+
+    #[test]
+    fn a_policy_reads_as_a_sentence() {
+        let seconds = |seconds| Some(prost_types::Duration { seconds, nanos: 0 });
+        let policy = RetryPolicy {
+            waits: Some(retry_policy::Waits::Exponential(ExponentialWaits {
+                first: seconds(5),
+                factor: 4,
+                cap: seconds(21_600),
+                retries: Some(10),
+            })),
+            window: seconds(86_400),
+            floor: seconds(60),
+        };
+
+        assert_eq!(
+            retries(Some(&policy)),
+            "10 retries after 5.0 s × 4ⁿ (jitter 50–100 %), each at most 6 h; within 1 d; floor 1 m"
+        );
+    }
+}

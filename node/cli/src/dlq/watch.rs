@@ -1,0 +1,267 @@
+//! Waits for the end of a job, for `dlq … --wait`. The job continues even if the command ends.
+
+use std::cell::RefCell;
+use std::time::Duration;
+
+use pushrail_api::v1::{
+    Consistency, DeadLetterJob, DeadLetterJobState, DestinationState, GetDeadLetterJobRequest,
+    GetDestinationRequest, consistency,
+};
+
+use crate::dlq::jobs::progress;
+use crate::error::{CliError, Exit};
+use crate::pending::Pending;
+use crate::session::{Session, Trying as _};
+
+/// How often a job is checked.
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// Checks without progress before the reason is looked up.
+const LOOKS_STILL: u32 = 4;
+/// Consecutive checks that may fail: longer than an election takes.
+const LOOKS_FAILED_MAX: u32 = 20;
+
+/// Waits for a job's end. Errors say how to check the job later.
+pub(super) async fn watch(
+    session: &Session,
+    job: DeadLetterJob,
+    token: &str,
+) -> Result<DeadLetterJob, CliError> {
+    session.set_pending(Some(Pending::Job {
+        tenant: job.tenant.clone(),
+        job: job.job.clone(),
+    }));
+    // A node that is behind would not know the job yet.
+    let level = consistency::Level::AtLeast(token.to_owned());
+    let consistency = Consistency { level: Some(level) };
+    let request = GetDeadLetterJobRequest {
+        tenant: job.tenant.clone(),
+        job: job.job.clone(),
+        consistency: Some(consistency),
+    };
+    let name = job.job.clone();
+    let seen = RefCell::new(Seen::default());
+    let look = || async {
+        let answer = session.client.get_dead_letter_job(request.clone()).await;
+        let tried = || format!("watch job {name}");
+        let found = answer.trying(tried)?.job;
+        let found = found.ok_or_else(|| CliError::failed(tried(), "the answer holds no job"))?;
+        let stands = seen.borrow_mut().stands_still(&found);
+        if stands && let Some(why) = held(session, &found).await {
+            session.warn(&format!("{name} waits: {why}"));
+        }
+        Ok(found)
+    };
+    let said = |job: &DeadLetterJob| {
+        if seen.borrow_mut().is_new(job) {
+            session.note(&format!("{}: {}", job.job, progress(job)));
+        }
+    };
+    let watched = look_until_ended(job, LOOK_EVERY, look, said).await;
+    let ended = watched.map_err(|error| session.with_pending(error))?;
+    session.set_pending(None);
+    Ok(ended)
+}
+
+/// What earlier checks have found, to report progress once and to notice a job without progress.
+#[derive(Debug, Default)]
+struct Seen {
+    told: Option<u64>,
+    taken: u64,
+    looks: u32,
+}
+
+impl Seen {
+    fn is_new(&mut self, job: &DeadLetterJob) -> bool {
+        self.told.replace(job.taken) != Some(job.taken)
+    }
+
+    /// Whether the job has made no progress for too many checks; returns `true` once for each position.
+    fn stands_still(&mut self, job: &DeadLetterJob) -> bool {
+        if job.taken != self.taken {
+            (self.taken, self.looks) = (job.taken, 0);
+        }
+        self.looks += 1;
+        self.looks == LOOKS_STILL && !is_over(job)
+    }
+}
+
+/// Returns why the job's destination makes no progress and what helps, if that is known.
+pub(super) async fn held(session: &Session, job: &DeadLetterJob) -> Option<String> {
+    let (tenant, id) = (&job.tenant, &job.job);
+    if job.state() == DeadLetterJobState::Paused {
+        return Some(format!(
+            "it is paused; pushrail jobs resume {id} --tenant {tenant}"
+        ));
+    }
+    let request = GetDestinationRequest {
+        tenant: job.tenant.clone(),
+        destination: job.destination.clone(),
+        consistency: None,
+    };
+    let destination = session.client.get_destination(request).await.ok()?.destination?;
+    let state = match destination.state() {
+        DestinationState::Paused => "paused",
+        DestinationState::Disabled => "disabled",
+        DestinationState::Active | DestinationState::Removed | DestinationState::Unspecified => return None,
+    };
+    let (tenant, name) = (&job.tenant, &job.destination);
+    Some(format!(
+        "{name} is {state}, and what is replayed there is not delivered; pushrail destinations resume {name} --tenant {tenant}"
+    ))
+}
+
+/// Whether a job has ended for good.
+fn is_over(job: &DeadLetterJob) -> bool {
+    !matches!(
+        job.state(),
+        DeadLetterJobState::Running | DeadLetterJobState::Paused
+    )
+}
+
+async fn look_until_ended<F>(
+    mut job: DeadLetterJob,
+    every: Duration,
+    look: impl Fn() -> F,
+    said: impl Fn(&DeadLetterJob),
+) -> Result<DeadLetterJob, CliError>
+where
+    F: Future<Output = Result<DeadLetterJob, CliError>>,
+{
+    let mut failed = 0;
+    while !is_over(&job) {
+        if failed == 0 {
+            said(&job);
+        }
+        tokio::time::sleep(every).await;
+        match look().await {
+            Ok(seen) => {
+                job = seen;
+                failed = 0;
+            }
+            // The job survives a failed node and an election, so the wait continues.
+            Err(error) if failed < LOOKS_FAILED_MAX && error.may_pass() => failed += 1,
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(job)
+}
+
+/// Returns an error if the job was cancelled.
+pub(super) fn check_job(job: &DeadLetterJob) -> Result<(), CliError> {
+    if job.state() != DeadLetterJobState::Cancelled {
+        return Ok(());
+    }
+    let by = if job.ended_by.is_empty() {
+        String::new()
+    } else {
+        format!(" by {}", job.ended_by)
+    };
+    let exit = if job.taken > 0 { Exit::Partly } else { Exit::Failed };
+    let wrong = format!("it was cancelled{by}, with {}", progress(job));
+    let mut list = format!("pushrail dlq list --tenant {}", job.tenant);
+    // A removed destination has no name here.
+    if !job.destination.is_empty() {
+        list.push_str(&format!(" --destination {}", job.destination));
+    }
+    let error = CliError::failed(format!("wait until job {} is done", job.job), wrong);
+    Err(error.exiting(exit).helping(&list))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn job(state: DeadLetterJobState, taken: u64) -> DeadLetterJob {
+        DeadLetterJob {
+            job: "job_1".to_owned(),
+            tenant: "acme".to_owned(),
+            destination: "orders".to_owned(),
+            state: state.into(),
+            taken,
+            total: Some(9),
+            ..DeadLetterJob::default()
+        }
+    }
+
+    /// Looks at a job until these answers are at their end, the last of which is repeated.
+    async fn watched(answers: &[Result<DeadLetterJob, Exit>]) -> Result<DeadLetterJobState, Exit> {
+        let looks = std::cell::Cell::new(0);
+        let look = || {
+            let answer = answers[looks.get().min(answers.len() - 1)].clone();
+            looks.set(looks.get() + 1);
+            async { answer.map_err(|exit| CliError::failed("watch", "no").exiting(exit)) }
+        };
+        let running = job(DeadLetterJobState::Running, 0);
+        let ended = look_until_ended(running, Duration::ZERO, look, |_| {}).await;
+        ended.map(|job| job.state()).map_err(|error| error.exit())
+    }
+
+    #[tokio::test]
+    async fn a_look_that_fails_does_not_end_the_wait() {
+        let running = || Ok(job(DeadLetterJobState::Running, 3));
+        let done = || Ok(job(DeadLetterJobState::Done, 9));
+        let (dead, silent) = (Err(Exit::Unavailable), Err(Exit::TimeOut));
+
+        let over = watched(&[dead.clone(), running(), silent, dead.clone(), done()]).await;
+        let never = watched(&[running(), dead]).await;
+        let gone = watched(&[Err(Exit::NotFound), done()]).await;
+
+        assert_eq!(over, Ok(DeadLetterJobState::Done));
+        assert_eq!(never, Err(Exit::Unavailable));
+        assert_eq!(gone, Err(Exit::NotFound));
+    }
+
+    #[test]
+    fn a_job_that_makes_no_progress_is_looked_into_once_and_progress_is_told_once() {
+        let mut seen = Seen::default();
+        let (three, four) = (
+            job(DeadLetterJobState::Running, 3),
+            job(DeadLetterJobState::Running, 4),
+        );
+
+        let told: Vec<bool> = [&three, &three, &four].map(|job| seen.is_new(job)).to_vec();
+        let still: Vec<bool> = (0..6).map(|_| seen.stands_still(&three)).collect();
+        let moved = seen.stands_still(&four);
+
+        assert_eq!(told, [true, false, true]);
+        assert_eq!(still, [false, false, false, true, false, false]);
+        assert!(!moved);
+    }
+
+    #[test]
+    fn a_job_that_was_cancelled_is_not_called_done() {
+        let cancelled = DeadLetterJob {
+            ended_by: "ann@ops".to_owned(),
+            ..job(DeadLetterJobState::Cancelled, 7)
+        };
+
+        let error = check_job(&cancelled).unwrap_err();
+
+        assert_eq!(
+            error.text(),
+            "error: cannot wait until job job_1 is done: it was cancelled by ann@ops, with 7 of 9 taken\n\
+             \x20 try: pushrail dlq list --tenant acme --destination orders\n"
+        );
+        assert_eq!(error.exit(), Exit::Partly);
+        let nothing = check_job(&job(DeadLetterJobState::Cancelled, 0)).unwrap_err();
+        assert_eq!(nothing.exit(), Exit::Failed);
+        assert!(check_job(&job(DeadLetterJobState::Done, 9)).is_ok());
+    }
+
+    #[test]
+    fn who_stops_waiting_is_told_that_the_job_goes_on_and_how_to_look() {
+        let pending = Pending::Job {
+            tenant: "acme".to_owned(),
+            job: "job_1".to_owned(),
+        };
+
+        let error = pending.tell(CliError::interrupted());
+
+        assert_eq!(
+            error.text(),
+            "error: cannot wait for an answer: interrupted\n\
+             \x20 job job_1 goes on by itself\n\
+             \x20 try: pushrail dlq jobs get job_1 --tenant acme\n"
+        );
+    }
+}

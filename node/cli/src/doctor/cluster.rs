@@ -1,0 +1,222 @@
+//! Examines a running cluster by its status and its last comparison of the states.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use futures::future::join_all;
+use pushrail_api::Client;
+use pushrail_api::v1::{
+    ClusterStatusRequest, ClusterStatusResponse, GetVerificationRequest, GetVerificationResponse, Member,
+    VerificationOutcome,
+};
+
+use crate::cluster::{is_blank, node, status};
+use crate::doctor::report::Report;
+use crate::error::CliError;
+use crate::format::disk_bytes;
+use crate::session::Trying as _;
+use crate::times;
+
+/// More entries than are in flight at full load.
+const LAG_ENTRIES_MAX: u64 = 5000;
+/// A due delivery that waits longer shows a backlog.
+const DUE_AGE_MAX: Duration = Duration::from_secs(300);
+/// A synchronised clock is never so far off.
+const CLOCK_OFFSET_SECONDS_MAX: i64 = 2;
+const MORE_SPACE: &str =
+    "enlarge the disk or remove other files, or shorten the retention with `pushrail tenants update`";
+const SET_CLOCKS: &str = "synchronise the clocks of the machines (NTP)";
+
+/// Examines a running cluster through its API.
+pub async fn examine(client: &Client) -> Result<Report, CliError> {
+    let status = status(client).await.trying(|| "examine the cluster".to_owned()).map_err(|error| match error.may_pass() {
+        true => error.advising(
+            "check --server, and start a majority of the nodes; without one only the key in auth.bootstrap_key_file \
+             counts. `pushrail doctor --data-dir DIR` says why a node does not start",
+        ),
+        false => error,
+    })?;
+    let mut report = Report::default();
+    report.fact("answering_node", status.answering_node);
+    if is_blank(&status) {
+        report.error("the node belongs to no cluster", "run `pushrail cluster init` for a new cluster, or `pushrail cluster add` on the one that it is to join");
+        return Ok(report);
+    }
+    report.fact("cluster", &status.cluster);
+    report.fact("members", status.members.iter().map(node).collect::<Vec<_>>());
+    report.fact("leader", Some(status.leader_node).filter(|node| *node > 0));
+    report.fact("format", status.format);
+    whole_cluster(&mut report, &status);
+    each_server(&mut report, client, &status).await;
+    for one in &status.members {
+        member(&mut report, one);
+    }
+    match client.get_verification(GetVerificationRequest {}).await {
+        Ok(latest) => verification(&mut report, &latest),
+        Err(error) => report.warning(
+            format!("the last comparison of the states is unknown: {error}"),
+            "ask a node that runs this version",
+        ),
+    }
+    Ok(report)
+}
+
+/// Asks each node of `--server` for what only it knows.
+async fn each_server(report: &mut Report, client: &Client, first: &ClusterStatusResponse) {
+    let others = client
+        .others()
+        .map(|other| async move { other.cluster_status(ClusterStatusRequest {}).await });
+    let others = join_all(others).await;
+    // Another node answers in place of a silent one.
+    let mut seen = BTreeSet::new();
+    for status in others.iter().flatten().chain([first]) {
+        let node = status.answering_node;
+        if status.cluster.is_empty() || !seen.insert((&status.cluster, node)) {
+            continue;
+        }
+        if !first.cluster.is_empty() && status.cluster != first.cluster {
+            report.error(format!("node {node} of --server belongs to another cluster, {}", status.cluster),
+              "name the nodes of one cluster. After a restore, stop the old cluster for good before the resume");
+        } else if status.locked_destinations > 0 {
+            report.error(format!("destinations whose credential key node {node} lacks: {}", status.locked_destinations),
+              "add the key to credentials.keys_file, and restart the node; if the key is lost, rotate their credentials");
+        }
+    }
+}
+
+fn whole_cluster(report: &mut Report, status: &ClusterStatusResponse) {
+    if status.leader_node == 0 {
+        report.error(
+            "no leader has a majority, so nothing is accepted or delivered",
+            "start a majority of the nodes, and let them reach each other. If they are lost for good, stop this node \
+             and run `pushrail cluster restore` on its directory",
+        );
+    }
+    if !status.clocks_apart.is_empty() {
+        report.error(
+            format!("nothing is accepted: {}", status.clocks_apart),
+            SET_CLOCKS,
+        );
+    }
+    if status.disk_reserve_reached {
+        report.error(
+            "publishes are refused: the nodes above their disk reserve are no majority",
+            "make room on the nodes below; publishing then goes on by itself",
+        );
+    }
+    if status.awaits_resume {
+        report.warning(
+            "the cluster was restored, and neither accepts nor delivers events",
+            "run `pushrail cluster resume`, unless this is a drill",
+        );
+    } else if status.shards_unowned > 0 {
+        report.warning(
+            format!(
+                "{} shards have no owner, and their deliveries wait",
+                status.shards_unowned
+            ),
+            "wait a few seconds for a leader to assign them",
+        );
+    }
+    if status.members.iter().filter(|member| !member.joining).count() < 3 {
+        report.warning(
+            "the cluster has fewer than three voters, so the loss of one stops it",
+            "add nodes with `pushrail cluster add`",
+        );
+    }
+    if status.members.iter().any(|member| member.format > status.format) {
+        report.warning(
+            format!(
+                "an upgrade is unfinished: the data have format {}, and the log is not purged",
+                status.format
+            ),
+            "start all nodes on the new version, take a backup, and run `pushrail cluster raise-format`",
+        );
+    }
+}
+
+fn member(report: &mut Report, member: &Member) {
+    let node = node(member);
+    if let (Some(free), Some(reserve)) = (member.disk_free_bytes, member.disk_reserve_bytes) {
+        let problem = format!(
+            "node {node} has {} of free disk space, and its reserve is {}",
+            disk_bytes(free),
+            disk_bytes(reserve)
+        );
+        if free < reserve {
+            report.error(problem, MORE_SPACE);
+        } else if free / 2 < reserve {
+            report.warning(problem, MORE_SPACE);
+        }
+    }
+    if member.live == Some(false) && member.copying.is_none() {
+        return report.error(
+            format!("node {node} is silent"),
+            format!(
+                "start it; if it fails, read its log and run `pushrail doctor --data-dir DIR` there. If its machine is \
+                 lost, run `pushrail cluster replace {node}`"
+            ),
+        );
+    }
+    if member.copying.is_some() || member.joining || member.removing {
+        report.warning(
+            format!(
+                "node {node} is {}",
+                if member.removing { "leaving" } else { "catching up" }
+            ),
+            "wait; `pushrail cluster status` shows its progress",
+        );
+    } else if member.live == Some(true) && member.lag_entries > LAG_ENTRIES_MAX {
+        report.warning(
+            format!("node {node} is {} entries behind", member.lag_entries),
+            "if that lasts, check its disk, its load and its network",
+        );
+    } else if member.live == Some(true) && member.lease_remaining.is_none() {
+        report.warning(
+            format!("node {node} has no lease, and delivers nothing"),
+            "if that lasts, check that the leader reaches its address for peers",
+        );
+    }
+    if member.drained {
+        report.warning(
+            format!("node {node} is drained"),
+            format!("run `pushrail node resume {node}`"),
+        );
+    }
+    if let Some(ahead) = member
+        .clock_ahead
+        .filter(|ahead| ahead.seconds.abs() >= CLOCK_OFFSET_SECONDS_MAX)
+    {
+        report.warning(
+            format!("the clock of node {node} is off by {}", times::signed(ahead)),
+            SET_CLOCKS,
+        );
+    }
+    if let Some(age) = times::length_of(member.oldest_due_age).filter(|age| *age > DUE_AGE_MAX) {
+        report.warning(
+            format!("a delivery of node {node} has been due for {}", times::length(age)),
+            "run `pushrail destinations list --health failing,degraded`, and look for missing credential keys in the \
+             node's log",
+        );
+    }
+}
+
+fn verification(report: &mut Report, latest: &GetVerificationResponse) {
+    report.fact("last_comparison", &pushrail_api::json::of(latest)["outcome"]);
+    for member in latest.digests.iter().filter(|member| member.differs) {
+        report.error(
+            format!(
+                "the state of node {} differed from the majority at index {}",
+                member.node, latest.index
+            ),
+            "put its directory aside, start it on an empty one, and run `pushrail cluster verify`",
+        );
+    }
+    if latest.outcome() == VerificationOutcome::NoMajority {
+        report.error(
+            format!("the nodes' states differed at index {}, and no majority agreed", latest.index),
+            "start all nodes, and run `pushrail cluster verify`. If that finds no majority either, take a backup from \
+             each node, and restore the one that you trust",
+        );
+    }
+}

@@ -1,0 +1,100 @@
+//! What the doctor found: facts, and problems with their remedies.
+
+use serde::Serialize;
+use serde_json::{Map, Value, json};
+
+use crate::session::Output;
+use crate::table::pairs;
+
+const ERROR: &str = "error";
+const WARNING: &str = "warning";
+
+/// The result of an examination.
+#[derive(Default)]
+pub struct Report {
+    facts: Vec<(&'static str, Value)>,
+    findings: Vec<Finding>,
+}
+
+#[derive(Serialize)]
+struct Finding {
+    severity: &'static str,
+    problem: String,
+    remedy: String,
+}
+
+impl Report {
+    /// Adds a fact.
+    pub fn fact(&mut self, name: &'static str, value: impl Serialize) {
+        self.facts.push((name, json!(value)));
+    }
+
+    /// Adds a problem that puts data or service at stake. Errors stand before warnings.
+    pub fn error(&mut self, problem: impl Into<String>, remedy: impl Into<String>) {
+        let finding = Finding {
+            severity: ERROR,
+            problem: problem.into(),
+            remedy: remedy.into(),
+        };
+        self.findings.insert(self.errors(), finding);
+    }
+
+    /// Adds a problem that may be intended, or may pass by itself.
+    pub fn warning(&mut self, problem: impl Into<String>, remedy: impl Into<String>) {
+        self.findings.push(Finding {
+            severity: WARNING,
+            problem: problem.into(),
+            remedy: remedy.into(),
+        });
+    }
+
+    pub(super) fn errors(&self) -> usize {
+        self.findings
+            .iter()
+            .filter(|finding| finding.severity == ERROR)
+            .count()
+    }
+
+    pub(super) fn output(&self) -> Output {
+        let facts: Vec<_> = self
+            .facts
+            .iter()
+            .map(|(name, value)| (*name, plain(value)))
+            .collect();
+        let mut text = pairs(&facts);
+        for Finding {
+            severity,
+            problem,
+            remedy,
+        } in &self.findings
+        {
+            text.push_str(&format!("\n{severity}: {problem}\n  to do: {remedy}\n"));
+        }
+        if self.findings.is_empty() {
+            text.push_str("\nno problem found\n");
+        }
+        let facts: Map<_, _> = self
+            .facts
+            .iter()
+            .map(|(name, value)| ((*name).to_owned(), value.clone()))
+            .collect();
+        Output {
+            text,
+            json: json!({ "healthy": self.errors() == 0, "facts": facts, "findings": self.findings }),
+            names: self
+                .findings
+                .iter()
+                .map(|finding| finding.problem.clone())
+                .collect(),
+        }
+    }
+}
+
+fn plain(value: &Value) -> String {
+    match value {
+        Value::String(text) => text.clone(),
+        Value::Array(values) if !values.is_empty() => values.iter().map(plain).collect::<Vec<_>>().join(", "),
+        Value::Array(_) | Value::Null => "none".to_owned(),
+        Value::Bool(_) | Value::Number(_) | Value::Object(_) => value.to_string(),
+    }
+}

@@ -1,0 +1,317 @@
+//! Errors of the command line: what was tried, what went wrong, which command helps, and the exit code.
+
+use std::io::{self, Write as _};
+use std::process::ExitCode;
+
+use pushrail_api::reasons::TLS_REQUIRED;
+use pushrail_api::{Accepted, ClientError, Lost, Try, failure};
+use tonic::{Code, Status};
+
+use crate::format;
+use crate::pending::repeat;
+
+mod help;
+
+pub(crate) use help::Help;
+
+/// The exit code.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Exit {
+    /// Any other failure.
+    Failed = 1,
+    /// The command is invalid.
+    Usage = 2,
+    /// The object does not exist.
+    NotFound = 3,
+    /// Not allowed.
+    NotAllowed = 4,
+    /// The object exists already or has changed.
+    Conflict = 5,
+    /// No node can do this now.
+    Unavailable = 6,
+    /// A part was done.
+    Partly = 7,
+    /// The time limit was reached.
+    TimeOut = 124,
+    /// Interrupted by Ctrl-C.
+    Interrupted = 130,
+}
+
+/// A command failed.
+#[derive(Debug)]
+pub struct CliError {
+    tried: String,
+    wrong: String,
+    notes: Vec<String>,
+    help: Option<Help>,
+    exit: Exit,
+    // Whether it is unknown if a write was accepted.
+    open: bool,
+    // Whether the node reported that the write was applied, although a later step failed.
+    stands: bool,
+}
+
+const NOT_ACCEPTED: &str = "it was certainly not accepted";
+const UNKNOWN: &str = "it is unknown whether it was accepted";
+const UNKNOWN_OF_ANOTHER: &str = "of another try it is unknown whether it was accepted";
+
+impl CliError {
+    /// Creates the error of a failed command.
+    pub fn failed(tried: impl Into<String>, wrong: impl Into<String>) -> Self {
+        Self {
+            tried: tried.into(),
+            wrong: wrong.into(),
+            notes: Vec::new(),
+            help: None,
+            exit: Exit::Failed,
+            open: false,
+            stands: false,
+        }
+    }
+
+    /// The command is invalid.
+    pub fn usage(tried: impl Into<String>, wrong: impl Into<String>) -> Self {
+        Self::failed(tried, wrong).exiting(Exit::Usage)
+    }
+
+    /// Interrupted by Ctrl-C.
+    pub(crate) fn interrupted() -> Self {
+        Self::failed("wait for an answer", "interrupted").exiting(Exit::Interrupted)
+    }
+
+    /// Converts an error of the client.
+    pub fn of(tried: impl Into<String>, error: &ClientError) -> Self {
+        let mut this = match error {
+            ClientError::NoAddress | ClientError::BadAddress { .. } => {
+                return Self::usage(tried, error.to_string())
+                    .helping("the same command with --server 127.0.0.1:7400");
+            }
+            ClientError::BadAuthorities { .. } => {
+                return Self::usage(tried, error.to_string()).advising(
+                    "--ca-file or PUSHRAIL_CA_FILE names a file with the certificate of an authority",
+                );
+            }
+            ClientError::TooLarge { .. } => Self::usage(tried, error.to_string()),
+            ClientError::Unreachable { tried: tries } => Self::failed(tried, "no node can be reached")
+                .exiting(Exit::Unavailable)
+                .helped(Help::against_silence(tries)),
+            ClientError::Unanswered { lost, .. } => match lost {
+                Lost::Connection => Self::failed(tried, "no answer came").exiting(Exit::Unavailable),
+                Lost::Time => Self::failed(tried, "no answer came in time").exiting(Exit::TimeOut),
+            },
+            ClientError::Refused { status, .. } => Self::of_status(tried, status),
+        };
+        if matches!(error, ClientError::Unreachable { .. }) {
+            this.notes.extend(told(error.tried()));
+            return this;
+        }
+        this.accepted(error.accepted());
+        // Tries with the same error are reported once.
+        let others: Vec<&Try> = error.tried().iter().filter(|one| one.why != this.wrong).collect();
+        this.notes.extend(told(others));
+        if let ClientError::Refused { address, status, .. } = error {
+            if failure::reason(status).as_deref() == Some(TLS_REQUIRED.name) {
+                this = this.helped(Help::use_tls(address));
+            }
+            this.notes.push(format!("answered by {address}"));
+        }
+        this
+    }
+
+    /// Converts the status of a failed call.
+    pub fn of_status(tried: impl Into<String>, status: &Status) -> Self {
+        let mut this = Self::failed(tried, status.message()).exiting(exit(status.code()));
+        let violations = failure::violations(status);
+        // With a single invalid field, the message has the details.
+        if violations.len() > 1
+            || !violations
+                .iter()
+                .all(|one| status.message().contains(&one.description))
+        {
+            let wrong = violations
+                .iter()
+                .map(|one| format!("{}: {}", one.field, one.description));
+            this.notes.extend(wrong);
+        }
+        let (reason, accepted) = (failure::reason(status), failure::accepted(status));
+        let carried_out = matches!(reason.as_deref(), Some("FENCE_PENDING" | "STATE_BEHIND"));
+        this.stands = carried_out && accepted == Some(Accepted::Unknown);
+        this.accepted(accepted);
+        this.help = match reason.as_deref() {
+            Some("FIELD_INVALID") => Help::against_fields(&violations),
+            Some(reason) => Help::against(reason),
+            None => None,
+        };
+        this
+    }
+
+    /// Adds whether the write may have been accepted, if that is in doubt. A node speaks only for its own try; an
+    /// earlier node may have accepted the write.
+    fn accepted(&mut self, accepted: Option<Accepted>) {
+        self.open |= accepted == Some(Accepted::Unknown);
+        // The message already says that it was accepted.
+        if self.stands {
+            return;
+        }
+        if accepted == Some(Accepted::Unknown) {
+            self.notes.retain(|note| note != NOT_ACCEPTED);
+        }
+        let said =
+            |what: &str| self.wrong.contains(what) || self.notes.iter().any(|note| note.contains(what));
+        let doubted = matches!(self.exit, Exit::Unavailable | Exit::TimeOut | Exit::Failed);
+        let (unknown, certain) = (said("unknown whether"), said("not accepted"));
+        match accepted {
+            Some(Accepted::Unknown) if certain => self.notes.push(UNKNOWN_OF_ANOTHER.to_owned()),
+            Some(Accepted::Unknown) if !unknown => self.notes.push(UNKNOWN.to_owned()),
+            Some(Accepted::No) if !certain && doubted => self.notes.push(NOT_ACCEPTED.to_owned()),
+            Some(Accepted::Unknown | Accepted::No) | None => {}
+        }
+    }
+
+    /// Names the flag that makes a repeat harmless if the first try may have been accepted.
+    #[must_use]
+    pub(crate) fn repeating(self, flag: &str, value: &str) -> Self {
+        if self.open {
+            return self.helping(&repeat(flag, value));
+        }
+        self
+    }
+
+    /// Makes advice about a kind name the command's own kind.
+    #[must_use]
+    pub(crate) fn of_kind(mut self, kind: &str) -> Self {
+        if self.help == Some(Help::kind(help::USUAL_KIND)) {
+            self.help = Some(Help::kind(kind));
+        }
+        self
+    }
+
+    /// Replaces the description of what was tried.
+    #[must_use]
+    pub(crate) fn trying(mut self, tried: String) -> Self {
+        self.tried = tried;
+        self
+    }
+
+    /// Sets the exit code.
+    #[must_use]
+    pub fn exiting(mut self, exit: Exit) -> Self {
+        self.exit = exit;
+        self
+    }
+
+    /// Suggests a command.
+    #[must_use]
+    pub fn helping(self, command: &str) -> Self {
+        self.helped(Help::Command(command.to_owned()))
+    }
+
+    /// Adds advice.
+    #[must_use]
+    pub fn advising(self, words: &str) -> Self {
+        self.helped(Help::Words(words.to_owned()))
+    }
+
+    /// Sets the help.
+    #[must_use]
+    pub(crate) fn helped(mut self, help: Help) -> Self {
+        self.help = Some(help);
+        self
+    }
+
+    /// Adds notes.
+    #[must_use]
+    pub(crate) fn noting(mut self, notes: impl Iterator<Item = String>) -> Self {
+        self.notes.extend(notes);
+        self
+    }
+
+    /// Returns the printed text.
+    pub(crate) fn text(&self) -> String {
+        let mut text = format!("error: cannot {}: {}\n", self.tried, self.wrong);
+        for note in &self.notes {
+            text.push_str(&format!("  {note}\n"));
+        }
+        if let Some(help) = &self.help {
+            text.push_str(&format!("  {}\n", help.line()));
+        }
+        format::harmless(&text)
+    }
+
+    /// The exit code.
+    pub fn exit(&self) -> Exit {
+        self.exit
+    }
+
+    /// Whether a later try may succeed.
+    pub(crate) fn may_pass(&self) -> bool {
+        matches!(self.exit, Exit::Unavailable | Exit::TimeOut)
+    }
+
+    /// What went wrong, in a few words.
+    pub(crate) fn wrong(&self) -> &str {
+        &self.wrong
+    }
+
+    /// The notes.
+    pub(crate) fn notes(&self) -> &[String] {
+        &self.notes
+    }
+
+    /// The help.
+    pub(crate) fn help(&self) -> Option<&Help> {
+        self.help.as_ref()
+    }
+
+    /// Prints the error to stderr.
+    pub fn report(&self) -> ExitCode {
+        // If stderr is closed, the exit code still tells.
+        drop(io::stderr().lock().write_all(self.text().as_bytes()));
+        ExitCode::from(self.exit as u8)
+    }
+}
+
+/// Summarises tries: each error once, with its nodes and its number.
+fn told<'a>(tries: impl IntoIterator<Item = &'a Try>) -> Vec<String> {
+    let mut told: Vec<(&str, Vec<&str>, usize)> = Vec::new();
+    for one in tries {
+        match told.iter_mut().find(|(why, ..)| *why == one.why) {
+            Some((_, nodes, times)) => {
+                *times += 1;
+                if !nodes.contains(&one.address.as_str()) {
+                    nodes.push(&one.address);
+                }
+            }
+            None => told.push((&one.why, vec![&one.address], 1)),
+        }
+    }
+    let lines = told.into_iter().map(|(why, nodes, times)| {
+        let often = if times > nodes.len() {
+            format!(" ({times} tries)")
+        } else {
+            String::new()
+        };
+        format!("{}: {why}{often}", nodes.join(", "))
+    });
+    lines.collect()
+}
+
+fn exit(code: Code) -> Exit {
+    match code {
+        Code::InvalidArgument | Code::OutOfRange => Exit::Usage,
+        Code::NotFound => Exit::NotFound,
+        Code::PermissionDenied | Code::Unauthenticated => Exit::NotAllowed,
+        Code::AlreadyExists | Code::Aborted | Code::FailedPrecondition => Exit::Conflict,
+        Code::Unavailable => Exit::Unavailable,
+        Code::DeadlineExceeded | Code::Cancelled => Exit::TimeOut,
+        Code::Ok
+        | Code::Unknown
+        | Code::ResourceExhausted
+        | Code::Unimplemented
+        | Code::Internal
+        | Code::DataLoss => Exit::Failed,
+    }
+}
+
+#[cfg(test)]
+mod tests;

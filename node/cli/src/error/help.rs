@@ -1,0 +1,216 @@
+//! Advice for errors, printed after their text: a command as `try:`, a text as `help:`.
+
+use pushrail_api::reasons::Reason;
+use pushrail_api::{TlsProblem, Try, Violation};
+
+/// The most common kind.
+pub(super) const USUAL_KIND: &str = "webhook";
+/// Parts of messages that already say what is allowed.
+const ALLOWANCES: [&str; 4] = ["known:", "must ", "may have", "at most"];
+
+/// Advice for an error.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Help {
+    /// A command, or several separated by `; `.
+    Command(String),
+    /// A text.
+    Words(String),
+}
+
+impl Help {
+    /// Returns the printed line.
+    pub(super) fn line(&self) -> String {
+        match self {
+            Self::Command(command) => format!("try: {command}"),
+            Self::Words(words) => format!("help: {words}"),
+        }
+    }
+
+    /// Returns advice where no node could be reached.
+    pub(super) fn against_silence(tries: &[Try]) -> Self {
+        let with = |problem| tries.iter().find(|one| one.tls == Some(problem));
+        if let Some(one) = with(TlsProblem::PlainText) {
+            return Self::Command(format!(
+                "the same command with --server http://{}",
+                bare(&one.address)
+            ));
+        }
+        if with(TlsProblem::UnknownAuthority).is_some() {
+            return Self::Command(
+                "the same command with --ca-file PATH, which names the certificate of the nodes' authority"
+                    .to_owned(),
+            );
+        }
+        if with(TlsProblem::OtherName).is_some() {
+            return Self::Words(
+                "name the node with --server as its certificate does, or give it another one".to_owned(),
+            );
+        }
+        Self::Words(
+            "name nodes that run with --server or PUSHRAIL_SERVER; start one: pushrail serve --help"
+                .to_owned(),
+        )
+    }
+
+    /// Suggests to use TLS.
+    pub(super) fn use_tls(address: &str) -> Self {
+        Self::Command(format!(
+            "the same command with --server https://{}, and with --ca-file PATH for a private authority",
+            bare(address)
+        ))
+    }
+
+    /// Suggests to look up a kind.
+    pub(super) fn kind(kind: &str) -> Self {
+        Self::Command(format!("pushrail kinds show {kind}"))
+    }
+
+    /// Returns advice for invalid fields: suggests to look up the kind if its fields are invalid and the message
+    /// does not say what is allowed.
+    pub(super) fn against_fields(wrong: &[Violation]) -> Option<Self> {
+        let said = |one: &Violation| ALLOWANCES.iter().any(|words| one.description.contains(words));
+        let of_kind = |one: &Violation| {
+            let section = one.field.split_once('.').map(|(section, _)| section);
+            matches!(section, Some("settings" | "credential"))
+        };
+        if wrong.iter().any(|one| one.field == "kind" && !said(one)) {
+            return Some(Self::Command("pushrail kinds list".to_owned()));
+        }
+        let unsaid = wrong.iter().any(|one| of_kind(one) && !said(one));
+        unsaid.then(|| Self::kind(USUAL_KIND))
+    }
+
+    /// Returns advice for a reason: a command, or the reason's own text. That text addresses callers of the API;
+    /// some reasons have another one here.
+    pub(super) fn against(reason: &str) -> Option<Self> {
+        let command = match reason {
+            // The message has all details.
+            "FIELD_INVALID" | "NOT_EMPTY" => return None,
+            "PAGE_TOKEN_INVALID" | "ROUTING_UNSETTLED" => "the same command again",
+            "TENANT_NOT_FOUND" => "pushrail tenants list; pushrail tenants create <id>",
+            "DESTINATION_NOT_FOUND" => "pushrail destinations list --tenant <tenant>",
+            "ROUTE_NOT_FOUND" => "pushrail routes list --tenant <tenant>",
+            "EVENT_NOT_FOUND" => {
+                "the same command with --consistency linearizable, or with another --tenant; events go when their \
+                 retention is over"
+            }
+            "DEAD_LETTER_NOT_FOUND" => {
+                return Some(Self::Words(
+                    "it was replayed, discarded or has expired (pushrail events explain <event>), or this node does not know \
+                     it yet (--consistency linearizable)"
+                        .to_owned(),
+                ));
+            }
+            "JOB_NOT_FOUND" => "pushrail dlq jobs list --tenant <tenant>",
+            "KIND_NOT_FOUND" => "pushrail kinds list",
+            "REMOVED_SINCE" => "the same command with another --request-id, if it is to be done anew",
+            "CLUSTER_NOT_FORMED" => "pushrail cluster init --member 1=<peer>,<client>,<http> …",
+            "CLUSTER_EXISTS"
+            | "NO_QUORUM"
+            | "MEMBERS_OUTDATED"
+            | "QUORUM_AT_RISK"
+            | "LAST_NODE_IN_SERVICE" => "pushrail cluster status",
+            "FORMAT_NEEDED" => "pushrail cluster raise-format, once every node runs the new version",
+            "IDEMPOTENCY_KEY_CONFLICT" => {
+                return Some(Self::Words("give each event a key of its own".to_owned()));
+            }
+            "FENCE_PENDING" => {
+                return Some(Self::Words(
+                    "repeat it with the same request id: it waits again".to_owned(),
+                ));
+            }
+            _ => return Reason::named(reason).map(|reason| Self::Words(fragment(reason.remedy))),
+        };
+        Some(Self::Command(command.to_owned()))
+    }
+}
+
+/// An address without its scheme.
+fn bare(address: &str) -> &str {
+    address.split_once("://").map_or(address, |(_, rest)| rest)
+}
+
+/// Converts a single sentence to the style of the command line.
+fn fragment(sentence: &str) -> String {
+    let sentence = sentence.trim();
+    let bare = sentence.strip_suffix('.').unwrap_or(sentence);
+    if bare.contains(". ") {
+        return sentence.to_owned();
+    }
+    let mut letters = bare.chars();
+    let first = letters.next().map(|letter| letter.to_lowercase().to_string());
+    first.unwrap_or_default() + letters.as_str()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use pushrail_api::reasons::ALL;
+
+    #[test]
+    fn what_is_to_be_tried_is_a_command_and_words_are_called_help() {
+        for reason in ALL {
+            match Help::against(reason.name) {
+                None => {}
+                Some(Help::Command(command)) => assert!(
+                    command.starts_with("pushrail ") || command.starts_with("the same command "),
+                    "{}: {command}",
+                    reason.name
+                ),
+                Some(Help::Words(words)) => {
+                    // Users of the shell do not know pages, tokens and metadata.
+                    for unheard in ["metadata", "token", "page", "Nothing"] {
+                        assert!(!words.contains(unheard), "{}: {words}", reason.name);
+                    }
+                }
+            }
+        }
+        assert_eq!(
+            Help::against("ALREADY_EXISTS").unwrap().line(),
+            "help: choose another id, or look at the one that is there"
+        );
+        assert_eq!(
+            Help::against("REMOVED_SINCE").unwrap().line(),
+            "try: the same command with another --request-id, if it is to be done anew"
+        );
+        assert_eq!(Help::against("A_REASON_OF_A_LATER_VERSION"), None);
+    }
+
+    #[test]
+    fn a_kind_is_looked_at_where_its_fields_are_wrong_and_not_said_what_they_may_be() {
+        let against = |wrong: &[(&str, &str)]| {
+            let violations = wrong.iter().map(|(field, description)| Violation {
+                field: (*field).to_owned(),
+                description: (*description).to_owned(),
+            });
+            let help = Help::against_fields(&violations.collect::<Vec<_>>());
+            help.map(|help| help.line())
+        };
+        let show = Some("try: pushrail kinds show webhook".to_owned());
+
+        assert_eq!(against(&[("settings.url", "required")]), show);
+        assert_eq!(
+            against(&[("retry.window", "0 s"), ("credential.secret", "not base64")]),
+            show
+        );
+        assert_eq!(
+            against(&[("kind", "not a kind")]),
+            Some("try: pushrail kinds list".to_owned())
+        );
+        for (field, said) in [
+            ("kind", "unknown kind; known: webhook"),
+            ("settings.uri", "unknown field; known: url, headers"),
+            ("settings.url", "must not be longer than 2048 bytes"),
+            ("settings", "nothing is to change: give what is"),
+            ("event.event_type", "an empty segment"),
+        ] {
+            assert_eq!(against(&[(field, said)]), None, "{field}: {said}");
+        }
+    }
+
+    #[test]
+    fn sentences_stay_sentences_where_there_are_several() {
+        assert_eq!(fragment("Ask another node."), "ask another node");
+        assert_eq!(fragment("Ask another. Give it."), "Ask another. Give it.");
+    }
+}

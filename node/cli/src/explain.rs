@@ -1,0 +1,315 @@
+//! Prints the explanation of an event: its routing, each delivery with every attempt, and what happens next.
+
+mod attempt;
+
+use pushrail_api::v1::{
+    DecisionReason, DestinationState, Event, ExplainEventResponse, ExplainedDelivery, Owner, RoutingDecision,
+    next_step,
+};
+
+use crate::explain::attempt::one_attempt;
+use crate::times::Times;
+use crate::{destinations, format, identity};
+
+/// Which routing decisions are shown.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Routes {
+    /// Those whose pattern matched; others are counted.
+    Matched,
+    /// All.
+    All,
+}
+
+/// Prints an explanation, with times relative to the state's clock in `times`.
+pub(crate) fn render(story: &ExplainEventResponse, routes: Routes, times: &Times) -> String {
+    let nothing = Event::default();
+    let event = story.event.as_ref().unwrap_or(&nothing);
+    let size = usize::try_from(story.payload_bytes).unwrap_or_default();
+    let mut text = format!(
+        "{}  {}  ({}, {})\n",
+        event.event,
+        event.event_type,
+        event.content_type,
+        format::bytes(size)
+    );
+    text.push_str(&format!("tenant     {}\n", event.tenant));
+    text.push_str(&format!(
+        "accepted   {}, through node {}\n",
+        times.with_distance(event.accepted),
+        event.door_node
+    ));
+    for (name, value) in details(event, times) {
+        text.push_str(&format!("{name:10} {value}\n"));
+    }
+    text.push_str(&format!("key        {}\n", key(&event.idempotency_key)));
+    routing(&mut text, &story.decisions, routes);
+    for delivery in &story.deliveries {
+        text.push('\n');
+        one_delivery(&mut text, &event.tenant, delivery, times);
+    }
+    text
+}
+
+/// Returns an event's optional fields.
+pub(crate) fn details(event: &Event, times: &Times) -> Vec<(&'static str, String)> {
+    let attributes = event.attributes.iter();
+    let attributes: Vec<String> = attributes
+        .map(|(name, value)| format!("{name}={value}"))
+        .collect();
+    let moment = |at: Option<_>| at.map(|at| times.with_distance(Some(at))).unwrap_or_default();
+    let payload = match event.payload_dropped {
+        Some(_) => format!(
+            "expunged, or dropped by retention, at {}",
+            moment(event.payload_dropped)
+        ),
+        None if event.sealed => identity::sealed("get", &event.tenant, &event.event),
+        None => String::new(),
+    };
+    let all = [
+        ("payload", payload),
+        ("happened", moment(event.time)),
+        ("deliver at", moment(event.deliver_at)),
+        ("expires at", moment(event.expires_at)),
+        ("attributes", attributes.join(", ")),
+        ("order by", event.ordering_key.clone()),
+    ];
+    all.into_iter().filter(|(_, value)| !value.is_empty()).collect()
+}
+
+/// Prints an idempotency key, or that there is none.
+pub(crate) fn key(key: &str) -> String {
+    if key.is_empty() {
+        "none".to_owned()
+    } else {
+        format!("\"{key}\"")
+    }
+}
+
+fn routing(text: &mut String, decisions: &[RoutingDecision], routes: Routes) {
+    if decisions.is_empty() {
+        text.push_str("routing    the tenant had no routes\n");
+        return;
+    }
+    let matches = |decision: &&RoutingDecision| decision.reason() != DecisionReason::TypeDiffers;
+    let sends = |decision: &&RoutingDecision| {
+        matches!(
+            decision.reason(),
+            DecisionReason::Matched | DecisionReason::AlreadyChosen
+        )
+    };
+    let matched = decisions.iter().filter(sends).count();
+    let shown: Vec<&RoutingDecision> = match routes {
+        Routes::Matched => decisions.iter().filter(matches).collect(),
+        Routes::All => decisions.iter().collect(),
+    };
+    let hidden = match decisions.len() - shown.len() {
+        0 => String::new(),
+        hidden => format!("; --all shows the other {hidden}"),
+    };
+    text.push_str(&format!(
+        "routing    {matched} of {} matched{hidden}\n",
+        format::count(decisions.len(), "route", "routes")
+    ));
+    let widest = |part: fn(&RoutingDecision) -> &str| {
+        shown
+            .iter()
+            .map(|decision| part(decision).chars().count())
+            .max()
+            .unwrap_or_default()
+    };
+    let (ids, patterns, targets) = (
+        widest(|decision| &decision.route),
+        widest(|decision| &decision.pattern),
+        widest(|decision| &decision.destination),
+    );
+    for decision in shown {
+        let (mark, why) = match decision.reason() {
+            DecisionReason::Matched => ("+", "matched"),
+            DecisionReason::AlreadyChosen => {
+                ("+", "matched; another route had chosen this destination already")
+            }
+            DecisionReason::TypeDiffers => ("-", "the type does not match"),
+            DecisionReason::FilterFalse => ("-", "its filter gave false"),
+            DecisionReason::FilterFailed => ("!", "its filter failed"),
+            DecisionReason::Unspecified => ("?", "for a reason that this version does not know"),
+        };
+        text.push_str(&format!(
+            "  {mark} {:ids$}  {:patterns$} → {:targets$}  {why}\n",
+            decision.route, decision.pattern, decision.destination
+        ));
+        if !decision.filter_error.is_empty() {
+            text.push_str(&format!("      {}\n", decision.filter_error));
+        }
+    }
+}
+
+/// Prints one delivery with every attempt and the next step.
+pub(crate) fn one_delivery(text: &mut String, tenant: &str, one: &ExplainedDelivery, times: &Times) {
+    let delivery = one.delivery.clone().unwrap_or_default();
+    let target = one
+        .destination
+        .as_ref()
+        .map(destinations::target)
+        .unwrap_or_default();
+    let kind = one
+        .destination
+        .as_ref()
+        .map(|destination| destination.kind.as_str())
+        .unwrap_or_default();
+    text.push_str(&format!(
+        "{} → {}  ({kind} {target})\n",
+        delivery.delivery, delivery.destination
+    ));
+    let mut run = 0;
+    for attempt in &one.attempts {
+        if attempt.run != run {
+            run = attempt.run;
+            if run > 1 {
+                text.push_str(&format!("  replayed: run {run}\n"));
+            }
+        }
+        one_attempt(text, tenant, attempt, times);
+    }
+    if one.attempts.is_empty() {
+        text.push_str(match delivery.attempts_made {
+            0 if delivery.ended.is_some() => "  nothing was sent\n",
+            0 => "  no attempt is on record yet\n",
+            _ => "  its attempts are older than attempts are kept\n",
+        });
+    } else if delivery.run > run {
+        text.push_str(&format!(
+            "  replayed: run {}, no attempt is on record yet\n",
+            delivery.run
+        ));
+    }
+    text.push_str(&format!("  ⇒ {}\n", next(tenant, one, times)));
+}
+
+fn next(tenant: &str, one: &ExplainedDelivery, times: &Times) -> String {
+    let owner = one.owner.unwrap_or_default();
+    match one.next.as_ref().and_then(|next| next.step.as_ref()) {
+        Some(next_step::Step::Attempt(attempt)) => {
+            format!(
+                "{}, {}{}",
+                tried(attempt, times),
+                by(&owner),
+                under_way(attempt, &owner, times)
+            )
+        }
+        Some(next_step::Step::Waiting(waiting)) => {
+            format!(
+                "nothing until {} is through, which has the same ordering key",
+                waiting.event
+            )
+        }
+        Some(next_step::Step::Held(held)) => {
+            let state = match held.state() {
+                DestinationState::Disabled => format!("disabled ({})", held.why),
+                DestinationState::Removed => "removed".to_owned(),
+                DestinationState::Paused | DestinationState::Active | DestinationState::Unspecified => {
+                    "paused".to_owned()
+                }
+            };
+            let then = held.then.as_ref().map(which).unwrap_or_default();
+            format!(
+                "nothing while the destination is {state}, since {}; after a resume: {then}",
+                times.with_distance(held.since)
+            )
+        }
+        Some(next_step::Step::Delivered(delivered)) => {
+            format!("delivered at {}", times.with_distance(delivered.at))
+        }
+        Some(next_step::Step::Dead(dead)) => format!(
+            "dead since {}: {}; kept until {}; run it again: pushrail dlq replay {} --tenant {tenant}",
+            times.with_distance(dead.at),
+            format::death_in_words(dead.reason),
+            times.moment(dead.kept_until),
+            one.delivery
+                .as_ref()
+                .map(|delivery| delivery.delivery.as_str())
+                .unwrap_or_default()
+        ),
+        Some(next_step::Step::Expired(expired)) => format!(
+            "expired {}: dead since {} ({}), and nobody dealt with it in time",
+            times.with_distance(expired.at),
+            times.moment(expired.died),
+            format::death_in_words(expired.reason),
+        ),
+        Some(next_step::Step::Discarded(discarded)) => {
+            let by = match discarded.by.as_str() {
+                "" => String::new(),
+                by => format!(" by {by}"),
+            };
+            format!("discarded{by} at {}", times.with_distance(discarded.at))
+        }
+        Some(next_step::Step::Cancelled(cancelled)) if cancelled.by_transform => format!(
+            "cancelled by its transform at {}",
+            times.with_distance(cancelled.at)
+        ),
+        Some(next_step::Step::Cancelled(cancelled)) => {
+            let by = match cancelled.by.as_str() {
+                "" => String::new(),
+                name => format!(" by {name}"),
+            };
+            let removed = times.with_distance(cancelled.removed);
+            match cancelled.at {
+                Some(at) => format!(
+                    "cancelled at {}: its destination was removed{by}, {removed}",
+                    times.moment(Some(at))
+                ),
+                None => format!("about to be cancelled: its destination was removed{by}, {removed}"),
+            }
+        }
+        None => "unknown to this version".to_owned(),
+    }
+}
+
+/// The state does not record running attempts: only the shard's owner knows whether a due one has started.
+fn under_way(attempt: &next_step::Attempt, owner: &Owner, times: &Times) -> String {
+    if !attempt.locked.is_empty() {
+        format!(
+            "; but it waits until the credential can be read: {}",
+            attempt.locked
+        )
+    } else if owner.node != 0 && times.is_past(attempt.due) {
+        "; it may be under way: an attempt is on record when it is over".to_owned()
+    } else {
+        String::new()
+    }
+}
+
+fn tried(attempt: &next_step::Attempt, times: &Times) -> String {
+    if times.is_past(attempt.due) {
+        format!(
+            "{}, due since {}",
+            which(attempt),
+            times.with_distance(attempt.due)
+        )
+    } else {
+        format!("{}, next at {}", which(attempt), times.with_distance(attempt.due))
+    }
+}
+
+fn which(attempt: &next_step::Attempt) -> String {
+    match attempt.retry {
+        0 => "first attempt".to_owned(),
+        retry => format!("retry {retry} of {}", attempt.retries_max),
+    }
+}
+
+fn by(owner: &Owner) -> String {
+    let moving = match owner.moving_to {
+        0 => String::new(),
+        node => format!(", moving to node {node}"),
+    };
+    match owner.node {
+        0 => format!("by nobody yet (shard {} has no owner)", owner.shard),
+        node => format!(
+            "by node {node} (shard {}, epoch {}{moving})",
+            owner.shard, owner.epoch
+        ),
+    }
+}
+
+#[cfg(test)]
+mod tests;

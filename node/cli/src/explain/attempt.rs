@@ -1,0 +1,134 @@
+//! Prints one attempt of an explanation: what was sent, what came back, and what followed.
+
+use pushrail_api::private;
+use pushrail_api::v1::{Attempt, Refusal, verdict};
+use pushrail_model::ids::DeliveryId;
+
+use crate::times::{self, Times};
+use crate::{attempts, format, identity};
+
+/// Characters of a response shown with an attempt.
+const EXCERPT_LETTERS_MAX: usize = 160;
+
+pub(super) fn one_attempt(text: &mut String, tenant: &str, attempt: &Attempt, times: &Times) {
+    let status = attempt
+        .status
+        .map(|status| format!("{status} "))
+        .unwrap_or_default();
+    let took = times::length_of(attempt.took)
+        .map(times::length)
+        .unwrap_or_default();
+    text.push_str(&format!(
+        "  #{:<2} {}  {status}{}, took {took}, by node {}\n",
+        attempt.number,
+        times.moment(attempt.started),
+        attempts::outcome(attempt),
+        attempt.node
+    ));
+    let mut lines = Vec::new();
+    if let Some(exchange) = &attempt.exchange {
+        lines.push(match exchange.events.saturating_sub(1) {
+            1 => "sent together with another event".to_owned(),
+            others => format!("sent together with {others} other events"),
+        });
+    }
+    let sealed = identity::sealed("explain", tenant, &attempt.event);
+    match &attempt.sent_payload {
+        Some(_) if attempt.sent_sealed => lines.push(format!("transformed: {sealed}")),
+        Some(sent) => {
+            lines.extend(excerpt("transformed", sent, false));
+            lines.extend(
+                attempt
+                    .sent_request
+                    .as_ref()
+                    .and_then(|request| excerpt("request", request, false)),
+            );
+        }
+        None if attempt.transformed_by.is_empty() => {}
+        None if attempt.transformed_by == attempt.attempt => lines.push("transformed".to_owned()),
+        None => lines.push("transformed: same payload".to_owned()),
+    }
+    lines.extend(attempt.refusals.iter().map(|one| refusal(one, &attempt.delivery)));
+    if let Some(failure) = &attempt.failure {
+        // With a response, the detail would only repeat the status.
+        let said = attempt
+            .status
+            .is_some_and(|status| attempt.detail.contains(&status.to_string()));
+        let detail = if said || matches!(attempt.detail.as_str(), "" | private::SEALED) {
+            String::new()
+        } else {
+            format!(" ({})", attempt.detail)
+        };
+        lines.push(format!("{}{detail}", failure.why));
+        if failure.disables_destination {
+            lines.push("this disabled the destination".to_owned());
+        }
+        if attempt.excerpt_sealed {
+            lines.push(format!("answer: {sealed}"));
+        } else if let Some(excerpt) = excerpt("answer", &attempt.excerpt, attempt.excerpt_cut) {
+            lines.push(excerpt);
+        }
+    }
+    if let Some(asked) = times::length_of(attempt.retry_after) {
+        lines.push(format!("the receiver asked to wait {}", times::length(asked)));
+    }
+    if !attempt.effective {
+        lines.push("it came too late to change anything".to_owned());
+    } else if let Some(verdict::Verdict::Retry(retry)) = attempt
+        .verdict
+        .as_ref()
+        .and_then(|verdict| verdict.verdict.as_ref())
+    {
+        // Not `after`: a retry beyond the window became a dead letter when it was recorded.
+        if attempt.next_due.is_some() {
+            let after = times::length_of(retry.after)
+                .map(times::length)
+                .unwrap_or_default();
+            lines.push(format!(
+                "waits {after}: next due at {}",
+                times.moment(attempt.next_due)
+            ));
+        }
+    }
+    for line in lines {
+        text.push_str(&format!("      {line}\n"));
+    }
+}
+
+/// Prints an earlier request that was refused because of another event.
+fn refusal(refusal: &Refusal, delivery: &str) -> String {
+    let why = refusal.failure.as_ref().map(|failure| failure.why.as_str());
+    let told = match refusal.first_delivery == delivery {
+        true if refusal.excerpt_sealed => Some(" (the answer is sealed)".to_owned()),
+        true => excerpt("answer", &refusal.excerpt, refusal.excerpt_cut).map(|answer| format!(" ({answer})")),
+        false => {
+            let first = refusal.first_delivery.parse::<DeliveryId>().ok();
+            first.map(|first| format!("; the answer is on record at {}", first.event))
+        }
+    };
+    format!(
+        "before it, {} together were refused because of one of them: {}{}",
+        format::count(
+            usize::try_from(refusal.events).unwrap_or_default(),
+            "event",
+            "events"
+        ),
+        why.unwrap_or_default(),
+        told.unwrap_or_default()
+    )
+}
+
+fn excerpt(what: &str, excerpt: &[u8], cut: bool) -> Option<String> {
+    let body = String::from_utf8_lossy(excerpt);
+    let body: String = body
+        .chars()
+        .map(|letter| if letter.is_control() { ' ' } else { letter })
+        .collect();
+    let body = body.trim();
+    if body.is_empty() {
+        return None;
+    }
+    let shown: String = body.chars().take(EXCERPT_LETTERS_MAX).collect();
+    let more = cut || shown.len() < body.len();
+    Some(format!("{what}: {shown}{}", if more { "…" } else { "" }))
+}

@@ -1,0 +1,236 @@
+//! Where an export goes: stdout, or a file with its position beside it.
+
+use std::ffi::OsString;
+use std::fs::{self, File, OpenOptions, TryLockError};
+use std::io::{self, ErrorKind, Seek as _, SeekFrom, Write as _};
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+
+use crate::error::{CliError, Exit};
+use crate::export::failed;
+pub(super) use crate::follow::Reader;
+
+/// How far an export is.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Position {
+    /// What is exported, and how.
+    pub(super) export: String,
+    /// The span of time, in RFC 3339.
+    pub(super) since: Option<String>,
+    pub(super) until: Option<String>,
+    /// So many bytes of the file are certain.
+    pub(super) bytes: u64,
+    /// So many rows stand in them.
+    pub(super) rows: usize,
+    /// Where the list goes on.
+    pub(super) page_token: String,
+}
+
+/// Takes the text of an export.
+#[derive(Debug)]
+pub(super) enum Target {
+    Stdout,
+    File {
+        file: File,
+        path: PathBuf,
+        position: PathBuf,
+    },
+}
+
+impl Target {
+    /// Opens the file where its last position says, or a new one where `begin` does.
+    pub(super) fn open(
+        path: Option<&Path>,
+        begin: impl FnOnce() -> Result<Position, CliError>,
+    ) -> Result<(Self, Position), CliError> {
+        let new = begin()?;
+        let Some(path) = path else {
+            return Ok((Self::Stdout, new));
+        };
+        let tried = || format!("export to {}", path.display());
+        let position = beside(path, ".position");
+        let last = match fs::read(&position) {
+            Ok(bytes) => Some(read(&position, &bytes)?),
+            Err(error) if error.kind() == ErrorKind::NotFound => None,
+            Err(error) => return Err(failed(tried())(error)),
+        };
+        let goes_on = last.is_some();
+        let last = last.unwrap_or_else(|| new.clone());
+        if last.export != new.export {
+            let wrong = format!("another export to it was interrupted: {}", last.export);
+            return Err(CliError::usage(tried(), wrong).advising(&format!(
+                "repeat that one, choose another file, or remove this one and {}",
+                position.display()
+            )));
+        }
+        let mut options = OpenOptions::new();
+        let file = options.write(true).create(true).truncate(false).open(path);
+        let mut file = file.map_err(failed(tried()))?;
+        match file.try_lock() {
+            Ok(()) => {}
+            Err(TryLockError::WouldBlock) => {
+                return Err(CliError::failed(tried(), "another export writes to it").exiting(Exit::Conflict));
+            }
+            Err(TryLockError::Error(error)) => return Err(failed(tried())(error)),
+        }
+        let length = file.metadata().map_err(failed(tried()))?.len();
+        if length > 0 && !goes_on {
+            let wrong = "it exists already, and no export to it was interrupted";
+            return Err(CliError::failed(tried(), wrong)
+                .exiting(Exit::Conflict)
+                .advising("choose another file, or remove this one"));
+        }
+        if length < last.bytes {
+            let wrong = format!(
+                "it has {length} bytes, and had {} when it was interrupted",
+                last.bytes
+            );
+            return Err(CliError::failed(tried(), wrong)
+                .advising(&format!("remove it and {}, and begin anew", position.display())));
+        }
+        let cut = file
+            .set_len(last.bytes)
+            .and_then(|()| file.seek(SeekFrom::End(0)));
+        cut.map_err(failed(tried()))?;
+        let mut this = Self::File {
+            file,
+            path: path.to_owned(),
+            position,
+        };
+        this.save(&last)?;
+        Ok((this, last))
+    }
+
+    /// Appends text.
+    pub(super) fn write(&mut self, text: &str) -> Result<Reader, CliError> {
+        let Self::File { file, path, .. } = self else {
+            let mut out = io::stdout().lock();
+            return match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
+                Ok(()) => Ok(Reader::Reads),
+                Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(Reader::Gone),
+                Err(error) => Err(failed("write to stdout".to_owned())(error)),
+            };
+        };
+        let written = file.write_all(text.as_bytes());
+        written.map_err(failed(format!("write to {}", path.display())))?;
+        Ok(Reader::Reads)
+    }
+
+    /// Notes how far the export is.
+    pub(super) fn save(&mut self, present: &Position) -> Result<(), CliError> {
+        let Self::File { file, position, .. } = self else {
+            return Ok(());
+        };
+        let new = beside(position, ".new");
+        // Order: the rows are on disk before the position says so, and the position is whole before it takes its name.
+        let saved = file.sync_data().and_then(|()| {
+            let mut out = File::create(&new)?;
+            out.write_all(&serde_json::to_vec(present)?)?;
+            out.sync_data()?;
+            fs::rename(&new, &*position)
+        });
+        saved.map_err(failed(format!("write to {}", position.display())))
+    }
+
+    /// The export is complete: nothing is left to go on with.
+    pub(super) fn finish(self) -> Result<(), CliError> {
+        let Self::File { file, path, position } = self else {
+            return Ok(());
+        };
+        let finished = file.sync_data().and_then(|()| fs::remove_file(position));
+        finished.map_err(failed(format!("complete {}", path.display())))
+    }
+}
+
+fn read(path: &Path, bytes: &[u8]) -> Result<Position, CliError> {
+    serde_json::from_slice(bytes).map_err(|error| {
+        CliError::failed(format!("read {}", path.display()), error.to_string())
+            .advising("remove it and the export beside it, and begin anew")
+    })
+}
+
+/// The same path with something behind its name.
+fn beside(path: &Path, suffix: &str) -> PathBuf {
+    let mut name = OsString::from(path);
+    name.push(suffix);
+    name.into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn position(export: &str) -> Position {
+        Position {
+            export: export.to_owned(),
+            ..Position::default()
+        }
+    }
+
+    fn open(path: &Path, export: &str) -> Result<(Target, Position), CliError> {
+        Target::open(Some(path), || Ok(position(export)))
+    }
+
+    #[test]
+    fn what_was_written_behind_the_last_position_is_cut_off() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("out.ndjson");
+        let (mut target, mut at) = open(&path, "a").unwrap();
+        target.write("one\n").unwrap();
+        at.bytes = 4;
+        at.page_token = "next".to_owned();
+        target.save(&at).unwrap();
+        target.write("two\nthr").unwrap();
+        drop(target);
+
+        let (mut target, resumed) = open(&path, "a").unwrap();
+        target.write("two\n").unwrap();
+        target.finish().unwrap();
+
+        assert_eq!(resumed, at);
+        assert_eq!(fs::read_to_string(&path).unwrap(), "one\ntwo\n");
+        assert_eq!(
+            fs::read_dir(dir.path()).unwrap().count(),
+            1,
+            "no position is left"
+        );
+    }
+
+    #[test]
+    fn no_file_is_overwritten_and_no_other_export_goes_on_in_it() {
+        let dir = tempfile::tempdir().unwrap();
+        let (own, other) = (dir.path().join("own"), dir.path().join("other"));
+        fs::write(&own, "mine").unwrap();
+        let (target, _) = open(&other, "a").unwrap();
+
+        let exists = open(&own, "a").unwrap_err();
+        let busy = open(&other, "a").unwrap_err();
+        drop(target);
+        let foreign = open(&other, "b").unwrap_err();
+
+        assert_eq!(exists.exit(), Exit::Conflict);
+        assert_eq!(busy.exit(), Exit::Conflict);
+        assert_eq!(foreign.exit(), Exit::Usage);
+        assert_eq!(fs::read_to_string(&own).unwrap(), "mine");
+    }
+
+    #[test]
+    fn a_file_that_has_lost_rows_is_not_gone_on_with() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("out");
+        let (mut target, mut at) = open(&path, "a").unwrap();
+        target.write("one\n").unwrap();
+        at.bytes = 4;
+        target.save(&at).unwrap();
+        drop(target);
+        fs::write(&path, "on").unwrap();
+
+        assert!(
+            open(&path, "a")
+                .unwrap_err()
+                .text()
+                .contains("it has 2 bytes, and had 4")
+        );
+    }
+}

@@ -1,0 +1,75 @@
+//! `pushrail events expunge` and `pushrail tenants expunge`: erase payloads.
+
+use std::time::Duration;
+
+use pushrail_api::json::of;
+use pushrail_api::v1::{ExpungeEventRequest, ExpungeTenantRequest, GetExpungeRequest};
+
+use crate::change_args::{Confirm, linearizable};
+use crate::connection_args::RequestId;
+use crate::error::CliError;
+use crate::session::{Output, Session, Trying as _};
+
+/// Between two looks at a tenant's erasure.
+const LOOK_EVERY: Duration = Duration::from_millis(250);
+const DISKS: &str = "within 24 hours the bytes are gone from the disks of all members that run\n";
+
+pub(crate) async fn event(
+    session: &Session,
+    tenant: String,
+    event: String,
+    confirm: Confirm,
+) -> Result<(), CliError> {
+    let tried = format!("erase the payload of {event}");
+    confirm.check(&tried)?;
+    let request = ExpungeEventRequest {
+        tenant,
+        event: event.clone(),
+    };
+    let answer = session.client.expunge_event(request).await.trying(|| tried)?;
+    session.show(&Output {
+        text: format!(
+            "the payload of {event} is erased\nopen deliveries discarded: {}\n{DISKS}",
+            answer.discarded
+        ),
+        json: of(&answer),
+        names: vec![event],
+    })
+}
+
+pub(crate) async fn tenant(
+    session: &Session,
+    tenant: String,
+    confirm: Confirm,
+    request: &RequestId,
+) -> Result<(), CliError> {
+    let tried = format!("erase all payloads of {tenant}");
+    confirm.check(&tried)?;
+    let begin = |request_id| {
+        session.client.expunge_tenant(ExpungeTenantRequest {
+            tenant: tenant.clone(),
+            request_id,
+        })
+    };
+    session.change(|| tried, request, begin).await?;
+    session.note("erasing; this goes on without the command");
+    loop {
+        let request = GetExpungeRequest {
+            tenant: tenant.clone(),
+            consistency: linearizable(),
+        };
+        let progress = session
+            .client
+            .get_expunge(request)
+            .await
+            .trying(|| "follow the erasure, which goes on".to_owned())?;
+        if !progress.running {
+            return session.show(&Output {
+                text: format!("payloads of {tenant} erased: {}\n{DISKS}", progress.events),
+                json: of(&progress),
+                names: vec![tenant],
+            });
+        }
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+}

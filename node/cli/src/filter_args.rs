@@ -1,0 +1,123 @@
+//! The filter flags of lists, and their parsers.
+
+use clap::Args;
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use pushrail_api::v1::{AttemptOutcome, Cause, DeliveryState, HealthStatus, Order, StatsGroup};
+
+use crate::connection_args::text;
+use crate::error::CliError;
+use crate::session::Session;
+
+/// Filters by event type and time, and the order.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct FilterArgs {
+    /// Only events of this type
+    #[arg(long = "type", value_name = "TYPE", value_parser = text)]
+    pub(crate) event_type: Option<String>,
+    #[command(flatten)]
+    pub(crate) period: Period,
+}
+
+/// Filters by time, and the order.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct Period {
+    /// At or after this time, such as 2026-11-24 10:00, 08:26 (today), 2026-11-24, yesterday, or 2h (ago); local
+    /// time, or UTC with --utc
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    since: Option<String>,
+    /// Before this time, in the same forms
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    until: Option<String>,
+    /// List the oldest first
+    #[arg(long)]
+    oldest_first: bool,
+}
+
+type Moment = Option<prost_types::Timestamp>;
+
+impl Period {
+    /// Returns the time limits.
+    pub(crate) fn span(&self, session: &Session) -> Result<(Moment, Moment), CliError> {
+        let read = |text: &Option<String>, flag: &str| {
+            let text = text.as_deref();
+            text.map(|text| moment(session, flag, text)).transpose()
+        };
+        Ok((read(&self.since, "--since")?, read(&self.until, "--until")?))
+    }
+
+    /// Returns the order as a number of the API.
+    pub(crate) fn order(&self) -> i32 {
+        i32::from(if self.oldest_first {
+            Order::OldestFirst
+        } else {
+            Order::NewestFirst
+        })
+    }
+}
+
+/// Reads the time that a flag was given.
+pub(crate) fn moment(session: &Session, flag: &str, text: &str) -> Result<prost_types::Timestamp, CliError> {
+    let read = session.times.read(text);
+    read.map_err(|wrong| CliError::usage(format!("read {flag} {text}"), format!("it must be {wrong}")))
+}
+
+macro_rules! choices {
+    ($($name:ident, $choice:ty, $prefix:literal, $count:literal;)*) => {
+        $(
+            /// Parses an enum value of the API by its name in tables and JSON; shells complete it.
+            pub(crate) fn $name() -> impl TypedValueParser<Value = $choice> {
+                let choices = (1..$count).filter_map(|number| <$choice>::try_from(number).ok());
+                let words = choices.map(|choice| {
+                    let name = choice.as_str_name().trim_start_matches($prefix).to_lowercase();
+                    PossibleValue::new(name.replace('_', "-")).aliases([name.replace('_', " "), name])
+                });
+                PossibleValuesParser::new(words).map(|word| {
+                    let name = format!("{}{}", $prefix, word.to_uppercase().replace(['-', ' '], "_"));
+                    <$choice>::from_str_name(&name).unwrap_or_default()
+                })
+            }
+        )*
+    };
+}
+
+choices! {
+    cause, Cause, "CAUSE_", 32;
+    outcome, AttemptOutcome, "ATTEMPT_OUTCOME_", 8;
+    state, DeliveryState, "DELIVERY_STATE_", 16;
+    health, HealthStatus, "HEALTH_STATUS_", 8;
+    group, StatsGroup, "STATS_GROUP_", 8;
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+
+    #[derive(Parser)]
+    struct Line {
+        #[arg(long, value_parser = cause())]
+        cause: Option<Cause>,
+        #[arg(long, value_parser = outcome())]
+        outcome: Option<AttemptOutcome>,
+        #[arg(long, value_parser = state())]
+        state: Option<DeliveryState>,
+    }
+
+    #[test]
+    fn choices_are_read_as_they_are_shown_and_a_wrong_one_is_met_with_all() {
+        let read = |line: &str| Line::try_parse_from(line.split_whitespace());
+
+        assert_eq!(read("x --cause too-large").unwrap().cause, Some(Cause::TooLarge));
+        assert_eq!(read("x --cause too_large").unwrap().cause, Some(Cause::TooLarge));
+        let both = read("x --outcome failed --state dead").unwrap();
+        assert_eq!(
+            (both.outcome, both.state),
+            (Some(AttemptOutcome::Failed), Some(DeliveryState::Dead))
+        );
+        for wrong in ["unspecified", "401"] {
+            let why = read(&format!("x --cause {wrong}")).err().unwrap().to_string();
+            assert!(why.contains("auth") && why.contains("too-large"), "{why}");
+        }
+    }
+}

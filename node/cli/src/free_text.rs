@@ -1,0 +1,67 @@
+//! Options with free text, which may begin with a dash, such as `- item` or `-5`.
+
+use std::ffi::OsStr;
+
+use clap::builder::TypedValueParser;
+use clap::error::ErrorKind;
+use clap::{Arg, Command, Error};
+
+/// Wraps the parser of an option with `allow_hyphen_values`. It refuses another option of the same command as a
+/// value: then the value was forgotten, or a variable was empty.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct FreeText<P>(pub(crate) P);
+
+impl<P: TypedValueParser> TypedValueParser for FreeText<P> {
+    type Value = P::Value;
+
+    fn parse_ref(&self, cmd: &Command, arg: Option<&Arg>, value: &OsStr) -> Result<P::Value, Error> {
+        match (arg, value.to_str()) {
+            (Some(arg), Some(text)) if is_option(cmd, text) => Err(Error::raw(
+                ErrorKind::InvalidValue,
+                format!(
+                    "a value is required for '{arg}' but none was supplied: '{text}' is another option\n"
+                ),
+            )),
+            _ => self.0.parse_ref(cmd, arg, value),
+        }
+    }
+}
+
+fn is_option(cmd: &Command, text: &str) -> bool {
+    let name = text.split_once('=').map_or(text, |(name, _)| name);
+    cmd.get_arguments().any(|arg| {
+        let long = arg.get_long().map(|long| format!("--{long}"));
+        let short = arg.get_short().map(|short| format!("-{short}"));
+        long.as_deref() == Some(name) || short.as_deref() == Some(text)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+    use clap::builder::StringValueParser;
+
+    use super::*;
+
+    #[derive(Debug, Parser)]
+    struct Line {
+        #[arg(long, allow_hyphen_values = true, value_parser = FreeText(StringValueParser::new()))]
+        note: String,
+        #[arg(short, long)]
+        yes: bool,
+    }
+
+    #[test]
+    fn a_text_may_begin_with_a_dash_and_a_forgotten_one_is_named() {
+        for text in ["- item", "-5", "--- a\nb: 1", "-x", "--", "--yes, please", ""] {
+            let line = Line::try_parse_from(["x", "--note", text, "--yes"]).unwrap();
+            assert_eq!((line.note.as_str(), line.yes), (text, true));
+        }
+        for flag in ["--yes", "-y", "--yes=1"] {
+            let error = Line::try_parse_from(["x", "--note", flag]).unwrap_err();
+            let text = error.to_string();
+            assert!(text.contains("required for '--note <NOTE>'"), "{text}");
+            assert_eq!(error.exit_code(), 2);
+        }
+    }
+}

@@ -1,0 +1,54 @@
+//! Reads settings, secrets and payloads from files and stdin. Secrets never come from the command line, which every
+//! process on the machine can read.
+
+use std::fs;
+use std::io::{self, Read as _};
+use std::path::Path;
+
+use pushrail_model::text;
+
+use crate::error::CliError;
+
+/// Reads a file, or stdin for `-`, unchanged.
+pub(crate) fn read(path: &Path) -> Result<Vec<u8>, CliError> {
+    let tried = || format!("read {}", path.display());
+    if path == Path::new("-") {
+        let mut bytes = Vec::new();
+        io::stdin()
+            .lock()
+            .read_to_end(&mut bytes)
+            .map_err(|error| CliError::failed("read stdin", error.to_string()))?;
+        return Ok(bytes);
+    }
+    fs::read(path).map_err(|error| CliError::failed(tried(), error.to_string()))
+}
+
+/// Reads a text, without byte-order marks.
+pub(crate) fn read_text(path: &Path) -> Result<String, CliError> {
+    text::decode(read(path)?)
+        .map_err(|error| CliError::usage(format!("read {}", path.display()), error.to_string()))
+}
+
+/// Reads NAME=VALUE.
+pub(crate) fn pair(text: &str) -> Result<(String, String), String> {
+    let (name, value) = text
+        .split_once('=')
+        .filter(|(name, _)| !name.is_empty())
+        .ok_or("not NAME=VALUE")?;
+    Ok((name.to_owned(), value.to_owned()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_byte_order_mark_is_skipped_in_texts_and_kept_in_payloads() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let saved = "\u{feff}whsec_abc\n";
+        fs::write(file.path(), saved).unwrap();
+
+        assert_eq!(read_text(file.path()).unwrap(), "whsec_abc\n");
+        assert_eq!(read(file.path()).unwrap(), saved.as_bytes());
+    }
+}

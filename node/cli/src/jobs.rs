@@ -1,0 +1,15 @@
+//! `pushrail jobs`: the commands are those of `pushrail dlq jobs`.
+
+use clap::Args;
+
+use crate::connection_args::ConnectionArgs;
+use crate::dlq::jobs;
+
+/// Manage jobs
+#[derive(Debug, Args)]
+pub struct Noun {
+    #[command(flatten)]
+    pub(crate) connection: ConnectionArgs,
+    #[command(subcommand)]
+    pub(crate) verb: jobs::Verb,
+}

@@ -1,0 +1,211 @@
+//! `pushrail listen`: shows a tenant's events as they come, and forwards them to a program on this machine. Nothing on the
+//! cluster changes. Invariant: the position only moves behind an event that was dealt with, so whoever goes on from there
+//! misses none.
+
+use std::path::PathBuf;
+use std::time::SystemTime;
+
+use clap::Args;
+use pushrail_api::v1::{
+    Consistency, Event, ListEventsRequest, ListEventsResponse, Order, TestDestinationResponse, consistency,
+};
+use pushrail_model::ids::{EventId, EventSeq, TenantId};
+use pushrail_model::shard::Partition;
+
+use crate::connection_args::{ConnectionArgs, Format, TenantFlag, text};
+use crate::error::CliError;
+use crate::filter_args::moment;
+use crate::follow::{self, Nodes, Reader};
+use crate::listen::forward::Forwarder;
+use crate::session::{Session, Trying as _};
+use crate::times;
+
+mod forward;
+mod line;
+
+/// Events fetched at a time.
+const PAGE: u32 = 100;
+const TRIED: &str = "listen for events";
+
+/// Receive a tenant's events on this machine as they come, until Ctrl-C
+#[derive(Debug, Args)]
+pub struct Listen {
+    #[command(flatten)]
+    pub(crate) connection: ConnectionArgs,
+    #[command(flatten)]
+    pub(crate) what: What,
+}
+
+/// Which events, and where to.
+#[derive(Debug, Args)]
+pub(crate) struct What {
+    #[command(flatten)]
+    tenant: TenantFlag,
+    /// Send each event to this URL, signed as a webhook is, such as http://localhost:3000/hook; one after the other, each
+    /// once [default: only show them]
+    #[arg(long, value_name = "URL", value_parser = text)]
+    forward_to: Option<String>,
+    /// Only events whose type matches this pattern, such as 'order.*'. Can be repeated
+    #[arg(long = "type", value_name = "PATTERN", value_parser = text)]
+    event_types: Vec<String>,
+    /// Begin with events accepted at or after this time, such as 10m (ago) or 08:26 [default: from now on]
+    #[arg(
+        long,
+        value_name = "TIME",
+        allow_hyphen_values = true,
+        conflicts_with = "after"
+    )]
+    since: Option<String>,
+    /// Begin behind this event, where an earlier run has ended
+    #[arg(long, value_name = "EVENT", value_parser = text)]
+    after: Option<String>,
+    /// File with the secret to sign with, such as whsec_…; - is stdin [default: generated, and printed]
+    #[arg(long, value_name = "FILE", requires = "forward_to")]
+    secret_file: Option<PathBuf>,
+}
+
+pub(crate) async fn run(session: &Session, what: What) -> Result<(), CliError> {
+    let forwarder = match &what.forward_to {
+        Some(url) => Some(Forwarder::open(url, what.secret_file.as_deref())?),
+        None => None,
+    };
+    let since = what.since.as_deref();
+    let since = since.map(|text| moment(session, "--since", text)).transpose()?;
+    let from = match (&what.after, since) {
+        (Some(after), _) => after.clone(),
+        (None, Some(_)) => String::new(),
+        (None, None) => newest(session, &what.tenant.tenant).await?,
+    };
+    let mut listener = Listener {
+        session,
+        forwarder,
+        last: from.clone(),
+        request: ListEventsRequest {
+            tenant: what.tenant.tenant,
+            event_types: what.event_types,
+            after: from,
+            payloads: true,
+            since,
+            order: Order::OldestFirst.into(),
+            wait: Some(times::duration(follow::WAIT)),
+            page_size: PAGE,
+            ..ListEventsRequest::default()
+        },
+    };
+    session.warn(&listener.introduction());
+    let ended = follow::until_asked_to_end(listener.follow()).await;
+    match ended {
+        Ok(()) => {
+            session.warn(&listener.resumption());
+            Ok(())
+        }
+        Err(error) => Err(error.noting([listener.resumption()].into_iter())),
+    }
+}
+
+/// The newest event that was acknowledged so far. Where there is none, a position before all that may come.
+async fn newest(session: &Session, tenant: &str) -> Result<String, CliError> {
+    let request = ListEventsRequest {
+        tenant: tenant.to_owned(),
+        page_size: 1,
+        consistency: Some(Consistency {
+            level: Some(consistency::Level::Linearizable(consistency::Linearizable {})),
+        }),
+        ..ListEventsRequest::default()
+    };
+    let answer = session
+        .client
+        .list_events(request)
+        .await
+        .trying(|| TRIED.to_owned())?;
+    if let Some(event) = answer.events.into_iter().next() {
+        return Ok(event.event);
+    }
+    let tenant: TenantId = tenant
+        .parse()
+        .map_err(|error: pushrail_model::ids::InvalidId| CliError::usage(TRIED, error.to_string()))?;
+    let before_all = EventId {
+        partition: Partition::of(&tenant),
+        seq: EventSeq::ZERO,
+    };
+    Ok(before_all.to_string())
+}
+
+/// A run of the command.
+struct Listener<'a> {
+    session: &'a Session,
+    forwarder: Option<Forwarder>,
+    request: ListEventsRequest,
+    /// The last event that was dealt with.
+    last: String,
+}
+
+impl Listener<'_> {
+    fn introduction(&self) -> String {
+        let tenant = &self.request.tenant;
+        match &self.forwarder {
+            None => format!("listening for events of {tenant}; Ctrl-C ends it"),
+            Some(forwarder) => {
+                let begun = format!(
+                    "forwarding events of {tenant} to {}; Ctrl-C ends it",
+                    forwarder.url
+                );
+                match &forwarder.made_secret {
+                    Some(secret) => format!("{begun}\nthey are signed with {secret}"),
+                    None => begun,
+                }
+            }
+        }
+    }
+
+    /// How to go on later. Where nothing came, a time that was given as a distance must not move on.
+    fn resumption(&self) -> String {
+        let from = match &self.request.since {
+            Some(since) if self.last.is_empty() => format!("--since {since}"),
+            Some(_) | None => format!("--after {}", self.last),
+        };
+        format!("to go on from here: the same command with {from}")
+    }
+
+    /// Deals with events until nobody reads what it prints.
+    async fn follow(&mut self) -> Result<(), CliError> {
+        let mut nodes = Nodes::new(self.session, TRIED);
+        loop {
+            let request = &self.request;
+            let answer = nodes.answer(async |client| client.list_events(request.clone()).await);
+            let answer = answer.await?;
+            if self.take(answer).await? == Reader::Gone {
+                return Ok(());
+            }
+        }
+    }
+
+    async fn take(&mut self, answer: ListEventsResponse) -> Result<Reader, CliError> {
+        for event in answer.events {
+            let came = match &self.forwarder {
+                Some(forwarder) => Some(forwarder.send(&event).await),
+                None => None,
+            };
+            self.last.clone_from(&event.event);
+            if self.print(&event, came.as_ref())? == Reader::Gone {
+                return Ok(Reader::Gone);
+            }
+        }
+        self.request.page_token = answer.next_page_token;
+        // Another node may be behind the one that has answered.
+        self.request.consistency = Some(Consistency {
+            level: Some(consistency::Level::AtLeast(answer.applied)),
+        });
+        Ok(Reader::Reads)
+    }
+
+    fn print(&self, event: &Event, came: Option<&TestDestinationResponse>) -> Result<Reader, CliError> {
+        let times = self.session.times.at(Some(SystemTime::now().into()));
+        let line = match self.session.format {
+            Format::Table => line::text(&times, event, came),
+            Format::Json => line::json(event, came).to_string(),
+            Format::Name => event.event.clone(),
+        };
+        follow::print(&line)
+    }
+}

@@ -1,0 +1,178 @@
+//! Sends events to a program on this machine through the adapter of webhooks, so that they are what a destination gets.
+
+use std::path::Path;
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+
+use pushrail_adapters::adapter::{Dispatch, Fault, Link, Reply};
+use pushrail_adapters::auth::sign::standard_webhooks::Secret;
+use pushrail_adapters::net::{Net, NetConfig};
+use pushrail_adapters::send::{GRACE, send};
+use pushrail_adapters::settings::Invalid;
+use pushrail_adapters::{registry, rules};
+use pushrail_api::convert;
+use pushrail_api::v1::{Event, TestDestinationResponse};
+use pushrail_model::destination::DestinationSpec;
+use pushrail_model::event::Details;
+use pushrail_model::ids::{AttemptNumber, DeliveryId, EventId, EventSeq};
+use pushrail_model::outcome::Outcome;
+use pushrail_model::shard::Partition;
+use pushrail_model::time::{Span, Timestamp};
+use serde_json::json;
+
+use crate::error::CliError;
+use crate::input;
+
+const KIND: &str = "webhook";
+/// What may be dialled beside public addresses: the program is the caller's own.
+const OWN_NETWORKS: [&str; 6] = [
+    "127.0.0.0/8",
+    "10.0.0.0/8",
+    "172.16.0.0/12",
+    "192.168.0.0/16",
+    "::1/128",
+    "fc00::/7",
+];
+
+/// Sends events to one URL.
+pub(super) struct Forwarder {
+    /// Where to.
+    pub(super) url: String,
+    /// The secret, if nobody has brought one.
+    pub(super) made_secret: Option<String>,
+    link: std::sync::Arc<dyn Link>,
+    time_limit: Duration,
+}
+
+impl Forwarder {
+    /// Checks URL and secret; connects nowhere.
+    pub(super) fn open(url: &str, secret_file: Option<&Path>) -> Result<Self, CliError> {
+        let url = whole(url);
+        let (secret, made_secret) = match secret_file {
+            Some(path) => (input::read_text(path)?.trim().to_owned(), None),
+            None => {
+                let made = Secret::generate().to_text();
+                (made.clone(), Some(made))
+            }
+        };
+        let config = NetConfig {
+            allowed_networks: OWN_NETWORKS
+                .iter()
+                .filter_map(|network| network.parse().ok())
+                .collect(),
+            ..NetConfig::default()
+        };
+        let time_limit = config.total_timeout;
+        let net = Net::new(config).map_err(|error| CliError::failed("forward events", error.to_string()))?;
+        let spec = DestinationSpec {
+            kind: KIND.to_owned(),
+            settings: json!({ "url": url }).to_string().into(),
+            credential: json!({ "secret": secret }).to_string().into(),
+            ..DestinationSpec::default()
+        };
+        let link = registry::open(&spec, &net).map_err(|invalid| refused(&url, &invalid))?;
+        Ok(Self {
+            url,
+            made_secret,
+            link,
+            time_limit,
+        })
+    }
+
+    /// Sends an event once, and returns what came back.
+    pub(super) async fn send(&self, event: &Event) -> TestDestinationResponse {
+        let began = Instant::now();
+        let reply = match event.payload_dropped {
+            None if event.sealed => Reply::failed(Fault::Unsendable, "its payload is sealed"),
+            None => self.exchange(event).await,
+            Some(_) => Reply::expired("its payload was expunged, or is past its retention"),
+        };
+        let outcome = registry::adapter(KIND).map_or(Outcome::Delivered, |adapter| {
+            rules::classify(adapter.spec(), &reply)
+        });
+        TestDestinationResponse {
+            event: event.event.clone(),
+            answer: convert::answer(&reply.observed, reply.shown_head()),
+            failure: convert::failure(&outcome),
+            took: convert::length(began.elapsed()),
+            detail: reply.observed.detail,
+            remote: reply.observed.remote,
+            ..TestDestinationResponse::default()
+        }
+    }
+
+    async fn exchange(&self, event: &Event) -> Reply {
+        let (details, now) = (Details::default(), now());
+        let id = event.event.parse().unwrap_or(EventId {
+            partition: Partition::default(),
+            seq: EventSeq::ZERO,
+        });
+        let dispatch = Dispatch {
+            event_id: event.event.clone(),
+            // No kind sends it to a receiver.
+            delivery: DeliveryId { event: id, place: 0 },
+            number: AttemptNumber(1),
+            tenant: &event.tenant,
+            event_type: &event.event_type,
+            content_type: &event.content_type,
+            body: event.payload.clone(),
+            details: &details,
+            created: event.accepted.as_ref().map_or(now, convert::moment_of),
+            now,
+            overrides: None,
+        };
+        send(self.link.as_ref(), &[dispatch], self.time_limit + GRACE).await
+    }
+}
+
+/// The wall clock, which receivers compare with theirs.
+fn now() -> Timestamp {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    Timestamp::ZERO.plus(Span::from_duration(since))
+}
+
+/// A URL as people type it: without a scheme it is plain HTTP.
+fn whole(url: &str) -> String {
+    let url = url.trim();
+    match url.contains("://") {
+        true => url.to_owned(),
+        false => format!("http://{url}"),
+    }
+}
+
+fn refused(url: &str, invalid: &[Invalid]) -> CliError {
+    let why: Vec<String> = invalid
+        .iter()
+        .map(|invalid| match invalid.field.as_str() {
+            "settings.url" => format!("the URL {}", invalid.why),
+            "credential.secret" => format!("the secret {}", invalid.why),
+            field => format!("{field} {}", invalid.why),
+        })
+        .collect();
+    CliError::usage(format!("forward events to {url}"), why.join("; "))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_url_is_taken_as_people_type_it_and_a_wrong_secret_is_not_repeated() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(file.path(), "whsec_hush\n").unwrap();
+
+        let short = Forwarder::open("localhost:3000/hook", None).unwrap();
+        let wrong = Forwarder::open("ftp://localhost/", None).err().unwrap().text();
+        let secret = Forwarder::open("localhost:3000", Some(file.path()))
+            .err()
+            .unwrap()
+            .text();
+
+        assert_eq!(short.url, "http://localhost:3000/hook");
+        assert!(short.made_secret.unwrap().starts_with("whsec_"));
+        assert!(wrong.contains("the URL must begin with http://"), "{wrong}");
+        assert!(
+            secret.contains("the secret must be") && !secret.contains("hush"),
+            "{secret}"
+        );
+    }
+}

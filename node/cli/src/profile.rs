@@ -1,0 +1,127 @@
+//! Profiles: named sets of the variables that client commands read, such as server and API key, in one file. The program starts
+//! itself again with those that are not set otherwise, so each means exactly what its variable means.
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::os::unix::process::CommandExt as _;
+use std::path::PathBuf;
+use std::process::Command;
+
+use crate::error::CliError;
+
+/// Names the profile.
+const VARIABLE: &str = "PUSHRAIL_PROFILE";
+/// What a profile may set, and the variable that it stands for.
+const KEYS: [(&str, &str); 6] = [
+    ("server", "PUSHRAIL_SERVER"),
+    ("tenant", "PUSHRAIL_TENANT"),
+    ("actor", "PUSHRAIL_ACTOR"),
+    ("api_key", "PUSHRAIL_API_KEY"),
+    ("api_key_file", "PUSHRAIL_API_KEY_FILE"),
+    ("ca_file", "PUSHRAIL_CA_FILE"),
+];
+
+type Profiles = BTreeMap<String, BTreeMap<String, String>>;
+
+/// Uses the profile that is named by `--profile` or the environment. Does not return if there is one.
+pub fn apply(mut args: Vec<OsString>) -> Result<(), CliError> {
+    let named = take_flag(&mut args).or_else(|| std::env::var(VARIABLE).ok());
+    let Some(name) = named.filter(|name| !name.is_empty()) else {
+        return Ok(());
+    };
+    let wrong = |why: String| CliError::usage(format!("use profile {name}"), why);
+    let path = file().ok_or_else(|| wrong("neither XDG_CONFIG_HOME nor HOME is set".to_owned()))?;
+    let text = std::fs::read_to_string(&path)
+        .map_err(|error| wrong(format!("cannot read {}: {error}", path.display())))?;
+    let variables = variables(&text, &name).map_err(|why| wrong(format!("{}: {why}", path.display())))?;
+    let program = std::env::current_exe().map_err(|error| wrong(error.to_string()))?;
+    let mut command = Command::new(program);
+    command.args(args.into_iter().skip(1)).env_remove(VARIABLE);
+    // Two variables can hold the key: one that is set wins over either.
+    let is_key = |variable: &str| variable.starts_with("PUSHRAIL_API_KEY");
+    let has_key = ["PUSHRAIL_API_KEY", "PUSHRAIL_API_KEY_FILE"]
+        .iter()
+        .any(|variable| std::env::var_os(variable).is_some());
+    for (variable, value) in variables {
+        if std::env::var_os(variable).is_none() && !(has_key && is_key(variable)) {
+            command.env(variable, value);
+        }
+    }
+    Err(wrong(command.exec().to_string()))
+}
+
+fn file() -> Option<PathBuf> {
+    let set = |name| std::env::var_os(name).filter(|value| !value.is_empty());
+    let folder = set("XDG_CONFIG_HOME").map(PathBuf::from);
+    let folder = folder.or_else(|| Some(PathBuf::from(set("HOME")?).join(".config")))?;
+    Some(folder.join("pushrail/profiles.toml"))
+}
+
+fn take_flag(args: &mut Vec<OsString>) -> Option<String> {
+    let flag = "--profile";
+    let at = args.iter().position(|arg| {
+        let arg = arg.to_string_lossy();
+        arg == flag || arg.starts_with("--profile=")
+    })?;
+    let given = args.remove(at).to_string_lossy().into_owned();
+    match given.split_once('=') {
+        Some((_, name)) => Some(name.to_owned()),
+        None if at < args.len() => Some(args.remove(at).to_string_lossy().into_owned()),
+        None => None,
+    }
+}
+
+fn variables(text: &str, name: &str) -> Result<Vec<(&'static str, String)>, String> {
+    let profiles: Profiles = toml::from_str(text).map_err(|error| error.to_string())?;
+    let profile = profiles.get(name).ok_or_else(|| {
+        let names: Vec<&str> = profiles.keys().map(String::as_str).collect();
+        format!("there is no such profile; there are: {}", names.join(", "))
+    })?;
+    let variable = |(key, value): (&String, &String)| {
+        let known = KEYS.iter().find(|(known, _)| known == key);
+        let (_, variable) = known.ok_or_else(|| {
+            let known: Vec<&str> = KEYS.iter().map(|(key, _)| *key).collect();
+            format!("{name}.{key}: unknown; known are {}", known.join(", "))
+        })?;
+        Ok((*variable, value.clone()))
+    };
+    profile.iter().map(variable).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_profile_sets_variables_and_nothing_else() {
+        let text = "[prod]\nserver = \"https://a:1\"\napi_key = \"prk_x\"\n[test]\ncolour = \"red\"\n";
+
+        assert_eq!(
+            variables(text, "prod").unwrap(),
+            [
+                ("PUSHRAIL_API_KEY", "prk_x".to_owned()),
+                ("PUSHRAIL_SERVER", "https://a:1".to_owned())
+            ]
+        );
+        assert!(
+            variables(text, "test")
+                .unwrap_err()
+                .contains("test.colour: unknown")
+        );
+        assert!(
+            variables(text, "x")
+                .unwrap_err()
+                .contains("there are: prod, test")
+        );
+    }
+
+    #[test]
+    fn the_flag_is_found_anywhere_and_taken_out() {
+        for line in ["p --profile prod tenants list", "p tenants list --profile=prod"] {
+            let mut args: Vec<OsString> = line.split(' ').map(OsString::from).collect();
+
+            assert_eq!(take_flag(&mut args).as_deref(), Some("prod"), "{line}");
+            assert_eq!(args, ["p", "tenants", "list"]);
+        }
+    }
+}

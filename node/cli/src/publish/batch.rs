@@ -1,0 +1,207 @@
+//! Publishes a file of events in batches, in order, and prints the results as they arrive.
+
+use std::io::IsTerminal as _;
+
+use indicatif::{ProgressBar, ProgressStyle};
+use pushrail_api::event_lines::outcome::as_json;
+use pushrail_api::event_lines::{Batch, Numbered};
+use pushrail_api::failure;
+use pushrail_api::v1::{PublishBatchRequest, PublishResult, Receipt, publish_result};
+use tonic::Status;
+
+use super::content;
+use super::tally::{Refused, Tally, ranges};
+use crate::connection_args::Format;
+use crate::error::CliError;
+use crate::session::Session;
+use crate::{format, json as to_json};
+
+/// Events and bytes of one call, below a node's limits.
+const BATCH_EVENTS_MAX: usize = 500;
+const BATCH_BYTES_MAX: usize = 3 * 1024 * 1024;
+
+/// Publishes all events, until a whole call fails.
+pub(super) async fn publish(session: &Session, batch: Batch, key: &str) -> Result<(), CliError> {
+    warn(session, &batch);
+    let Batch { unit, events } = batch;
+    let total = events.len();
+    let bar = progress(total);
+    let mut tally = Tally::new(unit);
+    let mut index = 0;
+    let mut calls = calls(events).into_iter();
+    session.set_pending_write("--idempotency-key", key);
+    for call in calls.by_ref() {
+        let request = PublishBatchRequest {
+            events: call.iter().map(|one| one.event.clone()).collect(),
+        };
+        let (results, whole) = match session.client.publish_batch(request).await {
+            Ok(answer) => (outcomes(answer.results, call.len()), None),
+            Err(error) => {
+                let whole = CliError::of("publish", &error);
+                let refused = Refused::by(&whole, &error);
+                (vec![Err(refused); call.len()], Some(whole))
+            }
+        };
+        for (numbered, result) in call.iter().zip(results) {
+            print(session, numbered, index, &result)?;
+            index += 1;
+            match result {
+                Ok(_) => tally.accepted += 1,
+                Err(why) => tally.refuse(numbered.number, why),
+            }
+        }
+        bar.inc(u64::try_from(call.len()).unwrap_or(u64::MAX));
+        if let Some(whole) = &whole {
+            tally.stop(whole);
+        }
+        // The next calls would fail, too, each after its time limit.
+        if whole.is_some() {
+            break;
+        }
+    }
+    tally.leave(calls.flatten().map(|one| one.number));
+    bar.finish_and_clear();
+    session.warn(&format!("{} of {total} accepted", tally.accepted));
+    tally.end(key)
+}
+
+/// Warns once about all payloads that claim to be JSON and are not.
+fn warn(session: &Session, batch: &Batch) {
+    let faults = batch.events.iter().filter_map(|one| {
+        let fault = content::fault(&one.event)?;
+        Some((one.number, fault))
+    });
+    let (numbers, faults): (Vec<usize>, Vec<String>) = faults.unzip();
+    if let Some(first) = faults.first() {
+        session.warn(&content::warning(&ranges(batch.unit, &numbers), first));
+    }
+}
+
+/// Splits events into calls, in order.
+fn calls(events: Vec<Numbered>) -> Vec<Vec<Numbered>> {
+    let mut calls: Vec<Vec<Numbered>> = Vec::new();
+    let mut bytes = 0;
+    for numbered in events {
+        let size = numbered.event.payload.len() + 1024;
+        match calls.last_mut() {
+            Some(call) if call.len() < BATCH_EVENTS_MAX && bytes + size <= BATCH_BYTES_MAX => {
+                bytes += size;
+                call.push(numbered);
+            }
+            _ => {
+                bytes = size;
+                calls.push(vec![numbered]);
+            }
+        }
+    }
+    calls
+}
+
+/// Returns one result for each event; a missing one is unknown.
+fn outcomes(results: Vec<PublishResult>, count: usize) -> Vec<Result<Receipt, Refused>> {
+    let missing = || Refused::of(&Status::unknown("the node gave no result"), 0);
+    let mut outcomes: Vec<_> = results
+        .into_iter()
+        .enumerate()
+        .map(|(at, result)| match result.result {
+            Some(publish_result::Result::Accepted(receipt)) => Ok(receipt),
+            Some(publish_result::Result::Error(error)) => {
+                Err(Refused::of(&failure::from_message(&error), at))
+            }
+            None => Err(missing()),
+        })
+        .collect();
+    outcomes.resize_with(count, || Err(missing()));
+    outcomes
+}
+
+/// Prints results one a line. Errors are included only in JSON; tables report them at the end.
+fn print(
+    session: &Session,
+    numbered: &Numbered,
+    index: usize,
+    result: &Result<Receipt, Refused>,
+) -> Result<(), CliError> {
+    let line = match (session.format, result) {
+        (Format::Json, result) => {
+            let result = result
+                .as_ref()
+                .map(to_json::receipt)
+                .map_err(|refused| &refused.why);
+            as_json(numbered, index, result).to_string()
+        }
+        (Format::Name, Ok(receipt)) => receipt.event.clone(),
+        (Format::Table, Ok(receipt)) => {
+            let duplicate = if receipt.duplicate { "  duplicate" } else { "" };
+            let count = usize::try_from(receipt.deliveries).unwrap_or(usize::MAX);
+            let deliveries = format::count(count, "delivery", "deliveries");
+            format!("{}  {deliveries}{duplicate}", receipt.event)
+        }
+        (Format::Name | Format::Table, Err(_)) => return Ok(()),
+    };
+    session.write(format!("{line}\n").as_bytes())
+}
+
+fn progress(total: usize) -> ProgressBar {
+    if !std::io::stderr().is_terminal() {
+        return ProgressBar::hidden();
+    }
+    let style = ProgressStyle::with_template("{bar:40} {pos}/{len}  {per_sec}  {eta}")
+        .unwrap_or_else(|_| ProgressStyle::default_bar());
+    ProgressBar::new(u64::try_from(total).unwrap_or(u64::MAX)).with_style(style)
+}
+
+#[cfg(test)]
+mod tests {
+    use pushrail_api::v1::NewEvent;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn calls_stay_within_what_a_node_takes() {
+        let event = |bytes: usize| Numbered {
+            line: 1,
+            number: 1,
+            event: NewEvent {
+                payload: vec![0; bytes].into(),
+                ..NewEvent::default()
+            },
+        };
+
+        let many = calls(vec![event(1); 1001]);
+        let large = calls(vec![event(1024 * 1024); 4]);
+
+        assert_eq!(many.iter().map(Vec::len).collect::<Vec<_>>(), [500, 500, 1]);
+        assert_eq!(large.iter().map(Vec::len).collect::<Vec<_>>(), [2, 2]);
+    }
+
+    #[test]
+    fn a_result_of_json_says_which_line_it_is_of() {
+        let numbered = Numbered {
+            line: 7,
+            number: 7,
+            event: NewEvent {
+                idempotency_key: "cli-1.7".to_owned(),
+                ..NewEvent::default()
+            },
+        };
+        let error = failure::to_message(&Status::invalid_argument("events[0].payload: too large"));
+        let results = vec![PublishResult {
+            result: Some(publish_result::Result::Error(error)),
+        }];
+
+        let outcomes = outcomes(results, 2);
+
+        let refused = outcomes[0].as_ref().unwrap_err();
+        let first = as_json(&numbered, 4, Err(&refused.why));
+        assert_eq!(
+            first,
+            json!({
+                "error": "payload: too large", "reason": null, "accepted": null,
+                "line": 7, "index": 4, "idempotency_key": "cli-1.7",
+            })
+        );
+        assert!(outcomes[1].is_err(), "an event without a result is not accepted");
+    }
+}

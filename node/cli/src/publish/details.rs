@@ -1,0 +1,73 @@
+//! The flags for an event's optional fields.
+
+use std::collections::BTreeMap;
+
+use clap::Args;
+use pushrail_api::v1::NewEvent;
+
+use crate::connection_args::text;
+use crate::error::CliError;
+use crate::input::pair;
+use crate::times::Times;
+
+/// The flags.
+#[derive(Debug, Default, Args)]
+pub(super) struct Details {
+    /// An attribute for receivers and to find the event by, such as order=4711. Can be repeated
+    #[arg(long = "attribute", value_name = "NAME=VALUE", value_parser = pair, conflicts_with = "batch_file")]
+    attributes: Vec<(String, String)>,
+    /// Events with the same key stay in order at destinations that keep an order
+    #[arg(long, value_name = "KEY", value_parser = text, conflicts_with = "batch_file")]
+    ordering_key: Option<String>,
+    /// When the event happened [default: now]
+    #[arg(long, value_name = "TIME", conflicts_with = "batch_file")]
+    time: Option<String>,
+    /// Deliver the event at this time, at most 30 days ahead: a time, or a duration from now such as 2h
+    #[arg(long, value_name = "TIME", conflicts_with = "batch_file")]
+    deliver_at: Option<String>,
+    /// Do not deliver the event after this time: a time, or a duration from now such as 2h
+    #[arg(long, value_name = "TIME", conflicts_with = "batch_file")]
+    expires_at: Option<String>,
+}
+
+impl Details {
+    /// Adds the flags to an event.
+    pub(super) fn of(self, event: NewEvent, times: &Times) -> Result<NewEvent, CliError> {
+        let read = |flag: &str, text: Option<String>, ahead: bool| {
+            let Some(text) = text else {
+                return Ok(None);
+            };
+            let from_now = ahead.then(|| times.read(&format!("in {text}")).ok()).flatten();
+            let read = from_now.map_or_else(|| times.read(&text), Ok);
+            let wrong = |wrong| CliError::usage(format!("read {flag} {text}"), format!("it must be {wrong}"));
+            read.map(Some).map_err(wrong)
+        };
+        Ok(NewEvent {
+            time: read("--time", self.time, false)?,
+            deliver_at: read("--deliver-at", self.deliver_at, true)?,
+            expires_at: read("--expires-at", self.expires_at, true)?,
+            attributes: self.attributes.into_iter().collect::<BTreeMap<_, _>>(),
+            ordering_key: self.ordering_key.unwrap_or_default(),
+            ..event
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_length_of_time_lies_ahead_where_something_is_to_come() {
+        let details = Details {
+            deliver_at: Some("2h".to_owned()),
+            time: Some("2h".to_owned()),
+            ..Details::default()
+        };
+
+        let event = details.of(NewEvent::default(), &Times::new(true)).unwrap();
+
+        let (sent, happened) = (event.deliver_at.unwrap().seconds, event.time.unwrap().seconds);
+        assert_eq!(sent - happened, 4 * 3600);
+    }
+}

@@ -1,0 +1,330 @@
+//! Prints the API's resources as rows of a list, as JSON or with details. A new command only defines its call; the
+//! output is defined here once.
+
+use std::future::Future;
+
+use prost_types::{Duration, Timestamp};
+use pushrail_api::v1;
+use pushrail_api::{ClientError, random_id};
+use pushrail_model::token::Token;
+use serde_json::{Map, Value, json};
+
+use crate::connection_args::{Pages, RequestId};
+use crate::error::CliError;
+use crate::json as to_json;
+use crate::search::Search;
+use crate::session::{Output, Session, Trying as _};
+use crate::table::{fitted, pairs};
+use crate::times::Times;
+
+/// A resource in a list.
+pub(crate) trait Resource {
+    /// Its name in JSON.
+    const ONE: &'static str;
+    /// The name of a list of them in JSON.
+    const MANY: &'static str;
+    /// The heads of its table.
+    const HEADS: &'static [&'static str];
+    /// The heads of further columns, which a wide table has.
+    const WIDE: &'static [&'static str] = &[];
+    /// The columns that a narrow terminal does without, in this order.
+    const OPTIONAL: &'static [&'static str] = &[];
+
+    /// Its id, which `-o name` prints.
+    fn id(&self) -> String;
+    /// A row under the heads.
+    fn row(&self, times: &Times) -> Vec<String>;
+    /// The further columns of a row.
+    fn wide(&self) -> Vec<String> {
+        Vec::new()
+    }
+    /// For programs.
+    fn json(&self) -> Value;
+}
+
+/// A resource that can also be shown alone.
+pub(crate) trait Detailed: Resource {
+    /// Names and values, one pair a line.
+    fn details(&self, times: &Times) -> Vec<(&'static str, String)>;
+}
+
+/// The state that an answer reflects.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct StateInfo {
+    /// The token of the state.
+    pub(crate) applied: String,
+    /// The state's largest age.
+    pub(crate) age: Option<Duration>,
+}
+
+impl StateInfo {
+    /// Creates it from the fields of an answer.
+    pub(crate) fn new(applied: &str, age: Option<Duration>) -> Self {
+        Self {
+            applied: applied.to_owned(),
+            age,
+        }
+    }
+
+    /// Adds token, log index and age to an answer's JSON.
+    pub(crate) fn add(&self, object: &mut Map<String, Value>) {
+        object.insert("applied".to_owned(), json!(self.applied));
+        object.insert("applied_index".to_owned(), index(&self.applied));
+        object.insert("age".to_owned(), to_json::length(self.age));
+    }
+
+    /// Returns an answer with one named value.
+    pub(crate) fn beside(&self, name: &str, value: Value) -> Value {
+        let mut object = Map::new();
+        object.insert(name.to_owned(), value);
+        self.add(&mut object);
+        Value::Object(object)
+    }
+}
+
+/// Returns the log index in a token; null if this version cannot read it.
+pub(crate) fn index(token: &str) -> Value {
+    let token = token.parse::<Token>();
+    token.map_or(Value::Null, |token| json!(token.index.0))
+}
+
+/// A page of a list.
+pub(crate) trait ListResponse {
+    /// The listed resource.
+    type Row: Resource;
+    /// Returns the rows, the token of the next page, and the state that it reflects.
+    fn open(self) -> (Vec<Self::Row>, String, StateInfo);
+    /// Returns how far a search has come that has not seen all.
+    fn searched_to(&self) -> Option<Timestamp> {
+        None
+    }
+}
+
+/// An answer with one resource.
+pub(crate) trait GetResponse {
+    /// The resource.
+    type One: Detailed;
+    /// Returns the resource and the state that it reflects.
+    fn open(self) -> (Self::One, StateInfo);
+}
+
+/// The answer to a change, with the present resource.
+pub(crate) trait ChangeResponse {
+    /// The changed resource.
+    type One: Detailed;
+    /// Returns the resource and the token of a state with the change.
+    fn open(self) -> (Self::One, String);
+}
+
+macro_rules! pages {
+    ($($answer:ident . $rows:ident: $row:ident $(, $searched_to:ident)?;)*) => {
+        $(impl ListResponse for v1::$answer {
+            type Row = v1::$row;
+            fn open(self) -> (Vec<v1::$row>, String, StateInfo) {
+                (self.$rows, self.next_page_token, StateInfo { applied: self.applied, age: self.age })
+            }
+            $(fn searched_to(&self) -> Option<Timestamp> {
+                self.$searched_to
+            })?
+        })*
+    };
+}
+
+macro_rules! found {
+    ($($answer:ident . $one:ident: $thing:ident;)*) => {
+        $(impl GetResponse for v1::$answer {
+            type One = v1::$thing;
+            fn open(self) -> (v1::$thing, StateInfo) {
+                let reflected = StateInfo { applied: self.applied, age: self.age };
+                (self.$one.unwrap_or_default(), reflected)
+            }
+        })*
+    };
+}
+
+macro_rules! changed {
+    ($($answer:ident . $one:ident: $thing:ident;)*) => {
+        $(impl ChangeResponse for v1::$answer {
+            type One = v1::$thing;
+            fn open(self) -> (v1::$thing, String) {
+                (self.$one.unwrap_or_default(), self.token)
+            }
+        })*
+    };
+}
+
+pages! {
+    ListTenantsResponse.tenants: Tenant;
+    ListDestinationsResponse.destinations: Destination;
+    ListRoutesResponse.routes: Route;
+    ListAttemptsResponse.attempts: Attempt, searched_to;
+    ListDeadLettersResponse.dead_letters: DeadLetter;
+    ListDeadLetterCausesResponse.causes: DeadLetterCause;
+    ListDeliveriesResponse.deliveries: Delivery;
+    ListEventsResponse.events: Event, searched_to;
+    ListChangesResponse.changes: Change;
+    ListApiKeysResponse.api_keys: ApiKey;
+    ListDeniedResponse.denied: DeniedRequests;
+}
+
+found! {
+    GetTenantResponse.tenant: Tenant;
+    GetDestinationResponse.destination: Destination;
+    GetRouteResponse.route: Route;
+    GetDeadLetterJobResponse.job: DeadLetterJob;
+    GetApiKeyResponse.api_key: ApiKey;
+}
+
+changed! {
+    CreateTenantResponse.tenant: Tenant;
+    CreateDestinationResponse.destination: Destination;
+    PauseDestinationResponse.destination: Destination;
+    ResumeDestinationResponse.destination: Destination;
+    CreateRouteResponse.route: Route;
+    StartDeadLetterJobResponse.job: DeadLetterJob;
+    CancelDeadLetterJobResponse.job: DeadLetterJob;
+    PauseDeadLetterJobResponse.job: DeadLetterJob;
+    ResumeDeadLetterJobResponse.job: DeadLetterJob;
+    UpdateTenantResponse.tenant: Tenant;
+    UpdateDestinationResponse.destination: Destination;
+    RotateCredentialResponse.destination: Destination;
+    UpdateRouteResponse.route: Route;
+    CreateApiKeyResponse.api_key: ApiKey;
+}
+
+impl Session {
+    /// Prints a list, page by page. `call` gets the size and the token of a page.
+    pub(crate) async fn list<P, F>(
+        &self,
+        pages: &Pages,
+        tried: impl Fn() -> String,
+        ask: impl Fn(u32, String) -> F,
+    ) -> Result<(), CliError>
+    where
+        P: ListResponse,
+        F: Future<Output = Result<P, ClientError>>,
+    {
+        let mut search = Search::begin(self);
+        let mut found = Vec::new();
+        let mut answer = ask(pages.next_size(0), String::new()).await.trying(&tried)?;
+        let (next, reflected) = loop {
+            search.has_come(answer.searched_to());
+            let (rows, next, reflected) = answer.open();
+            found.extend(rows);
+            if next.is_empty() || found.len() >= pages.wanted() {
+                break (next, reflected);
+            }
+            let page = search.within_time(ask(pages.next_size(found.len()), next.clone()));
+            answer = match page.await {
+                Some(page) => page.trying(&tried)?,
+                None => break (next, reflected),
+            };
+        };
+        search.end();
+        self.show_rows(&found, &reflected)?;
+        if search.is_out_of_time() {
+            return Err(search.out_of_time(tried(), found.len()));
+        }
+        self.reflects(&reflected);
+        self.more(&next);
+        Ok(())
+    }
+
+    fn show_rows<R: Resource>(&self, found: &[R], reflected: &StateInfo) -> Result<(), CliError> {
+        let further = if self.wide { R::WIDE } else { &[] };
+        let optional = if self.wide { &[] } else { R::OPTIONAL };
+        let row = |one: &R| {
+            let mut row = one.row(&self.times);
+            if self.wide {
+                row.extend(one.wide());
+            }
+            row
+        };
+        self.show(&Output {
+            text: fitted(&[R::HEADS, further].concat(), optional, found.iter().map(row)),
+            json: reflected.beside(R::MANY, Value::Array(found.iter().map(Resource::json).collect())),
+            names: found.iter().map(Resource::id).collect(),
+        })
+    }
+
+    /// Prints one resource.
+    pub(crate) fn show_one<A: GetResponse>(&self, answer: A) -> Result<(), CliError> {
+        let (one, reflected) = answer.open();
+        self.show(&Output {
+            text: pairs(&one.details(&self.times)),
+            json: reflected.beside(A::One::ONE, one.json()),
+            names: vec![one.id()],
+        })?;
+        self.reflects(&reflected);
+        Ok(())
+    }
+
+    /// Makes a change with a request id, which makes repeats harmless: those of the client, and those of the user,
+    /// because errors name the id.
+    pub(crate) async fn change<A, F>(
+        &self,
+        tried: impl FnOnce() -> String,
+        given: &RequestId,
+        ask: impl FnOnce(String) -> F,
+    ) -> Result<A, CliError>
+    where
+        F: Future<Output = Result<A, ClientError>>,
+    {
+        let id = given.request_id.clone().unwrap_or_else(|| random_id("req"));
+        self.set_pending_write("--request-id", &id);
+        let answer = ask(id.clone()).await.trying(tried);
+        answer.map_err(|error| error.repeating("--request-id", &id))
+    }
+
+    /// Prints the result of a change.
+    pub(crate) fn show_change<A: ChangeResponse>(&self, answer: A) -> Result<(), CliError> {
+        self.show_change_with(answer, &[])
+    }
+
+    /// The same, with further values: name, text and JSON.
+    pub(crate) fn show_change_with<A: ChangeResponse>(
+        &self,
+        answer: A,
+        more: &[(&'static str, String, Value)],
+    ) -> Result<(), CliError> {
+        let (one, token) = answer.open();
+        let mut details = one.details(&self.times);
+        let mut object = Map::new();
+        object.insert(A::One::ONE.to_owned(), one.json());
+        for (name, text, value) in more {
+            details.push((name, text.clone()));
+            object.insert((*name).to_owned(), value.clone());
+        }
+        object.insert("token_index".to_owned(), index(&token));
+        object.insert("token".to_owned(), json!(token));
+        self.show(&Output {
+            text: pairs(&details),
+            json: Value::Object(object),
+            names: vec![one.id()],
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use pushrail_model::ids::LogIndex;
+
+    use super::*;
+
+    #[test]
+    fn json_bears_the_plain_index_beside_the_token() {
+        let token = Token {
+            group: 0,
+            term: 3,
+            index: LogIndex(1234),
+        };
+
+        let answer = StateInfo::new(&token.to_string(), None).beside("tenant", json!({}));
+
+        assert_eq!(
+            answer,
+            json!({ "tenant": {}, "applied": token.to_string(), "applied_index": 1234, "age": null })
+        );
+        assert_eq!(index("of a later version"), Value::Null);
+    }
+}

@@ -1,0 +1,121 @@
+//! A list that takes more than one call: shows on a terminal how far it has come, and ends it when its time is over.
+
+use std::future::Future;
+use std::io::{self, IsTerminal as _, Write as _};
+
+use prost_types::Timestamp;
+use tokio::time::Instant;
+
+use crate::error::{CliError, Exit};
+use crate::format;
+use crate::session::Session;
+use crate::times::Times;
+
+/// One search.
+pub(crate) struct Search<'a> {
+    times: &'a Times,
+    deadline: Option<Instant>,
+    searched_to: Option<Timestamp>,
+    // Progress is printed to a terminal only, in one line.
+    prints: bool,
+    has_printed: bool,
+    is_out_of_time: bool,
+}
+
+impl<'a> Search<'a> {
+    /// Starts the clock.
+    pub(crate) fn begin(session: &'a Session) -> Self {
+        Self {
+            times: &session.times,
+            deadline: session.timeout.map(|timeout| Instant::now() + timeout),
+            searched_to: None,
+            prints: io::stderr().is_terminal(),
+            has_printed: false,
+            is_out_of_time: false,
+        }
+    }
+
+    /// Takes note of how far a page has come.
+    pub(crate) fn has_come(&mut self, searched_to: Option<Timestamp>) {
+        self.searched_to = searched_to.or(self.searched_to);
+    }
+
+    /// Waits for the next page; `None` if the time is over before.
+    pub(crate) async fn within_time<T>(&mut self, page: impl Future<Output = T>) -> Option<T> {
+        self.print();
+        let Some(deadline) = self.deadline else {
+            return Some(page.await);
+        };
+        let page = tokio::time::timeout_at(deadline, page).await.ok();
+        self.is_out_of_time = page.is_none();
+        page
+    }
+
+    fn print(&mut self) {
+        if let Some(place) = self.place().filter(|_| self.prints) {
+            self.has_printed = true;
+            // A closed stderr is no error.
+            drop(write!(io::stderr().lock(), "\r\x1b[K{place} …"));
+        }
+    }
+
+    fn place(&self) -> Option<String> {
+        let searched_to = self.searched_to?;
+        Some(format!("searched to {}", self.times.moment(Some(searched_to))))
+    }
+
+    /// Removes the progress from the terminal.
+    pub(crate) fn end(&self) {
+        if self.has_printed {
+            drop(write!(io::stderr().lock(), "\r\x1b[K"));
+        }
+    }
+
+    /// Whether the time was over before the search was.
+    pub(crate) fn is_out_of_time(&self) -> bool {
+        self.is_out_of_time
+    }
+
+    /// The error of a search that has not seen all.
+    pub(crate) fn out_of_time(&self, tried: String, found: usize) -> CliError {
+        let found = format!("{} found so far", format::count(found, "row", "rows"));
+        CliError::failed(tried, "the time was over before all was searched")
+            .exiting(Exit::TimeOut)
+            .noting(self.place().into_iter().chain([found]))
+            .helping("the same command with a longer --timeout, or with --since and --until")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_search_whose_time_is_over_says_how_far_it_has_come() {
+        let times = Times::new(true);
+        let mut search = Search {
+            times: &times,
+            deadline: Some(Instant::now()),
+            searched_to: None,
+            prints: false,
+            has_printed: false,
+            is_out_of_time: false,
+        };
+        search.has_come(Some(Timestamp {
+            seconds: 1_700_000_000,
+            nanos: 0,
+        }));
+        search.has_come(None);
+
+        let page = search.within_time(std::future::pending::<()>()).await;
+
+        let error = search.out_of_time("list attempts".to_owned(), 1);
+        assert!(page.is_none() && search.is_out_of_time());
+        assert_eq!(error.exit(), Exit::TimeOut);
+        let text = error.text();
+        assert!(
+            text.contains("searched to 2023-11-14 22:13:20 +00:00\n  1 row found so far"),
+            "{text}"
+        );
+    }
+}

@@ -1,0 +1,219 @@
+//! One run of a client command: the client and the output. Data goes to stdout, everything else to stderr.
+
+use std::cell::RefCell;
+use std::io::{self, Write as _};
+use std::time::Duration;
+
+use pushrail_api::{Client, ClientError, ClientOptions, Patience, Trust};
+use pushrail_model::token::Token;
+use serde_json::Value;
+
+use crate::connection_args::{ConnectionArgs, Format};
+use crate::error::CliError;
+use crate::format;
+use crate::pending::Pending;
+use crate::resource::StateInfo;
+use crate::times::{self, Times};
+
+/// A command's output in each format.
+pub struct Output {
+    /// For people.
+    pub text: String,
+    /// For programs.
+    pub json: Value,
+    /// Ids only.
+    pub names: Vec<String>,
+}
+
+/// One run of a command.
+pub struct Session {
+    /// The client.
+    pub client: Client,
+    /// The output format.
+    pub(crate) format: Format,
+    /// The format of times.
+    pub(crate) times: Times,
+    /// Whether tables have all of their columns.
+    pub(crate) wide: bool,
+    /// The time limit of the whole list.
+    pub(crate) timeout: Option<Duration>,
+    // Reported if the command ends early.
+    pending: RefCell<Option<Pending>>,
+}
+
+impl Session {
+    /// Creates the client, which connects at its first call.
+    pub(crate) fn open(connection: &ConnectionArgs) -> Result<Self, CliError> {
+        let mut options = ClientOptions::default();
+        if let Some(timeout) = connection.timeout {
+            options.deadline = timeout;
+            options.patience = Patience::Whole;
+        }
+        let key = connection.api_key()?;
+        let trust = match &connection.ca_file {
+            Some(path) => trust(path)?,
+            None => Trust::public(),
+        };
+        let client = Client::with_trust(&connection.server, options, &trust)
+            .map_err(|error| CliError::of("find the cluster", &error))?
+            .named(&connection.actor());
+        let client = match key {
+            Some(key) => client.with_api_key(&key).ok_or_else(|| {
+                CliError::usage(
+                    "use the API key",
+                    "it must be one line of visible ASCII characters",
+                )
+            })?,
+            None => client,
+        };
+        Ok(Self {
+            client,
+            format: connection.output,
+            times: Times::new(connection.utc),
+            wide: connection.wide,
+            timeout: connection.timeout,
+            pending: RefCell::default(),
+        })
+    }
+
+    /// Sets the request that may still take effect if the command ends early.
+    pub(crate) fn set_pending(&self, pending: Option<Pending>) {
+        self.pending.replace(pending);
+    }
+
+    /// Notes a write that can be repeated harmlessly with this flag.
+    pub(crate) fn set_pending_write(&self, flag: &'static str, value: &str) {
+        let value = value.to_owned();
+        self.set_pending(Some(Pending::Write { flag, value }));
+    }
+
+    /// Returns a command that shows more than ids, if only these are printed.
+    pub(crate) fn unseen(&self) -> Option<String> {
+        match &*self.pending.borrow() {
+            Some(Pending::Write { flag, value }) if self.format == Format::Name => {
+                Some(format!("the same command with {flag} {value} -o json"))
+            }
+            Some(_) | None => None,
+        }
+    }
+
+    /// Adds the pending request to the error of a command that ends early.
+    pub(crate) fn with_pending(&self, error: CliError) -> CliError {
+        match &*self.pending.borrow() {
+            Some(pending) => pending.tell(error),
+            None => error,
+        }
+    }
+
+    /// Prints data.
+    pub fn show(&self, shown: &Output) -> Result<(), CliError> {
+        match self.format {
+            // The text may contain customers' data.
+            Format::Table => self.write(format::harmless(&shown.text).as_bytes()),
+            Format::Json => {
+                let text = serde_json::to_string_pretty(&shown.json)
+                    .map_err(|error| CliError::failed("print JSON", error.to_string()))?;
+                self.write(format!("{text}\n").as_bytes())
+            }
+            Format::Name => {
+                let lines: String = shown.names.iter().map(|name| format!("{name}\n")).collect();
+                self.write(lines.as_bytes())
+            }
+        }
+    }
+
+    /// Writes bytes to stdout as they are.
+    pub fn write(&self, bytes: &[u8]) -> Result<(), CliError> {
+        write(bytes).map_err(|error| self.with_pending(error))
+    }
+
+    /// Prints a note to stderr, only with the table format.
+    pub fn note(&self, text: &str) {
+        if self.format == Format::Table {
+            self.warn(text);
+        }
+    }
+
+    /// Prints a warning to stderr.
+    pub fn warn(&self, text: &str) {
+        // A closed stderr is no error.
+        drop(writeln!(io::stderr().lock(), "{}", format::harmless(text)));
+    }
+
+    /// Reports that a list has more rows.
+    pub(crate) fn more(&self, page_token: &str) {
+        if !page_token.is_empty() {
+            // Scripts get this, too, because they would not notice missing rows.
+            self.warn("there are more: --limit NUMBER or --all");
+        }
+    }
+
+    /// Reports the state that an answer reflects.
+    pub(crate) fn reflects(&self, reflected: &StateInfo) {
+        self.note(&reflects(reflected));
+    }
+}
+
+fn trust(path: &str) -> Result<Trust, CliError> {
+    let tried = || format!("use the authorities of {path}");
+    let pem = std::fs::read(path).map_err(|error| CliError::usage(tried(), error.to_string()))?;
+    Trust::only(&pem).map_err(|error| CliError::of(tried(), &error))
+}
+
+/// Writes bytes to stdout, also for commands that contact no node.
+pub fn write(bytes: &[u8]) -> Result<(), CliError> {
+    let mut out = io::stdout().lock();
+    match out.write_all(bytes).and_then(|()| out.flush()) {
+        // The reader has closed the pipe, as `head` does.
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+        Err(error) => Err(CliError::failed("write to stdout", error.to_string())),
+        Ok(()) => Ok(()),
+    }
+}
+
+/// Adds context to errors.
+pub trait Trying<T> {
+    /// Adds what was tried to the error.
+    fn trying(self, tried: impl FnOnce() -> String) -> Result<T, CliError>;
+}
+
+impl<T> Trying<T> for Result<T, ClientError> {
+    fn trying(self, tried: impl FnOnce() -> String) -> Result<T, CliError> {
+        self.map_err(|error| CliError::of(tried(), &error))
+    }
+}
+
+fn reflects(reflected: &StateInfo) -> String {
+    let applied = &reflected.applied;
+    let index = applied
+        .parse::<Token>()
+        .map_or_else(|_| applied.clone(), |token| format!("index {}", token.index));
+    match times::length_of(reflected.age) {
+        Some(age) => format!("as of {index}, at most {} old ({applied})", times::length(age)),
+        None => format!("as of {index}, of unknown age ({applied})"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use pushrail_model::ids::LogIndex;
+
+    use super::*;
+
+    #[test]
+    fn an_answer_says_which_state_it_reflects() {
+        let token = Token {
+            group: 0,
+            term: 3,
+            index: LogIndex(1234),
+        };
+        let age = prost_types::Duration {
+            seconds: 0,
+            nanos: 200_000_000,
+        };
+
+        let text = reflects(&StateInfo::new(&token.to_string(), Some(age)));
+
+        assert_eq!(text, format!("as of index 1234, at most 0.2 s old ({token})"));
+    }
+}

@@ -1,0 +1,190 @@
+//! `pushrail stats`: how many deliveries arrived, and how quickly.
+
+use std::time::Duration;
+
+use clap::Args;
+use pushrail_api::json::of;
+use pushrail_api::v1::{GetStatsRequest, StatsGroup, StatsRow};
+
+use crate::connection_args::{ConnectionArgs, Fresh, bare, text};
+use crate::error::CliError;
+use crate::filter_args::{group, moment};
+use crate::resource::StateInfo;
+use crate::session::{Output, Session, Trying as _};
+use crate::table::fitted;
+use crate::times;
+
+/// Count deliveries
+#[derive(Debug, Args)]
+pub struct Stats {
+    #[command(flatten)]
+    pub(crate) connection: ConnectionArgs,
+    #[command(flatten)]
+    pub(crate) what: What,
+}
+
+/// What to count.
+#[derive(Debug, Args)]
+pub(crate) struct What {
+    /// Only this tenant
+    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = bare)]
+    tenant: Option<String>,
+    /// Only this destination of the tenant
+    #[arg(long, value_parser = text, requires = "tenant")]
+    destination: Option<String>,
+    /// Only destinations of this kind
+    #[arg(long, value_parser = text)]
+    kind: Option<String>,
+    /// One row for each tenant, destination or kind
+    #[arg(long, value_parser = group())]
+    by: Option<StatsGroup>,
+    /// One row for this much time, in whole minutes, such as 1m or 1h
+    #[arg(long, value_name = "DURATION", value_parser = times::span_above_nothing)]
+    every: Option<Duration>,
+    /// At or after this time, such as 2h (ago) or 2026-11-24 10:00; at most 30 days ago [default: 1h]
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    since: Option<String>,
+    /// Before this time, in the same forms [default: now]
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    until: Option<String>,
+    #[command(flatten)]
+    fresh: Fresh,
+}
+
+pub(crate) async fn run(session: &Session, what: What) -> Result<(), CliError> {
+    let read = |text: &Option<String>, flag| {
+        let text = text.as_deref();
+        text.map(|text| moment(session, flag, text)).transpose()
+    };
+    let request = GetStatsRequest {
+        tenant: what.tenant.unwrap_or_default(),
+        destination: what.destination.unwrap_or_default(),
+        kind: what.kind.unwrap_or_default(),
+        since: read(&what.since, "--since")?,
+        until: read(&what.until, "--until")?,
+        by: i32::from(what.by.unwrap_or_default()),
+        every: what.every.map(times::duration),
+        consistency: Some(what.fresh.consistency),
+    };
+    let answer = session.client.get_stats(request).await;
+    let answer = answer.trying(|| "count deliveries".to_owned())?;
+    let total = answer.total.clone().unwrap_or_default();
+    let since = session.times.with_distance(total.begins);
+    let mut shown = format!(
+        "{}\nsince {since}, until {}\n",
+        sentence(&total),
+        session.times.moment(answer.until)
+    );
+    if !answer.rows.is_empty() {
+        let optional: &[&str] = if session.wide {
+            &[]
+        } else {
+            &["slowest", "average"]
+        };
+        let (heads, rows) = columns(session, &answer.rows);
+        shown = format!("{shown}\n{}", fitted(&heads, optional, rows));
+    }
+    session.show(&Output {
+        text: shown,
+        json: of(&answer),
+        names: Vec::new(),
+    })?;
+    session.reflects(&StateInfo::new(&answer.applied, answer.age));
+    Ok(())
+}
+
+/// What a person wants first: `14,827 delivered, 99.97 %`.
+fn sentence(row: &StatsRow) -> String {
+    let mut parts = vec![format!("{} delivered", grouped(row.delivered))];
+    parts.extend(share(row));
+    if row.dead > 0 {
+        parts.push(format!("{} dead", grouped(row.dead)));
+    }
+    if row.failed_attempts > 0 {
+        parts.push(format!("{} failed attempts", grouped(row.failed_attempts)));
+    }
+    if let Some(mean) = times::length_of(row.mean) {
+        parts.push(format!("{} on average", times::length(mean)));
+    }
+    parts.join(", ")
+}
+
+/// How many of those that ended have arrived, in hundredths of a percent, rounded down: 100 % means all.
+fn share(row: &StatsRow) -> Option<String> {
+    let ended = row.delivered + row.dead;
+    let share = row.delivered.saturating_mul(10_000).checked_div(ended)?;
+    Some(match share {
+        10_000 => "100 %".to_owned(),
+        share => format!("{}.{:02} %", share / 100, share % 100),
+    })
+}
+
+/// `14827` as `14,827`.
+fn grouped(number: u64) -> String {
+    let digits = number.to_string();
+    let mut text = String::with_capacity(digits.len() + digits.len() / 3);
+    for (place, digit) in digits.chars().enumerate() {
+        if place > 0 && (digits.len() - place).is_multiple_of(3) {
+            text.push(',');
+        }
+        text.push(digit);
+    }
+    text
+}
+
+/// The table, without columns that would be empty.
+fn columns(session: &Session, rows: &[StatsRow]) -> (Vec<&'static str>, Vec<Vec<String>>) {
+    type Column<'a> = (&'static str, Box<dyn Fn(&StatsRow) -> String + 'a>);
+    let length = |length| times::length_of(length).map_or_else(|| "-".to_owned(), times::length);
+    let all: [Column<'_>; 10] = [
+        ("from", Box::new(|row| session.times.moment(row.begins))),
+        ("tenant", Box::new(|row| row.tenant.clone())),
+        ("destination", Box::new(|row| row.destination.clone())),
+        ("kind", Box::new(|row| row.kind.clone())),
+        ("delivered", Box::new(|row| grouped(row.delivered))),
+        (
+            "arrived",
+            Box::new(|row| share(row).unwrap_or_else(|| "-".to_owned())),
+        ),
+        ("dead", Box::new(|row| grouped(row.dead))),
+        ("failed", Box::new(|row| grouped(row.failed_attempts))),
+        ("average", Box::new(move |row| length(row.mean))),
+        ("slowest", Box::new(move |row| length(row.slowest))),
+    ];
+    let one_time = rows
+        .iter()
+        .all(|row| Some(row.begins) == rows.first().map(|first| first.begins));
+    let shown: Vec<&Column<'_>> = all
+        .iter()
+        .filter(|(head, show)| match *head {
+            "from" => !one_time,
+            _ => rows.iter().any(|row| !show(row).is_empty()),
+        })
+        .collect();
+    let heads = shown.iter().map(|(head, _)| *head).collect();
+    let cells = |row| shown.iter().map(|(_, show)| show(row)).collect();
+    (heads, rows.iter().map(cells).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_count_reads_as_a_sentence() {
+        let row = StatsRow {
+            delivered: 14_827,
+            dead: 4,
+            failed_attempts: 1_012,
+            mean: Some(times::duration(Duration::from_millis(34))),
+            ..StatsRow::default()
+        };
+        assert_eq!(
+            sentence(&row),
+            "14,827 delivered, 99.97 %, 4 dead, 1,012 failed attempts, 34 ms on average"
+        );
+        assert_eq!(sentence(&StatsRow::default()), "0 delivered");
+        assert_eq!(grouped(123), "123");
+        assert_eq!(grouped(1_234_567), "1,234,567");
+    }
+}

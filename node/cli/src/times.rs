@@ -1,0 +1,367 @@
+//! Prints and parses times and durations: "14:03:11 +02:00, in 4 m 12 s", "2h", "1s".
+
+use std::time::{Duration, SystemTime};
+
+use jiff::civil::Time;
+use jiff::fmt::temporal::Pieces;
+use jiff::tz::TimeZone;
+use jiff::{SignedDuration, SpanRelativeTo, Timestamp};
+
+/// What [`Times::read`] accepts.
+const MOMENT_FORMS: &str = "a time such as 2026-11-24 10:00, 2026-11-24T10:00:00Z or, of today, 10:00; a day such as \
+                            2026-11-24 or yesterday; or how long ago, such as 2h";
+
+/// The time zone and the present time.
+#[derive(Clone, Debug)]
+pub(crate) struct Times {
+    zone: TimeZone,
+    now: Timestamp,
+}
+
+impl Times {
+    /// Uses local time or UTC.
+    pub(crate) fn new(utc: bool) -> Self {
+        Self {
+            zone: if utc { TimeZone::UTC } else { TimeZone::system() },
+            now: Timestamp::try_from(SystemTime::now()).unwrap_or(Timestamp::UNIX_EPOCH),
+        }
+    }
+
+    /// Uses the state's clock as the present time, so that distances are right on any machine.
+    #[must_use]
+    pub(crate) fn at(&self, now: Option<prost_types::Timestamp>) -> Self {
+        Self {
+            zone: self.zone.clone(),
+            now: now.and_then(of_proto).unwrap_or(self.now),
+        }
+    }
+
+    /// Prints a time, with the date unless it is today.
+    pub(crate) fn moment(&self, moment: Option<prost_types::Timestamp>) -> String {
+        let Some(moment) = moment.and_then(of_proto) else {
+            return "-".to_owned();
+        };
+        let shown = moment.to_zoned_datetime(self.zone.clone());
+        let today = self.now.to_zoned_datetime(self.zone.clone()).date();
+        let form = if shown.date() == today {
+            "%H:%M:%S %:z"
+        } else {
+            "%Y-%m-%d %H:%M:%S %:z"
+        };
+        shown.strftime(form).to_string()
+    }
+
+    /// Prints a time for a narrow table: without its offset.
+    pub(crate) fn brief(&self, moment: Option<prost_types::Timestamp>) -> String {
+        let full = self.moment(moment);
+        full.rsplit_once(' ')
+            .map_or(full.clone(), |(brief, _)| brief.to_owned())
+    }
+
+    /// Prints a time and its distance: "14:03:11 +02:00, in 4 m 12 s".
+    pub(crate) fn with_distance(&self, moment: Option<prost_types::Timestamp>) -> String {
+        match self.distance(moment) {
+            Some(distance) => format!("{}, {distance}", self.moment(moment)),
+            None => self.moment(moment),
+        }
+    }
+
+    /// Prints the distance: "in 4 m 12 s", "4 m 12 s ago", "now".
+    pub(crate) fn distance(&self, moment: Option<prost_types::Timestamp>) -> Option<String> {
+        let moment = moment.and_then(of_proto)?;
+        let distance = moment.duration_since(self.now);
+        let length = length(distance.unsigned_abs());
+        Some(if distance.unsigned_abs() < Duration::from_millis(50) {
+            "now".to_owned()
+        } else if distance.is_positive() {
+            format!("in {length}")
+        } else {
+            format!("{length} ago")
+        })
+    }
+
+    /// Whether a time is in the past.
+    pub(crate) fn is_past(&self, moment: Option<prost_types::Timestamp>) -> bool {
+        moment.and_then(of_proto).is_some_and(|moment| moment <= self.now)
+    }
+
+    /// Parses a time as typed or as copied from a table: a day, a time of day or both, with or without an offset,
+    /// or a distance from now. Without an offset it uses the zone of the tables.
+    pub(crate) fn read(&self, text: &str) -> Result<prost_types::Timestamp, String> {
+        let text = text.trim();
+        // Tables may print the distance after the time.
+        let moment = match text.split_once(", ") {
+            Some((moment, behind)) if distance(behind).is_some() => moment,
+            Some(_) | None => text,
+        };
+        let from_now = || self.now.checked_add(distance(text)?).ok();
+        let read = self.read_date_and_time(moment).or_else(from_now);
+        read.map(to_proto).ok_or_else(|| MOMENT_FORMS.to_owned())
+    }
+
+    fn read_date_and_time(&self, text: &str) -> Option<Timestamp> {
+        let today = self.now.to_zoned_datetime(self.zone.clone()).date();
+        let (word, rest) = text.split_once(' ').unwrap_or((text, ""));
+        let day = match word.to_ascii_lowercase().as_str() {
+            "yesterday" => Some(today.yesterday().ok()?),
+            "today" => Some(today),
+            "tomorrow" => Some(today.tomorrow().ok()?),
+            _ => None,
+        };
+        let only_time = text.find(':') == Some(2);
+        let mut text = match day {
+            Some(day) => format!("{day} {rest}").trim_end().to_owned(),
+            None if only_time => format!("{today} {text}"),
+            None => text.to_owned(),
+        };
+        for (apart, joined) in [(" +", "+"), (" -", "-"), (" Z", "Z"), (" UTC", "Z")] {
+            text = text.replace(apart, joined);
+        }
+        let pieces = Pieces::parse(&text).ok()?;
+        let zone = match pieces.to_numeric_offset() {
+            Some(offset) => offset.to_time_zone(),
+            None => pieces.to_time_zone().ok()?.unwrap_or_else(|| self.zone.clone()),
+        };
+        // With an offset, today may be another day.
+        let date = match only_time {
+            true => self.now.to_zoned_datetime(zone.clone()).date(),
+            false => pieces.date(),
+        };
+        let time = pieces.time().unwrap_or(Time::midnight());
+        let moment = date.to_datetime(time).to_zoned_datetime(zone).ok()?;
+        Some(moment.timestamp())
+    }
+}
+
+/// Parses a distance from now: "2h", "2h ago" and "-2h" are in the past, "in 2h" in the future.
+fn distance(text: &str) -> Option<SignedDuration> {
+    let length = |text| SignedDuration::try_from(span(text).ok()?).ok();
+    if text == "now" {
+        return Some(SignedDuration::ZERO);
+    }
+    if let Some(ahead) = text.strip_prefix("in ") {
+        return length(ahead);
+    }
+    let behind = text.strip_suffix(" ago").or_else(|| text.strip_prefix('-'));
+    length(behind.unwrap_or(text)).map(|length| -length)
+}
+
+/// Parses a duration: "1s", "250ms", "2h", "1h 30m". Refuses a number without a unit.
+pub(crate) fn span(text: &str) -> Result<Duration, String> {
+    let wrong = || "a length of time with its unit, such as 250ms, 5s, 2h or 1d".to_owned();
+    // A time of day would be read as hours, minutes and seconds.
+    if text.contains(':') {
+        return Err(wrong());
+    }
+    let span: jiff::Span = text.parse().map_err(|_| wrong())?;
+    // A day here is 24 hours: retries know no daylight saving.
+    let length = span
+        .to_duration(SpanRelativeTo::days_are_24_hours())
+        .map_err(|_| wrong())?;
+    Duration::try_from(length).map_err(|_| wrong())
+}
+
+/// The same, but refuses zero.
+pub(crate) fn span_above_nothing(text: &str) -> Result<Duration, String> {
+    let length = span(text)?;
+    if length.is_zero() {
+        return Err("a length of time above 0, such as 5s".to_owned());
+    }
+    Ok(length)
+}
+
+/// "4 m 12 s", "2 h 5 m", "3 d 4 h", "0.4 s", "12 ms".
+pub(crate) fn length(length: Duration) -> String {
+    let millis = length.as_millis();
+    if millis < 100 {
+        return format!("{millis} ms");
+    }
+    // From here on tenths count, and 59.97 s is a minute.
+    if millis < 9_950 {
+        let tenths = (millis + 50) / 100;
+        return format!("{}.{} s", tenths / 10, tenths % 10);
+    }
+    let seconds = (millis + 500) / 1000;
+    let parts = [
+        (seconds / 86_400, "d"),
+        (seconds / 3600 % 24, "h"),
+        (seconds / 60 % 60, "m"),
+        (seconds % 60, "s"),
+    ];
+    let shown: Vec<String> = parts
+        .iter()
+        .skip_while(|(count, _)| *count == 0)
+        .take(2)
+        .filter(|(count, _)| *count > 0)
+        .map(|(count, unit)| format!("{count} {unit}"))
+        .collect();
+    shown.join(" ")
+}
+
+/// Converts a duration of the API.
+pub(crate) fn length_of(length_: Option<prost_types::Duration>) -> Option<Duration> {
+    Duration::try_from(length_?).ok()
+}
+
+/// Prints a duration with its sign; "0 ms" has none.
+pub(crate) fn signed(length_: prost_types::Duration) -> String {
+    match Duration::try_from(length_) {
+        Ok(ahead) if ahead < Duration::from_millis(1) => length(Duration::ZERO),
+        Ok(ahead) => format!("+{}", length(ahead)),
+        // The error holds how far it is below zero.
+        Err(prost_types::DurationError::NegativeDuration(behind)) if behind < Duration::from_millis(1) => {
+            length(Duration::ZERO)
+        }
+        Err(prost_types::DurationError::NegativeDuration(behind)) => format!("-{}", length(behind)),
+        Err(_) => "?".to_owned(),
+    }
+}
+
+/// Converts a duration for the API.
+pub(crate) fn duration(length: Duration) -> prost_types::Duration {
+    prost_types::Duration::try_from(length).unwrap_or_default()
+}
+
+fn of_proto(moment: prost_types::Timestamp) -> Option<Timestamp> {
+    Timestamp::new(moment.seconds, moment.nanos).ok()
+}
+
+fn to_proto(moment: Timestamp) -> prost_types::Timestamp {
+    prost_types::Timestamp {
+        seconds: moment.as_second(),
+        nanos: moment.subsec_nanosecond(),
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+
+    /// 14:03:11 in a zone two hours ahead.
+    pub(crate) fn fixed() -> Times {
+        Times {
+            zone: TimeZone::fixed(jiff::tz::offset(2)),
+            now: "2026-11-24T12:03:11Z".parse().unwrap(),
+        }
+    }
+
+    pub(crate) fn proto(text: &str) -> Option<prost_types::Timestamp> {
+        Some(to_proto(text.parse().unwrap()))
+    }
+
+    #[test]
+    fn a_moment_is_local_with_its_offset_and_distance() {
+        let times = fixed();
+
+        assert_eq!(
+            times.with_distance(proto("2026-11-24T12:07:23Z")),
+            "14:07:23 +02:00, in 4 m 12 s"
+        );
+        assert_eq!(
+            times.with_distance(proto("2026-11-23T12:03:11Z")),
+            "2026-11-23 14:03:11 +02:00, 1 d ago"
+        );
+        assert_eq!(times.moment(None), "-");
+    }
+
+    #[test]
+    fn lengths_show_their_two_largest_units() {
+        let table = [
+            (0, "0 ms"),
+            (12, "12 ms"),
+            (400, "0.4 s"),
+            (9_949, "9.9 s"),
+            (59_970, "1 m"),
+            (252_000, "4 m 12 s"),
+            (7_500_000, "2 h 5 m"),
+            (86_400_000, "1 d"),
+            (273_600_000, "3 d 4 h"),
+        ];
+        for (millis, expected) in table {
+            assert_eq!(length(Duration::from_millis(millis)), expected);
+        }
+    }
+
+    #[test]
+    fn a_length_needs_its_unit() {
+        assert_eq!(span("250ms"), Ok(Duration::from_millis(250)));
+        assert_eq!(span("1h 30m"), Ok(Duration::from_secs(5400)));
+        assert_eq!(span("2d"), Ok(Duration::from_secs(172_800)));
+        for wrong in ["", "5", "-5s", "five", "08:26:23", "PT08:26"] {
+            assert!(span(wrong).is_err(), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn a_moment_is_read_as_people_type_it() {
+        let times = fixed();
+
+        for (text, expected) in [
+            ("2020-01-01T23:59", "2020-01-01T21:59:00Z"),
+            ("2020-01-01 23:59:58.5", "2020-01-01T21:59:58.5Z"),
+            ("2020-01-01 23:59:58 -03:30", "2020-01-02T03:29:58Z"),
+            ("2020-01-01T23:59+01:00", "2020-01-01T22:59:00Z"),
+            ("2020-01-01T23:59:58Z", "2020-01-01T23:59:58Z"),
+            ("2020-01-01 23:59 UTC", "2020-01-01T23:59:00Z"),
+            ("2026-11-24", "2026-11-23T22:00:00Z"),
+            ("today", "2026-11-23T22:00:00Z"),
+            ("Yesterday", "2026-11-22T22:00:00Z"),
+            ("yesterday 14:30", "2026-11-23T12:30:00Z"),
+            ("08:26", "2026-11-24T06:26:00Z"),
+            ("08:26:23", "2026-11-24T06:26:23Z"),
+            ("14:03 UTC", "2026-11-24T14:03:00Z"),
+            ("now", "2026-11-24T12:03:11Z"),
+            ("2h", "2026-11-24T10:03:11Z"),
+            ("-2h", "2026-11-24T10:03:11Z"),
+            ("2 hours ago", "2026-11-24T10:03:11Z"),
+            (" 1d ", "2026-11-23T12:03:11Z"),
+            ("in 4 m 12 s", "2026-11-24T12:07:23Z"),
+        ] {
+            assert_eq!(times.read(text), Ok(proto(expected).unwrap()), "{text}");
+        }
+        for wrong in [
+            "",
+            "5",
+            "10",
+            "2026",
+            "2026-11",
+            "2026-13-01",
+            "2026-11-24 25:00",
+            "2026-11-24 +02:00",
+            "2026-11-24 10:00 PM",
+            "2026-11-24, noon",
+            "11/24/2026",
+            "24.11.2026",
+            "1766041200",
+            "25:00",
+            "08:26:23:1",
+            "last week",
+        ] {
+            let error = times.read(wrong).unwrap_err();
+            assert!(error.contains("2026-11-24 10:00"), "{wrong}: {error}");
+        }
+    }
+
+    #[test]
+    fn what_is_printed_can_be_given_back() {
+        let local = fixed();
+        let utc = Times {
+            zone: TimeZone::UTC,
+            ..fixed()
+        };
+        for moment in [
+            "2026-11-24T12:07:23Z",
+            "2026-11-24T01:00:00Z",
+            "2026-11-23T23:30:00Z",
+            "2027-02-01T00:00:00Z",
+        ] {
+            let moment = proto(moment);
+            for times in [&local, &utc] {
+                for printed in [times.moment(moment), times.with_distance(moment)] {
+                    assert_eq!(local.read(&printed).ok(), moment, "{printed}");
+                    assert_eq!(utc.read(&printed).ok(), moment, "{printed}");
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,241 @@
+//! The command line of `pushrail`: the commands that need a node's internals, joined with the client commands of
+//! `pushrail_cli`.
+
+mod backup;
+mod certs;
+mod completion;
+mod config;
+mod doctor_directory;
+mod man;
+mod restore;
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use clap::{Args, Parser, Subcommand};
+use pushrail_cli::connection_args::ConnectionArgs;
+use pushrail_cli::error::CliError;
+use pushrail_cli::session::Session;
+use pushrail_cli::{cluster, doctor, profile, run_client};
+
+use crate::config::load::Flags;
+use crate::{sandbox, serve};
+
+/// Pushrail: events in once, delivered to every destination at least once.
+#[derive(Debug, Parser)]
+#[command(name = "pushrail", version, propagate_version = true)]
+#[command(after_help = "\
+Exit codes: 0 ok, 1 failed, 2 usage, 3 not found, 4 not allowed, 5 conflict, 6 unavailable, 7 partly done,
+124 time-out, 130 interrupted; of `serve` also 65: data on the disk are damaged, 70: a defect of Pushrail,
+74: the disk failed, 77: the cluster has removed the node.")]
+struct Cli {
+    /// The command.
+    #[command(subcommand)]
+    verb: Verb,
+}
+
+#[derive(Debug, Subcommand)]
+enum Verb {
+    /// Run a node
+    Serve(Flags),
+    /// Try Pushrail: run three nodes in one process, with a page that shows deliveries, until Ctrl-C
+    Sandbox(sandbox::Flags),
+    /// Manage the cluster and its members
+    Cluster(Cluster),
+    /// Say what is wrong with a cluster, a stopped node's directory or a backup, and what to do
+    Doctor(Doctor),
+    #[command(flatten)]
+    Client(pushrail_cli::Verb),
+    /// Check or print the configuration
+    Config(config::Noun),
+    /// Make certificates for a start
+    Certs(certs::Certs),
+    /// Print a shell's completion script
+    Completion(completion::Completion),
+    /// Write the manual pages
+    Man(man::Man),
+}
+
+#[derive(Debug, Args)]
+struct Cluster {
+    #[command(flatten)]
+    connection: ConnectionArgs,
+    #[command(subcommand)]
+    verb: ClusterVerb,
+}
+
+#[derive(Debug, Subcommand)]
+enum ClusterVerb {
+    #[command(flatten)]
+    Client(cluster::Verb),
+    /// Copy all data of the running cluster into a directory of this machine, and verify the copy
+    Backup(backup::Backup),
+    /// Make the first node of a new cluster from a backup or a stopped node's directory; contacts no node
+    Restore(restore::RestoreArgs),
+}
+
+#[derive(Debug, Args)]
+struct Doctor {
+    #[command(flatten)]
+    connection: ConnectionArgs,
+    /// Read this directory of a stopped node, or this backup, instead of asking the cluster
+    #[arg(long, value_name = "DIR")]
+    data_dir: Option<PathBuf>,
+}
+
+/// Runs the command that the process's arguments name, and returns its exit code.
+pub fn main() -> ExitCode {
+    if let Err(error) = profile::apply(std::env::args_os().collect()) {
+        return error.report();
+    }
+    let outcome = match Cli::parse().verb {
+        Verb::Serve(flags) => return serve::main(&flags),
+        Verb::Sandbox(flags) => sandbox::main(&flags),
+        Verb::Cluster(noun) => run_client(noun.connection, |session| {
+            Box::pin(run_cluster(session, noun.verb))
+        }),
+        Verb::Doctor(doctor) => run_client(doctor.connection, |session| {
+            Box::pin(run_doctor(session, doctor.data_dir))
+        }),
+        Verb::Client(verb) => pushrail_cli::run(verb),
+        Verb::Config(noun) => config::run(noun.verb),
+        Verb::Certs(certs) => certs::run(&certs),
+        Verb::Completion(completion) => completion::run(&completion),
+        Verb::Man(man) => man::run(&man),
+    };
+    match outcome {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => error.report(),
+    }
+}
+
+async fn run_cluster(session: &mut Session, verb: ClusterVerb) -> Result<(), CliError> {
+    match verb {
+        ClusterVerb::Client(verb) => cluster::run(session, verb).await,
+        ClusterVerb::Backup(args) => backup::run(session, args).await,
+        ClusterVerb::Restore(args) => restore::run(session, args).await,
+    }
+}
+
+async fn run_doctor(session: &mut Session, data_dir: Option<PathBuf>) -> Result<(), CliError> {
+    let report = match data_dir {
+        Some(dir) => doctor_directory::examine(&dir),
+        None => doctor::examine(&session.client).await?,
+    };
+    doctor::conclude(session, &report)
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory as _;
+
+    use super::*;
+
+    fn parse(line: &str) -> Result<Cli, clap::Error> {
+        Cli::try_parse_from(line.split_whitespace())
+    }
+
+    #[test]
+    fn the_command_line_holds_together() {
+        Cli::command().debug_assert();
+    }
+
+    #[test]
+    fn every_documented_verb_is_understood() {
+        for line in [
+            "pushrail serve --node-id 1 --data-dir d --listen 127.0.0.1:7400 --peer-listen 127.0.0.1:7401 \
+             --http-listen 127.0.0.1:7402",
+            "pushrail cluster init --member 1=127.0.0.1:1,127.0.0.1:2,127.0.0.1:3 --member 2=h:1,h:2,h:3",
+            "pushrail cluster status --server 127.0.0.1:1,127.0.0.1:2 --server 127.0.0.1:3 -o json",
+            "pushrail node drain --server 127.0.0.1:1",
+            "pushrail node drain 2 --within 5m",
+            "pushrail node resume 2",
+            "pushrail tenants create acme --description Acme",
+            "pushrail tenants --server 127.0.0.1:1 list --limit 5",
+            "pushrail destinations create hook --tenant acme --url https://example.com/h --retry-waits 1s,5s",
+            "pushrail destinations create --tenant acme --url https://example.com/h --retry-first 2s --retry-factor 3 \
+             --retry-cap 1h --retries 5 --retry-window 12h --retry-floor 30s --concurrency 4",
+            "pushrail destinations pause hook --tenant acme",
+            "pushrail destinations test hook --tenant acme",
+            "pushrail routes create --tenant acme --pattern order.* --destination hook",
+            "pushrail publish --tenant acme --type order.paid --data {} --idempotency-key k",
+            "pushrail publish --tenant acme --type order.paid --data-file -",
+            "pushrail publish --tenant acme --batch-file events.ndjson",
+            "pushrail events list --tenant acme --type order.* --type user.* --since 2h --oldest-first --limit 5",
+            "pushrail events list --tenant acme --attribute order=4711 --idempotency-key k1 --unrouted --wide",
+            "pushrail listen --tenant acme --forward-to http://localhost:3000/hook --type order.* --since 10m",
+            "pushrail listen --tenant acme --forward-to localhost:3000 --secret-file - --after evt_1 -o json",
+            "pushrail events explain evt_1 --tenant acme --consistency linearizable",
+            "pushrail events get evt_1 --tenant acme --consistency at-least:tok_1",
+            "pushrail attempts list --tenant acme --destination hook --since 2h --until 2026-11-24T10:00:00Z",
+            "pushrail attempts list --tenant acme --event evt_1 --oldest-first --all",
+            "pushrail attempts list --tenant acme --outcome failed --cause auth --status 401 --type order.paid",
+            "pushrail attempts tail --tenant acme --outcome failed --destination hook --type order.paid --since 10m",
+            "pushrail attempts export --tenant acme --since 2026-11-01 --until 2026-12-01 --file november.csv --format csv",
+            "pushrail deliveries list --tenant acme --destination hook --state dead --since 2h --oldest-first",
+            "pushrail destinations list --health failing,degraded",
+            "pushrail stats",
+            "pushrail stats --tenant acme --destination hook --by destination --every 1m --since 2h",
+            "pushrail deliveries retry dlv_1 dlv_2 --tenant acme",
+            "pushrail deliveries retry --all --destination hook --tenant acme --wait",
+            "pushrail deliveries replay --tenant acme --since 12:00 --until 15:00 --failed --dry-run",
+            "pushrail deliveries replay --tenant acme --destination hook --since 2h --rate-limit 50 --wait",
+            "pushrail events replay evt_1 --tenant acme --destination hook",
+            "pushrail jobs pause job_1 --tenant acme",
+            "pushrail jobs resume job_1 --tenant acme",
+            "pushrail dlq list --tenant acme",
+            "pushrail dlq list --tenant acme --by-cause",
+            "pushrail dlq list --tenant acme --cause too-large --status 413",
+            "pushrail dlq show dlv_1 --tenant acme",
+            "pushrail dlq replay --tenant acme --all --destination hook --cause server --wait",
+            "pushrail dlq replay --tenant acme --all --destination hook --dry-run",
+            "pushrail dlq discard --tenant acme dlv_1 dlv_2 --yes",
+            "pushrail dlq discard --tenant acme --all --destination hook --yes",
+            "pushrail dlq jobs list --tenant acme",
+            "pushrail dlq jobs get job_1 --tenant acme",
+            "pushrail dlq jobs cancel job_1 --tenant acme",
+            "pushrail dlq replay --tenant acme dlv_1 dlv_2",
+            "pushrail tenants update acme --description Acme --version 2 --actor ann@ops",
+            "pushrail tenants delete acme --yes",
+            "pushrail destinations update hook --tenant acme --url https://example.com/h --retries 3",
+            "pushrail destinations rotate hook --tenant acme --overlap 2h --secret-file -",
+            "pushrail destinations delete hook --tenant acme --yes --request-id r1",
+            "pushrail routes update all --tenant acme --pattern order.** --destination hook",
+            "pushrail routes delete all --tenant acme --yes",
+            "pushrail changes list --tenant acme --destination hook --by ann --since 2h --oldest-first --all",
+            "pushrail changes export --since 2026-11-01 --file changes.ndjson",
+            "pushrail changes verify changes.ndjson",
+            "pushrail kinds list",
+            "pushrail kinds show webhook",
+            "pushrail sandbox --keep sand -o json",
+            "pushrail keys create backend --role publisher --tenant acme --ttl 90d",
+            "pushrail keys get backend",
+            "pushrail keys link --tenant acme --role reader --base-url https://a.example --embed-origin https://b.example",
+            "pushrail keys list --tenant acme",
+            "pushrail keys revoke backend --yes --api-key-file key",
+            "pushrail keys denied --limit 5",
+            "pushrail config check --config node.toml",
+            "pushrail config print --node-id 1 --data-dir d --set log.level=debug -o toml",
+            "pushrail certs --out certs --node 1=node-1.example.com,10.0.0.1 --node 2=10.0.0.2",
+            "pushrail bench drain latency --nodes 3 --time 5s --json",
+            "pushrail completion zsh",
+            "pushrail man target/man",
+        ] {
+            parse(line).unwrap_or_else(|error| panic!("{line}\n{error}"));
+        }
+    }
+
+    #[test]
+    fn a_wrong_verb_is_met_with_the_right_one() {
+        let error = parse("pushrail tenants creat acme").unwrap_err().to_string();
+
+        assert!(error.contains("'create'"), "{error}");
+    }
+
+    #[test]
+    fn retry_waits_exclude_the_growing_ones() {
+        let line = "pushrail destinations create --tenant a --url https://e.com --retry-waits 1s --retries 3";
+
+        assert!(parse(line).is_err());
+    }
+}

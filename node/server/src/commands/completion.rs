@@ -1,0 +1,47 @@
+//! `pushrail completion`: prints a shell's completion script, generated from the command line's definition.
+
+use clap::{Args, CommandFactory as _};
+use clap_complete::Shell;
+use pushrail_cli::error::CliError;
+use pushrail_cli::session::write;
+
+use crate::commands::Cli;
+
+/// Print a shell's completion script
+#[derive(Debug, Args)]
+#[command(after_help = "\
+bash: pushrail completion bash >~/.local/share/bash-completion/completions/pushrail
+zsh:  pushrail completion zsh >\"${fpath[1]}/_pushrail\"
+fish: pushrail completion fish >~/.config/fish/completions/pushrail.fish")]
+pub(super) struct Completion {
+    /// The shell
+    #[arg(value_enum)]
+    shell: Shell,
+}
+
+pub(super) fn run(completion: &Completion) -> Result<(), CliError> {
+    let mut script = Vec::new();
+    clap_complete::generate(completion.shell, &mut Cli::command(), "pushrail", &mut script);
+    write(&script)
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::ValueEnum as _;
+
+    use super::*;
+
+    #[test]
+    fn every_shell_is_told_every_verb() {
+        for shell in Shell::value_variants() {
+            let mut script = Vec::new();
+
+            clap_complete::generate(*shell, &mut Cli::command(), "pushrail", &mut script);
+
+            let script = String::from_utf8(script).unwrap();
+            for verb in Cli::command().get_subcommands() {
+                assert!(script.contains(verb.get_name()), "{shell}: {}", verb.get_name());
+            }
+        }
+    }
+}

@@ -1,0 +1,232 @@
+//! `pushrail config`: checks and prints a node's configuration. It reads the same sources as `serve` and contacts
+//! no node.
+
+use std::io::{self, Write as _};
+use std::path::Path;
+
+use clap::{Args, Subcommand, ValueEnum};
+use pushrail_cli::error::CliError;
+use pushrail_cli::session::write;
+use pushrail_cli::table::table;
+use rustix::fs::{Access, access};
+use serde_json::{Value, json};
+
+use crate::certificates::Certificates;
+use crate::config::Config;
+use crate::config::keys::Effective;
+use crate::config::load::{self, Flags};
+use crate::config::mask::MASK;
+use crate::keyring::Keyring;
+use crate::telemetry::chain;
+
+/// Check or print the configuration
+#[derive(Debug, Args)]
+pub struct Noun {
+    #[command(subcommand)]
+    pub(super) verb: Verb,
+}
+
+/// The command.
+#[derive(Debug, Subcommand)]
+pub(super) enum Verb {
+    /// Check the configuration from flags, environment and file, and the keys and certificates that it names; exits
+    /// with 0 if it is valid, else with 2
+    Check {
+        #[command(flatten)]
+        flags: Flags,
+    },
+    /// Print the effective value and the source of every key; secrets are masked
+    Print {
+        #[command(flatten)]
+        flags: Flags,
+        /// Output format
+        #[arg(short, long, value_enum, default_value_t)]
+        output: Format,
+    },
+}
+
+/// The output format.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+pub(super) enum Format {
+    /// A table.
+    #[default]
+    Table,
+    /// One JSON object.
+    Json,
+    /// A file for `--config`.
+    Toml,
+}
+
+pub(super) fn run(verb: Verb) -> Result<(), CliError> {
+    match verb {
+        Verb::Check { flags } => {
+            let (config, _) = load_with_sources(&flags)?;
+            let keys = Keyring::load(&config.credentials)
+                .map(drop)
+                .map_err(|error| chain(&error));
+            let egress = config.egress.open().map(drop).map_err(|error| chain(&error));
+            let roots = config.egress.roots().map(drop).map_err(|error| chain(&error));
+            let certificates = Certificates::load(&config.tls)
+                .map(drop)
+                .map_err(|error| chain(&error));
+            let directory = directory(&config.data_dir);
+            let wrong: Vec<String> = [
+                directory.as_ref().map(drop).map_err(Clone::clone),
+                keys,
+                egress,
+                roots,
+                certificates,
+            ]
+            .into_iter()
+            .filter_map(Result::err)
+            .collect();
+            if !wrong.is_empty() {
+                return Err(CliError::usage("start a node with this", wrong.join("; ")));
+            }
+            if let Ok(Some(note)) = directory {
+                drop(writeln!(io::stderr().lock(), "note: {note}"));
+            }
+            // There is no data to print. If stderr is closed, the exit code still tells.
+            drop(writeln!(
+                io::stderr().lock(),
+                "node {} could start with this",
+                config.node_id
+            ));
+            Ok(())
+        }
+        Verb::Print { flags, output } => {
+            let (_, values) = load_with_sources(&flags)?;
+            let text = match output {
+                Format::Table => as_table(&values),
+                Format::Json => as_json(&values),
+                Format::Toml => as_toml(&values),
+            };
+            write(text.as_bytes())
+        }
+    }
+}
+
+/// Checks the data directory without creating anything. The user who runs the check is often not the node's user.
+fn directory(data_dir: &Path) -> Result<Option<String>, String> {
+    let here = Path::new(".");
+    let ancestors = data_dir
+        .ancestors()
+        .map(|path| if path.as_os_str().is_empty() { here } else { path });
+    let nearest = ancestors.into_iter().find(|path| path.exists()).unwrap_or(here);
+    let about = |what: &str| {
+        format!(
+            "data_dir = `{}`: {} {what}",
+            data_dir.display(),
+            nearest.display()
+        )
+    };
+    if !nearest.is_dir() {
+        return Err(about("is no directory"));
+    }
+    let denied = access(nearest, Access::WRITE_OK | Access::EXEC_OK).err();
+    Ok(denied.map(|error| {
+        about(&format!(
+            "cannot be written to by this user ({error}); the node must run as one who can"
+        ))
+    }))
+}
+
+fn load_with_sources(flags: &Flags) -> Result<(Config, Vec<Effective>), CliError> {
+    load::load_with_sources(flags, std::env::vars_os())
+        .map_err(|error| CliError::usage("read the configuration", error.to_string()))
+}
+
+fn as_table(values: &[Effective]) -> String {
+    let rows = values
+        .iter()
+        .map(|one| vec![one.key.to_owned(), one.value.clone(), one.source.to_string()]);
+    table(&["key", "value", "from"], rows)
+}
+
+fn as_json(values: &[Effective]) -> String {
+    let all: Vec<Value> = values
+        .iter()
+        .map(|one| json!({ "key": one.key, "value": one.value, "from": one.source.to_string() }))
+        .collect();
+    format!("{:#}\n", json!({ "configuration": all }))
+}
+
+/// Prints sections in the order of their first key, after the keys without a section.
+fn as_toml(values: &[Effective]) -> String {
+    let mut sections: Vec<(&str, String)> = vec![("", String::new())];
+    for one in values {
+        let (section, name) = one.key.rsplit_once('.').unwrap_or(("", one.key));
+        let line = match one.value.as_str() {
+            MASK => format!("# {name} is a secret ({}): give it as before\n", one.source),
+            value => format!("{name} = {}  # {}\n", literal(value), one.source),
+        };
+        match sections.iter_mut().find(|(known, _)| *known == section) {
+            Some((_, lines)) => lines.push_str(&line),
+            None => sections.push((section, format!("\n[{section}]\n{line}"))),
+        }
+    }
+    sections.into_iter().map(|(_, lines)| lines).collect()
+}
+
+/// Prints numbers and booleans bare and everything else as strings; the loader accepts strings for all keys.
+fn literal(value: &str) -> String {
+    let bare = matches!(value, "true" | "false") || value.parse::<i64>().is_ok();
+    if bare {
+        value.to_owned()
+    } else {
+        toml::Value::String(value.to_owned()).to_string()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::PathBuf;
+
+    use super::*;
+
+    fn flags(config: Option<PathBuf>) -> Flags {
+        Flags {
+            config,
+            node_id: Some("7".to_owned()),
+            data_dir: Some("/data \"of\" seven".to_owned()),
+            set: vec!["delivery.allowed_networks=10.0.0.0/8,fd00::/8".to_owned()],
+            ..Flags::default()
+        }
+    }
+
+    #[test]
+    fn what_is_printed_as_toml_is_read_back_as_the_same() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("node.toml");
+        let (config, values) =
+            load::load_with_sources(&flags(None), std::iter::empty::<(String, String)>()).unwrap();
+
+        std::fs::write(&path, as_toml(&values)).unwrap();
+
+        let only_file = Flags {
+            config: Some(path),
+            ..Flags::default()
+        };
+        assert_eq!(
+            load::load(&only_file, std::iter::empty::<(String, String)>()).unwrap(),
+            config
+        );
+    }
+
+    #[test]
+    fn eyes_and_programs_are_told_key_value_and_source() {
+        let (_, values) =
+            load::load_with_sources(&flags(None), std::iter::empty::<(String, String)>()).unwrap();
+
+        let text = as_table(&values);
+        let json: Value = serde_json::from_str(&as_json(&values)).unwrap();
+
+        let line = text.lines().find(|line| line.starts_with("node_id ")).unwrap();
+        let words: Vec<&str> = line.split_whitespace().collect();
+        assert_eq!(words, ["node_id", "7", "--node-id"]);
+        assert_eq!(
+            json["configuration"][0],
+            json!({ "key": "node_id", "value": "7", "from": "--node-id" })
+        );
+    }
+}

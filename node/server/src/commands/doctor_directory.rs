@@ -1,0 +1,126 @@
+//! Examines the directory of a stopped node, or a backup: reads every file of the log and every row of the state.
+
+use std::io::ErrorKind;
+use std::path::Path;
+
+use pushrail_cli::doctor::report::Report;
+use pushrail_cli::format::disk_bytes;
+use pushrail_machine::query;
+use pushrail_raft::directory::disk;
+use pushrail_raft::directory::inspect::StoppedNode;
+use pushrail_raft::error::{RECOVERY, StartError};
+
+use crate::backup::directory::BackupDir;
+use crate::backup::{BackupError, Summary};
+use crate::serve::open_files;
+use crate::telemetry::chain;
+
+/// With less a node soon fails to flush its state.
+const FREE_BYTES_MIN: u64 = 64 << 20;
+/// The default of `disk.reserve`.
+const FREE_BYTES_LOW: u64 = 1 << 30;
+
+pub(super) fn examine(dir: &Path) -> Report {
+    open_files::raise_limit();
+    let mut report = Report::default();
+    if !BackupDir::is_at(dir) {
+        match StoppedNode::open(dir) {
+            Ok(node) => stopped_node(&mut report, &node),
+            Err(error) => unusable(&mut report, &error),
+        }
+        free_space(&mut report, dir);
+    } else if let Err(error) = backup(&mut report, dir) {
+        let is_unread = matches!(error, BackupError::Refused(_))
+            || matches!(&error, BackupError::Io { source, .. } if source.kind() == ErrorKind::PermissionDenied);
+        let remedy = if is_unread {
+            "mend that, and run this again: the backup may be whole"
+        } else {
+            "take the backup again with `pushrail cluster backup`, or use another one"
+        };
+        report.error(chain(&error), remedy);
+    }
+    report
+}
+
+fn backup(report: &mut Report, dir: &Path) -> Result<(), BackupError> {
+    let (dir, manifest) = BackupDir::open(dir)?;
+    report.fact("cluster", &manifest.cluster);
+    state_facts(report, &manifest.state);
+    dir.verify(&manifest)
+}
+
+fn stopped_node(report: &mut Report, node: &StoppedNode) {
+    report.fact("node", node.node().0);
+    report.fact("cluster", node.cluster().map(|cluster| format!("{cluster:032x}")));
+    let mut applied = (0, 0);
+    match node.read_state(|view| Ok((Summary::of(view)?, query::restored(view)?))) {
+        Ok((state, restored)) => {
+            applied = (state.term, state.index);
+            state_facts(report, &state);
+            if restored.is_some() {
+                report.warning(
+                    "the state on disk was restored, and is not resumed",
+                    "start the node, and run `pushrail cluster resume`",
+                );
+            }
+        }
+        Err(error) => unusable(report, &error),
+    }
+    match node.check_log() {
+        Ok((term, index)) => {
+            // After a snapshot the state is ahead of the log.
+            let (term, index) = applied.max((term, index.0));
+            report.fact("log_term", term);
+            report.fact("log_index", index);
+        }
+        Err(error) => unusable(report, &error),
+    }
+    if node.cluster().is_none() {
+        report.warning(
+            "the node belongs to no cluster",
+            "start it, and run `pushrail cluster init` or `pushrail cluster add`",
+        );
+    }
+}
+
+fn state_facts(report: &mut Report, state: &Summary) {
+    report.fact("format", state.format);
+    report.fact("applied_index", state.index);
+    report.fact("time", &state.time);
+    report.fact("digest", &state.digest);
+    report.fact("credential_keys", &state.credential_keys);
+}
+
+fn free_space(report: &mut Report, dir: &Path) {
+    let Some(free) = disk::free_bytes(dir) else { return };
+    report.fact("disk_free_bytes", free);
+    let problem = format!("the disk has only {} free", disk_bytes(free));
+    let remedy =
+        "enlarge the disk or remove other files, but none of the data directory; then start the node";
+    if free < FREE_BYTES_MIN {
+        report.error(problem, remedy);
+    } else if free < FREE_BYTES_LOW {
+        report.warning(problem, remedy);
+    }
+}
+
+fn unusable(report: &mut Report, error: &StartError) {
+    let remedy = match error {
+        StartError::Damaged { .. } => {
+            "put this directory aside, and start the node on an empty one: the others fill it. If they are lost, run \
+             `pushrail cluster restore` on a backup, or with --without-log on this directory if only its log is damaged"
+        }
+        StartError::Refused { .. } => {
+            "name the directory of a stopped node or a backup; ask a running node with --server"
+        }
+        StartError::Removed { .. } => "delete this directory",
+        StartError::Version { .. } => "use the version of pushrail that wrote it",
+        StartError::Directory { .. }
+        | StartError::State(_)
+        | StartError::Log(_)
+        | StartError::Listen { .. }
+        | StartError::Setting(_)
+        | StartError::Core(_) => "run this as the user of the node, and check the disk",
+    };
+    report.error(chain(error).replace(&format!("; {RECOVERY}"), ""), remedy);
+}

@@ -1,0 +1,175 @@
+//! `pushrail cluster restore`: works on directories of this machine, and contacts no node.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use pushrail_api::v1::MemberAddresses;
+use pushrail_cli::cluster::member;
+use pushrail_cli::error::{CliError, Exit};
+use pushrail_cli::session::{Output, Session};
+use pushrail_cli::table::pairs;
+use pushrail_machine::query::{self, ClusterRow};
+use pushrail_model::format::NEWEST;
+use pushrail_raft::directory::inspect::open_state;
+use pushrail_raft::directory::restore::Restore;
+use pushrail_raft::error::{RECOVERY, StartError};
+use serde_json::json;
+
+use crate::backup::Summary;
+use crate::backup::directory::BackupDir;
+use crate::commands::backup;
+use crate::config::{CredentialsConfig, Hidden};
+use crate::grpc::cluster::member_fields;
+use crate::keyring::Keyring;
+use crate::operations::status;
+use crate::serve::open_files;
+use crate::telemetry::chain;
+
+#[derive(Debug, Args)]
+pub(super) struct RestoreArgs {
+    /// A backup, or the data directory of a stopped node; it is not changed
+    #[arg(long, value_name = "DIR")]
+    from: PathBuf,
+    /// The empty data directory of the new cluster's first node
+    #[arg(long, value_name = "DIR")]
+    data_dir: PathBuf,
+    /// That node, each address as others reach it; add the other nodes with `pushrail cluster add`
+    #[arg(long, value_name = "NODE=PEER,CLIENT,HTTP", value_parser = member)]
+    member: MemberAddresses,
+    /// The file with the credential keys that the new nodes will have; the keys can also be in PUSHRAIL_CREDENTIALS__KEYS
+    #[arg(long, value_name = "PATH", env = "PUSHRAIL_CREDENTIALS__KEYS_FILE")]
+    keys_file: Option<PathBuf>,
+    /// Restore although credential keys are missing; what they seal cannot be delivered
+    #[arg(long)]
+    without_keys: bool,
+    /// Take only the state of a node whose log is damaged; what it accepted last is lost
+    #[arg(long)]
+    without_log: bool,
+}
+
+pub(super) async fn run(session: &Session, args: RestoreArgs) -> Result<(), CliError> {
+    let (node, addresses) = member_fields::member("--member", Some(args.member.clone()))
+        .map_err(|error| CliError::of_status(args.tried(), &status::read(error)))?;
+    let keys = CredentialsConfig {
+        keys_file: args.keys_file.clone(),
+        keys: Hidden::new(std::env::var("PUSHRAIL_CREDENTIALS__KEYS").unwrap_or_default()),
+    };
+    let keyring = Keyring::load(&keys).map_err(|error| CliError::usage(args.tried(), chain(&error)))?;
+    if !args.from.is_dir() {
+        return Err(CliError::usage(args.tried(), "--from names no directory"));
+    }
+    open_files::raise_limit();
+    let restore = Restore::begin(&args.data_dir, node).map_err(|error| args.failed(error))?;
+    let (source, state) = args.load(&restore, &keyring)?;
+    let missing = args.missing_keys(&keyring, &state)?;
+    let cluster = restore
+        .finish(source, addresses)
+        .await
+        .map_err(|error| args.failed(error))?;
+    let (cluster, source) = (format!("{cluster:032x}"), format!("{:032x}", source.cluster));
+    session.show(&Output {
+        text: pairs(&[
+            ("new cluster", cluster.clone()),
+            ("from cluster", source.clone()),
+            ("up to", format!("index {}, {}", state.index, state.time)),
+            ("credential keys", state.keys_text()),
+        ]),
+        json: json!({
+            "cluster": cluster,
+            "source_cluster": source,
+            "node": node.0,
+            "term": state.term,
+            "index": state.index,
+            "time": state.time,
+            "credential_keys": state.credential_keys,
+            "missing_keys": missing,
+        }),
+        names: vec![cluster],
+    })?;
+    if !missing.is_empty() {
+        session.warn(&format!(
+            "warning: credential keys are missing: {}. Their destinations get nothing until their credentials are \
+             rotated, and private events that they seal cannot be delivered",
+            missing.join(", ")
+        ));
+    }
+    if args.without_log {
+        session.warn(&format!(
+            "warning: what the cluster accepted after {} is lost",
+            state.time
+        ));
+    }
+    session.note(&format!(
+        "next: start node {node} on {}, with auth.bootstrap_key_file if it asks for API keys; add the other nodes with \
+         `pushrail cluster add`; then run `pushrail cluster resume`",
+        args.data_dir.display()
+    ));
+    Ok(())
+}
+
+impl RestoreArgs {
+    /// Brings the state into the new directory, and reads all of it there.
+    fn load(&self, restore: &Restore, keyring: &Keyring) -> Result<(ClusterRow, Summary), CliError> {
+        if !BackupDir::is_at(&self.from) {
+            let loaded = if self.without_log {
+                restore.load_survivors_state(&self.from)
+            } else {
+                restore.load_survivor(&self.from)
+            };
+            loaded.map_err(|error| self.failed(error))?;
+            return self.read(restore);
+        }
+        if self.without_log {
+            return Err(CliError::usage(
+                self.tried(),
+                "--without-log is for a node's directory, and this is a backup",
+            ));
+        }
+        let failed = |error| backup::failed(self.tried(), &error);
+        let (dir, manifest) = BackupDir::open(&self.from).map_err(failed)?;
+        // Refuses before the long copy.
+        self.missing_keys(keyring, &manifest.state)?;
+        dir.copy_to(&manifest, &restore.state_path()).map_err(failed)?;
+        let (source, state) = self.read(restore)?;
+        manifest.check(&state).map_err(failed)?;
+        Ok((source, state))
+    }
+
+    fn read(&self, restore: &Restore) -> Result<(ClusterRow, Summary), CliError> {
+        let read = open_state(&restore.state_path())
+            .and_then(|view| Ok((query::cluster(&view)?, Summary::of(&view)?)));
+        let wrong = match read.map_err(|error| self.failed(error.into()))? {
+            (Some(source), state) if state.format <= NEWEST => return Ok((source, state)),
+            (Some(_), state) => format!(
+                "its data have format {}; this program reads up to {NEWEST}",
+                state.format
+            ),
+            (None, _) => "its node never belonged to a cluster".to_owned(),
+        };
+        Err(CliError::failed(self.tried(), wrong))
+    }
+
+    fn missing_keys(&self, keyring: &Keyring, state: &Summary) -> Result<Vec<String>, CliError> {
+        let missing = keyring.missing(&state.credential_keys);
+        if missing.is_empty() || self.without_keys {
+            return Ok(missing);
+        }
+        let wrong = format!(
+            "credential keys are missing (id.fingerprint): {}",
+            missing.join(", ")
+        );
+        let error = CliError::failed(self.tried(), wrong).exiting(Exit::Conflict);
+        Err(error.helping("the same command with --keys-file, or with --without-keys if they are lost"))
+    }
+
+    fn failed(&self, error: StartError) -> CliError {
+        // The usual remedy needs the other nodes, which are lost.
+        let wrong = chain(&error).replace(RECOVERY, "restore from another node or from a backup; if only the log is damaged, --without-log takes the state");
+        let is_refused = matches!(error, StartError::Refused { .. });
+        CliError::failed(self.tried(), wrong).exiting(if is_refused { Exit::Conflict } else { Exit::Failed })
+    }
+
+    fn tried(&self) -> String {
+        format!("restore from {}", self.from.display())
+    }
+}
