@@ -3,6 +3,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test may fail loudly"))]
 
 pub mod access;
+pub mod backup;
 pub mod client;
 pub mod convert;
 pub mod event_lines;

@@ -11,18 +11,14 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use pushrail_api::ClientError;
+use pushrail_api::convert;
+use pushrail_core::keyring::needed::needed_keys;
 use pushrail_machine::digest::digest;
 use pushrail_machine::query;
 use pushrail_machine::store::StoreError;
 use pushrail_raft::state::view::View;
 use serde::{Deserialize, Serialize};
-use xxhash_rust::xxh3::xxh3_128;
 
-use crate::convert;
-use crate::keyring::needed::needed_keys;
-
-/// Bytes of a file that one call reads.
-pub(crate) const PIECE_BYTES: u64 = 1024 * 1024;
 /// The version of the layout.
 pub(crate) const VERSION: u32 = 1;
 
@@ -113,11 +109,6 @@ impl Manifest {
             found.digest, self.state.digest
         )))
     }
-}
-
-/// Returns the checksum of a piece.
-pub(crate) fn checksum(data: &[u8]) -> String {
-    format!("{:032x}", xxh3_128(data))
 }
 
 /// Names the file in an error.

@@ -17,9 +17,10 @@ use pushrail_cli::connection_args::ConnectionArgs;
 use pushrail_cli::error::CliError;
 use pushrail_cli::session::Session;
 use pushrail_cli::{cluster, doctor, profile, run_client};
+use pushrail_core::config::load::Flags;
+use pushrail_core::serve;
 
-use crate::config::load::Flags;
-use crate::{sandbox, serve};
+use crate::sandbox;
 
 /// Pushrail: events in once, delivered to every destination at least once.
 #[derive(Debug, Parser)]
@@ -89,7 +90,7 @@ pub fn main() -> ExitCode {
         return error.report();
     }
     let outcome = match Cli::parse().verb {
-        Verb::Serve(flags) => return serve::main(&flags),
+        Verb::Serve(flags) => serve::main(&flags),
         Verb::Sandbox(flags) => sandbox::main(&flags),
         Verb::Cluster(noun) => run_client(noun.connection, |session| {
             Box::pin(run_cluster(session, noun.verb))

@@ -16,17 +16,17 @@ use clap::ValueEnum;
 use futures::future::{join_all, select_all};
 use pushrail_cli::ports::NoPort;
 use pushrail_cli::ports::loopback;
+use pushrail_core::config::problem::ConfigError;
+use pushrail_core::config::units;
+use pushrail_core::config::{Config, LogConfig, LogFormat};
+use pushrail_core::serve::{self, Environment, Running, ServeError, exit, open_files};
+use pushrail_core::telemetry::{self, chain, say};
 use pushrail_model::ids::NodeId;
 use pushrail_raft::supervisor::Supervisor;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::config::problem::ConfigError;
-use crate::config::units;
-use crate::config::{Config, LogConfig, LogFormat};
 use crate::sandbox::directory::{Directory, NODES, NodePorts};
 use crate::sandbox::receiver::Receiver;
-use crate::serve::{self, Environment, Running, ServeError, exit, open_files};
-use crate::telemetry::{self, chain, say};
 
 /// Time for the last threads before the files are removed.
 const THREADS_LIMIT: Duration = Duration::from_secs(5);

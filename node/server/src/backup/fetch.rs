@@ -5,11 +5,12 @@ use std::fs::{self, File};
 use std::io::{Read as _, Write as _};
 
 use pushrail_api::Client;
+use pushrail_api::backup::{PIECE_BYTES, checksum};
 use pushrail_api::v1::{BackupFile, ReadBackupRequest, ReadBackupResponse, StartBackupResponse};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::backup::directory::BackupDir;
-use crate::backup::{BackupError, PIECE_BYTES, StoredFile, at, check_name, checksum};
+use crate::backup::{BackupError, StoredFile, at, check_name};
 
 /// Brings all files into `dir`. Returns them, and the number of bytes that the node sent.
 pub(crate) async fn fetch(

@@ -10,14 +10,14 @@ use pushrail_cli::error::{CliError, Exit};
 use pushrail_cli::format::disk_bytes;
 use pushrail_cli::session::{Output, Session, Trying as _};
 use pushrail_cli::table::pairs;
+use pushrail_core::serve::open_files;
+use pushrail_core::telemetry::chain;
 use pushrail_raft::supervisor::joined;
 use serde_json::json;
 
 use crate::backup::directory::BackupDir;
 use crate::backup::fetch::fetch;
 use crate::backup::{BackupError, Manifest, VERSION};
-use crate::serve::open_files;
-use crate::telemetry::chain;
 
 /// Time for one call: the first one flushes the node's state.
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);

@@ -19,7 +19,7 @@ mod make;
 #[command(after_help = "\
 A second run with the same directory adds nodes with the same authority. Nothing is overwritten.
 The configuration of each node goes to stdout.")]
-pub struct Certs {
+pub(super) struct Certs {
     /// The directory; created if missing
     #[arg(long, value_name = "DIR")]
     out: PathBuf,
@@ -183,8 +183,8 @@ mod tests {
     use std::os::unix::fs::PermissionsExt as _;
 
     use super::*;
-    use crate::certificates::Certificates;
-    use crate::config::tls::TlsConfig;
+    use pushrail_core::certificates::Certificates;
+    use pushrail_core::config::tls::TlsConfig;
 
     fn certs(out: &Path, nodes: &[&str]) -> Result<Made, CliError> {
         make_all(&Certs {

@@ -8,20 +8,19 @@ use clap::{Args, Subcommand, ValueEnum};
 use pushrail_cli::error::CliError;
 use pushrail_cli::session::write;
 use pushrail_cli::table::table;
+use pushrail_core::certificates::Certificates;
+use pushrail_core::config::Config;
+use pushrail_core::config::keys::Effective;
+use pushrail_core::config::load::{self, Flags};
+use pushrail_core::config::mask::MASK;
+use pushrail_core::keyring::Keyring;
+use pushrail_core::telemetry::chain;
 use rustix::fs::{Access, access};
 use serde_json::{Value, json};
 
-use crate::certificates::Certificates;
-use crate::config::Config;
-use crate::config::keys::Effective;
-use crate::config::load::{self, Flags};
-use crate::config::mask::MASK;
-use crate::keyring::Keyring;
-use crate::telemetry::chain;
-
 /// Check or print the configuration
 #[derive(Debug, Args)]
-pub struct Noun {
+pub(super) struct Noun {
     #[command(subcommand)]
     pub(super) verb: Verb,
 }

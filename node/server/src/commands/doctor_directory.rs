@@ -5,6 +5,8 @@ use std::path::Path;
 
 use pushrail_cli::doctor::report::Report;
 use pushrail_cli::format::disk_bytes;
+use pushrail_core::serve::open_files;
+use pushrail_core::telemetry::chain;
 use pushrail_machine::query;
 use pushrail_raft::directory::disk;
 use pushrail_raft::directory::inspect::StoppedNode;
@@ -12,8 +14,6 @@ use pushrail_raft::error::{RECOVERY, StartError};
 
 use crate::backup::directory::BackupDir;
 use crate::backup::{BackupError, Summary};
-use crate::serve::open_files;
-use crate::telemetry::chain;
 
 /// With less a node soon fails to flush its state.
 const FREE_BYTES_MIN: u64 = 64 << 20;

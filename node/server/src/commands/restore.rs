@@ -8,6 +8,11 @@ use pushrail_cli::cluster::member;
 use pushrail_cli::error::{CliError, Exit};
 use pushrail_cli::session::{Output, Session};
 use pushrail_cli::table::pairs;
+use pushrail_core::config::{CredentialsConfig, Hidden};
+use pushrail_core::grpc::parse_member;
+use pushrail_core::keyring::Keyring;
+use pushrail_core::serve::open_files;
+use pushrail_core::telemetry::chain;
 use pushrail_machine::query::{self, ClusterRow};
 use pushrail_model::format::NEWEST;
 use pushrail_raft::directory::inspect::open_state;
@@ -18,12 +23,6 @@ use serde_json::json;
 use crate::backup::Summary;
 use crate::backup::directory::BackupDir;
 use crate::commands::backup;
-use crate::config::{CredentialsConfig, Hidden};
-use crate::grpc::cluster::member_fields;
-use crate::keyring::Keyring;
-use crate::operations::status;
-use crate::serve::open_files;
-use crate::telemetry::chain;
 
 #[derive(Debug, Args)]
 pub(super) struct RestoreArgs {
@@ -48,8 +47,8 @@ pub(super) struct RestoreArgs {
 }
 
 pub(super) async fn run(session: &Session, args: RestoreArgs) -> Result<(), CliError> {
-    let (node, addresses) = member_fields::member("--member", Some(args.member.clone()))
-        .map_err(|error| CliError::of_status(args.tried(), &status::read(error)))?;
+    let (node, addresses) = parse_member("--member", args.member.clone())
+        .map_err(|status| CliError::of_status(args.tried(), &status))?;
     let keys = CredentialsConfig {
         keys_file: args.keys_file.clone(),
         keys: Hidden::new(std::env::var("PUSHRAIL_CREDENTIALS__KEYS").unwrap_or_default()),

@@ -1,0 +1,177 @@
+//! The node's certificates. They are read at the start, and again when their files change; new connections use the new
+//! ones. The log tells when one ends soon. Invariant: files that cannot be used never replace certificates that can.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use arc_swap::ArcSwap;
+use pushrail_model::ids::NodeId;
+use pushrail_model::time::Timestamp;
+use pushrail_raft::supervisor::joined;
+use pushrail_raft::time::clock::Clock;
+use pushrail_raft::tls::accept::{PlainCallers, PortTls};
+use pushrail_raft::tls::{PeerTls, PlainPeers};
+use rustls::ServerConfig;
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
+use tracing::{debug, error, info, warn};
+
+use crate::certificates::load::{ClientSide, PeerSide};
+use crate::certificates::refusal::{Port, refuse};
+use crate::certificates::reminder::{Notice, Reminder};
+use crate::certificates::watch::{Change, Side as _, Watched};
+use crate::config::tls::TlsConfig;
+use crate::telemetry::chain;
+
+mod load;
+pub(crate) mod refusal;
+mod reminder;
+mod watch;
+
+/// How often the files are looked at. A change applies once two looks have found the same.
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// A certificate cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum CertificateError {
+    /// A file cannot be read.
+    #[error("read {key} {path}")]
+    Read {
+        /// The configuration key that names it.
+        key: &'static str,
+        /// Its path.
+        path: PathBuf,
+        /// The cause.
+        #[source]
+        source: std::io::Error,
+    },
+    /// A file does not hold what it must.
+    #[error("{key} {path} does not hold what it must, {what} in PEM: {why}")]
+    Content {
+        /// The configuration key that names it.
+        key: &'static str,
+        /// Its path.
+        path: PathBuf,
+        /// What it must hold.
+        what: &'static str,
+        /// The cause.
+        why: String,
+    },
+    /// Certificate and key do not belong together, or cannot be used for TLS.
+    #[error("{key} {path} cannot be used with its key: {why}")]
+    Pair {
+        /// The configuration key that names the certificate.
+        key: &'static str,
+        /// Its path.
+        path: PathBuf,
+        /// The cause.
+        why: String,
+    },
+}
+
+/// The certificates of a running node.
+pub struct Certificates {
+    client: Option<Watched<ClientSide>>,
+    peer: Option<Watched<PeerSide>>,
+    accept_plain: bool,
+    reminder: Reminder,
+}
+
+impl Certificates {
+    /// Reads all certificates that the configuration names.
+    pub fn load(config: &TlsConfig) -> Result<Self, CertificateError> {
+        let client = config.client_files().map(|files| Watched::start(&files));
+        let peer = config.peer_files().map(|files| Watched::start(&files));
+        Ok(Self {
+            client: client.transpose()?,
+            peer: peer.transpose()?,
+            accept_plain: config.accept_plain,
+            reminder: Reminder::default(),
+        })
+    }
+
+    /// What the gRPC port for clients demands.
+    pub(crate) fn grpc_port(&self, node: NodeId) -> Option<PortTls> {
+        let client = self.client.as_ref()?;
+        Some(self.port(&client.current().grpc, node, Port::Grpc))
+    }
+
+    /// What the HTTP port demands.
+    pub(crate) fn http_port(&self, node: NodeId) -> Option<PortTls> {
+        let client = self.client.as_ref()?;
+        Some(self.port(&client.current().http, node, Port::Http))
+    }
+
+    fn port(&self, config: &Arc<ArcSwap<ServerConfig>>, node: NodeId, port: Port) -> PortTls {
+        PortTls {
+            config: Arc::clone(config),
+            plain: match self.accept_plain {
+                true => PlainCallers::Served(port.kind()),
+                false => PlainCallers::Refused(Arc::new(move |request| refuse(request, node, port))),
+            },
+            failed: Arc::new(|caller, error| debug!(%caller, %error, "a connection with TLS failed")),
+        }
+    }
+
+    /// How this node and others prove themselves to each other.
+    pub(crate) fn peers(&self) -> Option<PeerTls> {
+        let peer = self.peer.as_ref()?.current();
+        Some(PeerTls {
+            server: Arc::clone(&peer.server),
+            client: Arc::clone(&peer.client),
+            plain: match self.accept_plain {
+                true => PlainPeers::Accepted,
+                false => PlainPeers::Refused,
+            },
+        })
+    }
+
+    /// Follows the files until it is dropped.
+    pub(crate) async fn follow(mut self, clock: Arc<dyn Clock>) {
+        while self.client.is_some() || self.peer.is_some() {
+            sleep(INTERVAL).await;
+            let now = clock.wall();
+            // The files may be on a slow disk.
+            let looked = spawn_blocking(move || {
+                self.look();
+                self.remind(now);
+                self
+            });
+            let Some(back) = joined(looked.await) else { return };
+            self = back;
+        }
+        std::future::pending().await
+    }
+
+    fn look(&mut self) {
+        let client = self.client.as_mut().map(Watched::look);
+        let peer = self.peer.as_mut().map(Watched::look);
+        for change in [client, peer].into_iter().flatten() {
+            match change {
+                Change::None => {}
+                Change::Applied(files) => info!(files, "new certificates are in use"),
+                Change::Refused(error) => {
+                    warn!(error = %chain(&error), "new certificates cannot be used, the earlier ones stay in use");
+                }
+            }
+        }
+    }
+
+    fn remind(&mut self, now: Timestamp) {
+        let client = self.client.iter().flat_map(|files| files.current().ends());
+        let peer = self.peer.iter().flat_map(|files| files.current().ends());
+        for end in client.chain(peer) {
+            let (setting, file) = (end.key, end.path.display());
+            match self.reminder.notice(end, now) {
+                None => {}
+                Some(Notice::Soon(days)) => {
+                    warn!(setting, %file, days_left = days, "a certificate ends soon: renew it")
+                }
+                Some(Notice::Ended(days)) => {
+                    error!(setting, %file, days_ago = days, "a certificate has ended: renew it")
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,172 @@
+//! The proxy for deliveries with its credentials, which are read at the start and never shown, and certificates
+//! that are trusted besides the public authorities.
+
+use std::io;
+use std::path::PathBuf;
+
+use pushrail_adapters::net::proxy::{CREDENTIALS_FORM, Proxy};
+use pushrail_model::text::decode;
+use rustls::RootCertStore;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
+
+use crate::text_file;
+
+/// The configuration of outgoing connections.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct EgressConfig {
+    /// The proxy for all destinations; `None` for direct connections.
+    pub proxy: Option<Proxy>,
+    /// The file with the proxy's user name and password.
+    pub proxy_credentials_file: Option<PathBuf>,
+    /// A PEM file of certificates that are trusted besides the public authorities.
+    pub ca_file: Option<PathBuf>,
+}
+
+/// A file for outgoing connections cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum EgressError {
+    /// The proxy's credentials cannot be read.
+    #[error("read egress.proxy_credentials_file {path}")]
+    Read {
+        /// Its path.
+        path: PathBuf,
+        /// The cause.
+        #[source]
+        source: io::Error,
+    },
+    /// The proxy's credentials are malformed; the text is not shown.
+    #[error("egress.proxy_credentials_file {path} does not hold what it must: {CREDENTIALS_FORM}")]
+    Form {
+        /// Its path.
+        path: PathBuf,
+    },
+    /// The certificates cannot be used.
+    #[error("egress.ca_file {path} does not hold what it must, certificates in PEM: {why}")]
+    Certificates {
+        /// Its path.
+        path: PathBuf,
+        /// The cause.
+        why: String,
+    },
+}
+
+impl EgressConfig {
+    /// Returns the additional trusted certificates, in DER.
+    pub fn roots(&self) -> Result<Vec<Vec<u8>>, EgressError> {
+        let Some(path) = &self.ca_file else {
+            return Ok(Vec::new());
+        };
+        let refused = |why: String| EgressError::Certificates {
+            path: path.clone(),
+            why,
+        };
+        let bytes = std::fs::read(path).map_err(|error| refused(error.to_string()))?;
+        // Between certificates there may be remarks in any encoding.
+        let pem = decode(bytes.clone()).map_or(bytes, String::into_bytes);
+        let roots = CertificateDer::pem_slice_iter(&pem)
+            .map(|one| one.map(|one| one.to_vec()))
+            .collect::<Result<Vec<_>, _>>()
+            .map_err(|error| refused(error.to_string()))?;
+        if roots.is_empty() {
+            return Err(refused("there is none in it".to_owned()));
+        }
+        // Checks each certificate now; otherwise an invalid one would fail only when it is used.
+        let mut store = RootCertStore::empty();
+        for (at, root) in roots.iter().enumerate() {
+            let added = store.add(CertificateDer::from(root.clone()));
+            added.map_err(|error| refused(format!("number {}: {error}", at + 1)))?;
+        }
+        Ok(roots)
+    }
+
+    /// Returns the proxy with its credentials.
+    pub fn open(&self) -> Result<Option<Proxy>, EgressError> {
+        let (Some(proxy), Some(path)) = (&self.proxy, &self.proxy_credentials_file) else {
+            return Ok(self.proxy.clone());
+        };
+        let path = path.clone();
+        match text_file::read(&path) {
+            Ok(text) => {
+                let with = proxy.clone().with_credentials(&text);
+                with.map(Some).ok_or(EgressError::Form { path })
+            }
+            Err(source) => Err(EgressError::Read { path, source }),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use base64::Engine as _;
+    use base64::engine::general_purpose::STANDARD;
+
+    use super::*;
+
+    #[test]
+    fn credentials_come_from_their_file_and_a_wrong_one_is_named_and_not_repeated() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("proxy");
+        let egress = EgressConfig {
+            proxy: Proxy::parse("http://proxy.internal:3128"),
+            proxy_credentials_file: Some(path.clone()),
+            ca_file: None,
+        };
+
+        let missing = egress.open().unwrap_err().to_string();
+        std::fs::write(&path, "hunter2\n").unwrap();
+        let wrong = egress.open().unwrap_err().to_string();
+        std::fs::write(&path, "node:hunter2\n").unwrap();
+        let good = egress.open().unwrap();
+
+        assert!(missing.contains(&path.display().to_string()), "{missing}");
+        assert!(
+            wrong.contains("user:password") && !wrong.contains("hunter2"),
+            "{wrong}"
+        );
+        assert_eq!(
+            good,
+            egress.proxy.clone().unwrap().with_credentials("node:hunter2")
+        );
+        assert_ne!(good, egress.proxy);
+        std::fs::write(&path, "\u{feff}node:hunter2\r\n").unwrap();
+        assert_eq!(egress.open().unwrap(), good);
+    }
+
+    const CERTIFICATE: &[u8] =
+        include_bytes!("../../../../adapters/tests/conformance/data/hooks.example.crt.der");
+
+    #[test]
+    fn certificates_come_from_their_file_and_one_without_any_is_named() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("ca.pem");
+        let egress = EgressConfig {
+            proxy: None,
+            proxy_credentials_file: None,
+            ca_file: Some(path.clone()),
+        };
+        let said = |egress: &EgressConfig| egress.roots().unwrap_err().to_string();
+
+        let missing = said(&egress);
+        std::fs::write(&path, "no certificate\n").unwrap();
+        let none = said(&egress);
+        let pem = |bytes: &[u8]| {
+            let text = STANDARD.encode(bytes);
+            format!("-----BEGIN CERTIFICATE-----\n{text}\n-----END CERTIFICATE-----\n")
+        };
+        std::fs::write(&path, format!("{}{}", pem(CERTIFICATE), pem(b"no certificate"))).unwrap();
+        let broken = said(&egress);
+        std::fs::write(&path, pem(CERTIFICATE).repeat(2)).unwrap();
+
+        for wrong in [missing, none, broken] {
+            assert!(wrong.contains(&path.display().to_string()), "{wrong}");
+        }
+        assert_eq!(egress.roots().unwrap(), [CERTIFICATE; 2]);
+        let marked = format!("\u{feff}{}", pem(CERTIFICATE).replace('\n', "\r\n"));
+        let remarked = [b"# Autorit\xe9\n", pem(CERTIFICATE).as_bytes()].concat();
+        for saved in [marked.as_bytes(), &remarked] {
+            std::fs::write(&path, saved).unwrap();
+            assert_eq!(egress.roots().unwrap(), [CERTIFICATE]);
+        }
+    }
+}

@@ -1,0 +1,157 @@
+//! Masks secrets in printed values. A key's name tells whether it holds a secret; a refused value may also be a
+//! secret in the wrong place.
+
+/// Replaces a secret.
+pub const MASK: &str = "***";
+/// Endings of keys and sections that hold secrets, also with an `s`. A `…_file` key names a file and holds none.
+const SECRETS: [&str; 5] = ["secret", "token", "password", "credential", "key"];
+/// Length from which unbroken letters and digits count as random: 18 bytes in base64, 12 in hex.
+const DRAWN_MIN: usize = 24;
+
+/// Returns a value without secrets.
+pub(super) fn redacted(key: &str, value: &str) -> String {
+    match !value.is_empty() && is_secret(key) {
+        true => MASK.to_owned(),
+        false => without_password(value),
+    }
+}
+
+/// Returns a refused value without secrets.
+pub(super) fn refused(key: &str, value: &str) -> String {
+    let misplaced = names_file(key) && !value.is_empty() && !is_path(value);
+    let password = last_word(key) == "proxy" && ends_in_password(value);
+    match misplaced || password || looks_random(value) {
+        true => MASK.to_owned(),
+        false => redacted(key, value),
+    }
+}
+
+/// Whether a text looks like a key. Others may be a secret that ends in `=`, as base64 does.
+pub(super) fn is_key(text: &str) -> bool {
+    let written = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || matches!(c, '_' | '-' | '.');
+    !text.is_empty() && text.chars().all(written)
+}
+
+/// Whether a key holds a secret, by its name.
+pub(super) fn is_secret(key: &str) -> bool {
+    let secret = |name: &str| {
+        let word = last_word(name);
+        SECRETS.contains(&word.strip_suffix('s').unwrap_or(word))
+    };
+    !names_file(key) && key.split('.').any(secret)
+}
+
+/// Whether a text is clearly a path, and not the content of the file.
+pub(super) fn is_path(value: &str) -> bool {
+    // A key in base64 may begin with a slash, but it ends with `=`.
+    !value.ends_with('=') && ["/", "./", "../"].iter().any(|start| value.starts_with(start))
+}
+
+/// Whether a text ends like `user:password` without a host.
+fn ends_in_password(value: &str) -> bool {
+    let last = value.rsplit_once(':').map(|(_, last)| last);
+    last.is_some_and(|last| !last.starts_with("//") && !last.bytes().all(|byte| byte.is_ascii_digit()))
+}
+
+fn names_file(key: &str) -> bool {
+    last_word(key) == "file"
+}
+
+fn last_word(name: &str) -> &str {
+    name.rsplit(['_', '.']).next().unwrap_or_default()
+}
+
+/// Whether a part of a text looks random, as keys and tokens do.
+fn looks_random(value: &str) -> bool {
+    let parts = value.split(|c: char| !c.is_ascii_alphanumeric() && !"+/=".contains(c));
+    let mut long = parts.filter(|part| part.len() >= DRAWN_MIN);
+    !is_path(value)
+        && long.any(|part| {
+            part.contains(|c: char| c.is_ascii_digit()) && part.contains(|c: char| c.is_ascii_alphabetic())
+        })
+}
+
+/// Removes user name and password from a URL, even without a scheme.
+fn without_password(value: &str) -> String {
+    let Some((before, rest)) = value.rsplit_once('@') else {
+        return value.to_owned();
+    };
+    match before.split_once("://") {
+        Some((scheme, _)) => format!("{scheme}://…@{rest}"),
+        None if before.contains(':') => format!("…@{rest}"),
+        None => value.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_secret_is_masked_by_the_name_of_its_key() {
+        for (key, masked) in [
+            ("auth.admin_token", true),
+            ("password", true),
+            ("cipher.key", true),
+            ("cipher.key_file", false),
+            ("auth.token_file", false),
+            ("credentials.keys.main", true),
+            ("credentials.keys_file", false),
+            ("egress.proxy_credentials", true),
+            ("delivery.concurrency", false),
+            ("monkey", false),
+        ] {
+            assert_eq!(redacted(key, "/hidden") == MASK, masked, "{key}");
+        }
+        assert_eq!(redacted("password", ""), "", "there is nothing to hide");
+    }
+
+    #[test]
+    fn a_refused_value_is_masked_where_it_may_be_a_secret_in_the_wrong_place() {
+        for (key, value, masked) in [
+            ("credentials.keys_file", "k1:AQEBAQEBAQEBAQEBAQEBAQE=", true),
+            ("egress.proxy_credentials_file", "node:hunter2", true),
+            ("egress.proxy_credentials_file", "hunter2", true),
+            ("egress.proxy_credentials_file", "/run/secrets/proxy", false),
+            (
+                "delivery.concurrency",
+                "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw",
+                true,
+            ),
+            (
+                "credentials.keys_file",
+                "/AEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQE=",
+                true,
+            ),
+            ("egress.proxy", "node:hunter2", true),
+            ("egress.proxy", "http://node:hunter2", true),
+            ("egress.proxy", "https://proxy.internal:3128", false),
+            ("listen", "3f0a9c1be77d4f5580a1c2d3e4f50617", true),
+            ("delivery.concurrency", "-5", false),
+            (
+                "log.level",
+                "info,pushrail_raft=loud,pushrail_server::delivery=debug",
+                false,
+            ),
+            (
+                "delivery.allowed_networks",
+                "2001:db8:85a3::8a2e:370:7334/999",
+                false,
+            ),
+        ] {
+            assert_eq!(refused(key, value) == MASK, masked, "{key} = {value}");
+        }
+    }
+
+    #[test]
+    fn a_password_in_an_address_is_not_shown_whether_or_not_it_has_a_scheme() {
+        for (value, seen) in [
+            ("http://node:hunter2@proxy:3128", "http://…@proxy:3128"),
+            ("node:hunter2@proxy:3128", "…@proxy:3128"),
+            ("http://proxy:3128", "http://proxy:3128"),
+            ("/var/lib/pushrail@1", "/var/lib/pushrail@1"),
+        ] {
+            assert_eq!(redacted("egress.proxy", value), seen);
+        }
+    }
+}

@@ -1,0 +1,219 @@
+//! Parsers for configuration values; each also describes what it accepts.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use ipnet::IpNet;
+use pushrail_adapters::net::guard::Guard;
+use pushrail_adapters::net::proxy::{PROXY_FORM, Proxy};
+use pushrail_model::ids::TenantId;
+use pushrail_model::stray;
+use pushrail_model::units::{allowed_sizes, parse_duration, parse_size};
+use tracing_subscriber::EnvFilter;
+use tracing_subscriber::filter::LevelFilter;
+
+use crate::config::mask;
+
+/// A parser with its description.
+pub struct Rule<T> {
+    /// What it accepts.
+    pub allowed: String,
+    /// The value, if the text is one.
+    pub parse: Parse<T>,
+}
+
+/// Parses a text.
+pub type Parse<T> = Box<dyn Fn(&str) -> Option<T>>;
+
+fn rule<T>(allowed: impl Into<String>, parse: impl Fn(&str) -> Option<T> + 'static) -> Rule<T> {
+    Rule {
+        allowed: allowed.into(),
+        parse: Box::new(parse),
+    }
+}
+
+/// A whole number.
+pub fn whole(min: u64, max: u64) -> Rule<u64> {
+    let allowed = if max == u64::MAX {
+        format!("a whole number, at least {min}")
+    } else {
+        format!("a whole number from {min} to {max}")
+    };
+    rule(allowed, move |text| {
+        text.parse().ok().filter(|value| (min..=max).contains(value))
+    })
+}
+
+/// A whole number that fits `usize`.
+pub fn count(min: usize, max: usize) -> Rule<usize> {
+    rule(format!("a whole number from {min} to {max}"), move |text| {
+        text.parse().ok().filter(|value| (min..=max).contains(value))
+    })
+}
+
+/// The path of a directory.
+pub fn directory() -> Rule<String> {
+    rule("the path of a directory", |text| {
+        let path = !text.is_empty() && stray::reason(text).is_none();
+        path.then(|| text.to_owned())
+    })
+}
+
+/// Any text that is not in quotes, or none.
+pub fn any_text() -> Rule<String> {
+    rule("a text", |text| {
+        stray::enclosed(text).is_none().then(|| text.to_owned())
+    })
+}
+
+/// Yes or no.
+pub fn yes_or_no() -> Rule<bool> {
+    rule("true or false", |text| text.parse().ok())
+}
+
+/// One of a closed set.
+pub fn choice<T: Copy + 'static>(choices: &'static [(&'static str, T)]) -> Rule<T> {
+    let names: Vec<&str> = choices.iter().map(|(name, _)| *name).collect();
+    rule(format!("one of {}", names.join(", ")), move |text| {
+        choices
+            .iter()
+            .find(|(name, _)| *name == text)
+            .map(|(_, value)| *value)
+    })
+}
+
+/// A log level.
+pub fn log_level() -> Rule<String> {
+    rule(
+        "off, error, warn, info, debug or trace, or parts such as `info,pushrail_raft=debug`",
+        |text| {
+            let parts: Vec<&str> = text.split(',').map(str::trim).collect();
+            let filter = parts.join(",");
+            (levels(&parts) && EnvFilter::try_new(&filter).is_ok()).then_some(filter)
+        },
+    )
+}
+
+/// Whether each part is or names a level: a filter treats other words as targets and silences everything else.
+fn levels(parts: &[&str]) -> bool {
+    parts.iter().all(|part| {
+        let level = part.rsplit_once('=').map_or(*part, |(_, level)| level);
+        // The library also accepts numbers and empty texts, which are unclear to readers.
+        level.parse::<LevelFilter>().is_ok() && level.starts_with(|first: char| first.is_ascii_alphabetic())
+    })
+}
+
+/// An address to listen on.
+pub fn address() -> Rule<Address> {
+    rule("an address and a port, such as 127.0.0.1:7400", |text| {
+        text.parse().ok().map(Address)
+    })
+}
+
+/// A `SocketAddr` with a default, used only for invalid keys.
+#[derive(Clone, Copy, Debug)]
+pub struct Address(pub SocketAddr);
+
+impl Default for Address {
+    fn default() -> Self {
+        Self(SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0))
+    }
+}
+
+/// Networks, separated by commas.
+pub fn networks() -> Rule<Vec<IpNet>> {
+    rule(
+        "networks such as 10.0.0.0/8 or fd00::/8, those of IPv4 written as IPv4",
+        |text| {
+            let parts = text.split(',').map(str::trim).filter(|part| !part.is_empty());
+            let networks: Vec<IpNet> = parts.map(|part| part.parse().ok()).collect::<Option<_>>()?;
+            Guard::new(networks.clone()).is_ok().then_some(networks)
+        },
+    )
+}
+
+/// An egress proxy, or nothing.
+pub fn proxy() -> Rule<Option<Proxy>> {
+    rule(format!("{PROXY_FORM}; or nothing"), |text| match text {
+        "" => Some(None),
+        text => Proxy::parse(text).map(Some),
+    })
+}
+
+/// A tenant's id, or nothing.
+pub fn tenant_or_empty() -> Rule<Option<TenantId>> {
+    rule("a tenant's id, or nothing", |text| match text {
+        "" => Some(None),
+        text => text.parse().ok().map(Some),
+    })
+}
+
+/// The path of a file, or nothing.
+pub fn path_or_empty() -> Rule<Option<PathBuf>> {
+    let allowed = "the path of a file, beginning with / or ./ so that it is not taken for what stands in it; or nothing";
+    rule(allowed, |text| match text {
+        "" => Some(None),
+        text => {
+            let path = mask::is_path(text) && stray::reason(text).is_none();
+            path.then(|| Some(PathBuf::from(text)))
+        }
+    })
+}
+
+/// A duration within limits.
+pub fn duration(min: &'static str, max: &'static str) -> Rule<Duration> {
+    let (low, high) = (parse_duration(min), parse_duration(max));
+    rule(
+        format!("a number with its unit (us, ms, s, m, h, d), from {min} to {max}"),
+        move |text| parse_duration(text).filter(|value| Some(*value) >= low && Some(*value) <= high),
+    )
+}
+
+/// A number of bytes.
+pub fn size(min: usize, max: usize) -> Rule<usize> {
+    rule(allowed_sizes(min, max), move |text| {
+        parse_size(text).filter(|value| (min..=max).contains(value))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_network_that_would_allow_others_than_it_names_is_refused() {
+        let allowed = |text: &str| (networks().parse)(text).is_some();
+
+        assert!(allowed("") && allowed("10.0.0.0/8, fd00::/8") && allowed("::ffff:10.0.0.0/104"));
+        assert!(!allowed("10.0.0.0/8,::ffff:10.0.0.0/8"));
+    }
+
+    #[test]
+    fn a_word_that_is_no_level_is_refused_and_does_not_silence_the_log() {
+        for (text, allowed) in [
+            ("info", true),
+            ("WARN", true),
+            ("off", true),
+            ("info,openraft=error", true),
+            ("debug, pushrail_raft=trace", true),
+            ("loud", false),
+            ("info,loud", false),
+            ("pushrail_raft=loud", false),
+            ("pushrail_raft", false),
+            ("3", false),
+            ("", false),
+        ] {
+            assert_eq!((log_level().parse)(text).is_some(), allowed, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_rule_says_its_bounds_and_keeps_them() {
+        let rule = size(1, 1 << 20);
+
+        assert_eq!((rule.parse)("1MiB"), Some(1 << 20));
+        assert_eq!((rule.parse)("2MiB"), None);
+        assert!(rule.allowed.ends_with("from 1B to 1MiB"), "{}", rule.allowed);
+    }
+}

@@ -1,0 +1,128 @@
+//! Converts attempts and their failures.
+
+use pushrail_api::v1;
+use pushrail_model::attempt::{AttemptRecord, Refusal as RefusedBatch};
+use pushrail_model::ids::{AttemptId, DeliveryId, EventId, EventSeq};
+use pushrail_model::outcome::Outcome;
+use pushrail_model::verdict::Verdict;
+
+use crate::convert::{death, failure, moment, payload, span};
+
+/// What sealing adds to an excerpt: the header, and the error in words.
+const SEAL_BYTES: usize = 2560;
+
+/// Converts an attempt, with at most `excerpt_bytes_max` of the response.
+pub(crate) fn attempt(
+    record: &AttemptRecord,
+    id: DeliveryId,
+    destination: &str,
+    excerpt_bytes_max: usize,
+) -> v1::Attempt {
+    let attempt = &record.attempt;
+    let observed = &attempt.observed;
+    let excerpt = match observed.excerpt.len() {
+        bytes if !observed.excerpt_sealed => observed.excerpt.slice(..bytes.min(excerpt_bytes_max)),
+        // A part of a sealed one opens for nobody.
+        bytes if bytes > excerpt_bytes_max + SEAL_BYTES => bytes::Bytes::new(),
+        _ => observed.excerpt.clone(),
+    };
+    let sent = attempt.transformed.as_ref();
+    let attempt_id = AttemptId {
+        delivery: id,
+        run: attempt.run,
+        number: attempt.number,
+        epoch: attempt.epoch,
+    };
+    v1::Attempt {
+        attempt: attempt_id.to_string(),
+        delivery: id.to_string(),
+        event: id.event.to_string(),
+        destination: destination.to_owned(),
+        run: attempt.run.0,
+        number: attempt.number.0,
+        epoch: attempt.epoch.0,
+        node: attempt.node.0,
+        started: moment(attempt.start),
+        took: span(attempt.took),
+        failure: failure(&attempt.outcome),
+        status: observed.status.map(u32::from),
+        detail: observed.detail.clone(),
+        excerpt_cut: observed.excerpt_cut || excerpt.len() < observed.excerpt.len(),
+        excerpt,
+        retry_after: observed.retry_after.and_then(span),
+        remote: observed.remote.clone(),
+        verdict: Some(verdict(attempt.verdict)),
+        recorded: moment(record.recorded),
+        effective: record.effective,
+        next_due: record.next_due.and_then(moment),
+        exchange: attempt.exchange.map(|exchange| v1::Exchange {
+            first_attempt: AttemptId {
+                delivery: sibling(id, exchange.first, exchange.place),
+                run: exchange.run,
+                number: exchange.number,
+                epoch: attempt.epoch,
+            }
+            .to_string(),
+            events: exchange.events,
+            bytes: exchange.bytes,
+        }),
+        refusals: attempt.refusals.iter().map(|one| refused(one, id)).collect(),
+        excerpt_sealed: observed.excerpt_sealed,
+        sent_payload: sent.and_then(|sent| payload(&sent.body)),
+        sent_request: sent.and_then(|sent| payload(&sent.request)),
+        sent_sealed: sent.is_some_and(|sent| sent.body.is_sealed()),
+        transformed_by: attempt.transformed_by.map_or_else(String::new, |by| {
+            AttemptId {
+                delivery: id,
+                run: by.run,
+                number: by.number,
+                epoch: by.epoch,
+            }
+            .to_string()
+        }),
+    }
+}
+
+fn refused(refusal: &RefusedBatch, id: DeliveryId) -> v1::Refusal {
+    let observed = &refusal.observed;
+    v1::Refusal {
+        first_delivery: sibling(id, refusal.first, refusal.place).to_string(),
+        started: moment(refusal.start),
+        took: span(refusal.took),
+        events: refusal.events,
+        failure: failure(&Outcome::Failed(refusal.failure.clone())),
+        status: observed.status.map(u32::from),
+        detail: observed.detail.clone(),
+        excerpt: observed.excerpt.clone(),
+        excerpt_cut: observed.excerpt_cut,
+        excerpt_sealed: observed.excerpt_sealed,
+    }
+}
+
+/// Returns the id of another delivery in the same batch.
+fn sibling(id: DeliveryId, seq: EventSeq, place: u16) -> DeliveryId {
+    DeliveryId {
+        event: EventId { seq, ..id.event },
+        place,
+    }
+}
+
+fn verdict(verdict: Verdict) -> v1::Verdict {
+    let verdict = match verdict {
+        // No attempt with this verdict is on record.
+        Verdict::Cancel => return v1::Verdict::default(),
+        Verdict::Settle => v1::verdict::Verdict::Settle(v1::verdict::Settle {}),
+        Verdict::Retry {
+            after, retries_max, ..
+        } => v1::verdict::Verdict::Retry(v1::verdict::Retry {
+            after: span(after),
+            retries_max,
+        }),
+        Verdict::DeadLetter(reason) => v1::verdict::Verdict::Bury(v1::verdict::Bury {
+            reason: i32::from(death(reason)),
+        }),
+    };
+    v1::Verdict {
+        verdict: Some(verdict),
+    }
+}

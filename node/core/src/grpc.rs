@@ -1,0 +1,127 @@
+//! The gRPC services, one file each, with their message conversions. They share errors (`status`), paging (`page`),
+//! list filters (`filter`) and the conversion between model and API (`convert`).
+
+pub(crate) mod health;
+
+mod address_check;
+mod api_keys;
+mod attempts;
+mod caller;
+mod changes;
+pub(crate) mod cluster;
+mod dead_letters;
+mod deadline;
+mod deliveries;
+mod destination_test;
+mod destinations;
+mod events;
+mod filter;
+mod format;
+mod kinds;
+mod maintenance;
+mod membership;
+mod nodes;
+mod oversize;
+mod page;
+mod portal_link;
+mod publisher;
+mod routes;
+mod stats;
+mod tenants;
+#[cfg(test)]
+mod test_state;
+
+use pushrail_api::v1::MemberAddresses;
+use pushrail_api::v1::api_keys_server::ApiKeysServer;
+use pushrail_api::v1::attempts_server::AttemptsServer;
+use pushrail_api::v1::changes_server::ChangesServer;
+use pushrail_api::v1::cluster_server::ClusterServer;
+use pushrail_api::v1::dead_letters_server::DeadLettersServer;
+use pushrail_api::v1::deliveries_server::DeliveriesServer;
+use pushrail_api::v1::destinations_server::DestinationsServer;
+use pushrail_api::v1::events_server::EventsServer;
+use pushrail_api::v1::kinds_server::KindsServer;
+use pushrail_api::v1::maintenance_server::MaintenanceServer;
+use pushrail_api::v1::nodes_server::NodesServer;
+use pushrail_api::v1::publisher_server::PublisherServer;
+use pushrail_api::v1::routes_server::RoutesServer;
+use pushrail_api::v1::stats_server::StatsServer;
+use pushrail_api::v1::tenants_server::TenantsServer;
+use pushrail_model::ids::NodeId;
+use pushrail_model::limits::REQUEST_BYTES_MAX;
+use pushrail_raft::types::NodeAddresses;
+use tonic::Status;
+use tonic::service::Routes;
+
+use crate::auth::{self, Guard};
+use crate::grpc::health::Health;
+use crate::operations::Operations;
+use crate::operations::status;
+
+/// Validates a member's id and addresses as the API does. Errors name `field`.
+pub fn parse_member(field: &str, member: MemberAddresses) -> Result<(NodeId, NodeAddresses), Status> {
+    cluster::member_fields::member(field, Some(member)).map_err(status::read)
+}
+
+/// Builds all services of `pushrail.v1`, gRPC health and gRPC reflection.
+pub(crate) async fn router(operations: &Operations, guard: Guard) -> (Routes, Health) {
+    let (reporter, health) = tonic_health::server::health_reporter();
+    let this = Health::new(reporter).await;
+    let described = || {
+        tonic_reflection::server::Builder::configure()
+            .register_encoded_file_descriptor_set(pushrail_api::FILE_DESCRIPTOR_SET)
+            .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
+    };
+    let reflection = described().build_v1();
+    let reflection = reflection.expect("both descriptor sets were made by our own build");
+    // Older tools support only this version.
+    let reflection_before = described().build_v1alpha();
+    let reflection_before = reflection_before.expect("the same as above");
+    let routes = Routes::new(health)
+        .add_service(reflection)
+        .add_service(reflection_before)
+        .add_service(
+            PublisherServer::new(publisher::Publisher::new(operations))
+                .max_decoding_message_size(REQUEST_BYTES_MAX),
+        )
+        .add_service(TenantsServer::new(tenants::Tenants::new(operations)))
+        .add_service(DestinationsServer::new(destinations::Destinations::new(
+            operations,
+        )))
+        .add_service(RoutesServer::new(routes::Routes::new(operations)))
+        .add_service(EventsServer::new(events::Events::new(operations)))
+        .add_service(AttemptsServer::new(attempts::Attempts::new(operations)))
+        .add_service(DeadLettersServer::new(dead_letters::DeadLetters::new(operations)))
+        .add_service(DeliveriesServer::new(deliveries::Deliveries::new(operations)))
+        .add_service(ChangesServer::new(changes::Changes::new(operations)))
+        .add_service(StatsServer::new(stats::Stats::new(operations)))
+        .add_service(KindsServer::new(kinds::Kinds))
+        .add_service(ClusterServer::new(cluster::Cluster::new(operations)))
+        .add_service(MaintenanceServer::new(maintenance::Maintenance::new(operations)))
+        .add_service(NodesServer::new(nodes::Nodes::new(operations)))
+        .add_service(ApiKeysServer::new(api_keys::ApiKeys::new(operations, &guard)));
+    let guarded = axum::middleware::from_fn_with_state(guard, auth::authorize);
+    let explained = axum::middleware::map_response(oversize::explained::<axum::body::Body>);
+    (
+        Routes::from(routes.into_axum_router().layer(guarded).layer(explained)),
+        this,
+    )
+}
+
+/// Declares a service that holds the API.
+macro_rules! service {
+    ($(#[$doc:meta])* $name:ident) => {
+        $(#[$doc])*
+        pub(super) struct $name {
+            operations: $crate::operations::Operations,
+        }
+
+        impl $name {
+            /// Creates the service.
+            pub(super) fn new(operations: &$crate::operations::Operations) -> Self {
+                Self { operations: operations.clone() }
+            }
+        }
+    };
+}
+use service;

@@ -1,0 +1,61 @@
+//! `pushrail.v1.Destinations.Test`: sends a test event to a destination.
+
+use pushrail_adapters::http::shown::ShownRequest;
+use pushrail_api::v1::{TestDestinationRequest, TestDestinationResponse, TestHeader, TestRequest};
+use pushrail_model::ids::NodeId;
+use pushrail_raft::state::view::Freshness;
+
+use crate::convert;
+use crate::operations::Operations;
+use crate::operations::destination_test::TestResult;
+use crate::operations::error::ApiError;
+use crate::operations::parse;
+
+/// Sends the test event and returns request, response and outcome.
+pub(super) async fn test(
+    operations: &Operations,
+    request: TestDestinationRequest,
+) -> Result<TestDestinationResponse, ApiError> {
+    let tenant = parse::id("tenant", &request.tenant)?;
+    let destination = parse::id("destination", &request.destination)?;
+    let freshness = match request.consistency {
+        Some(_) => parse::freshness(request.consistency.as_ref())?,
+        // By default a test uses the latest settings: it usually follows a change.
+        None => Freshness::Linearizable,
+    };
+    let event_type = match request.event_type.as_str() {
+        "" => None,
+        event_type => Some(parse::id("event_type", event_type)?),
+    };
+    let result = operations
+        .test(freshness, tenant, destination, event_type.as_ref())
+        .await?;
+    Ok(message(operations.replica().node(), result))
+}
+
+fn message(node: NodeId, result: TestResult) -> TestDestinationResponse {
+    let answer = convert::answer(&result.reply.observed, result.reply.shown_head());
+    let observed = result.reply.observed;
+    TestDestinationResponse {
+        node: node.0,
+        event: result.event_id,
+        request: result.request.map(request),
+        answer,
+        failure: convert::failure(&result.outcome),
+        detail: observed.detail,
+        took: convert::span(result.took),
+        retry_after: observed.retry_after.and_then(convert::span),
+        remote: observed.remote,
+        applied: result.token.to_string(),
+    }
+}
+
+fn request(shown: ShownRequest) -> TestRequest {
+    let headers = shown.headers.into_iter();
+    TestRequest {
+        method: shown.method,
+        url: shown.url,
+        headers: headers.map(|(name, value)| TestHeader { name, value }).collect(),
+        body: shown.body,
+    }
+}

@@ -1,0 +1,277 @@
+//! `pushrail.v1.Destinations`. A credential is returned only in the answer to the request that set it.
+
+mod read;
+
+use pushrail_api::v1::destinations_server;
+use pushrail_api::v1::{
+    CreateDestinationRequest, CreateDestinationResponse, DeleteDestinationRequest, DeleteDestinationResponse,
+    Destination, GetDestinationRequest, GetDestinationResponse, ListDestinationsRequest,
+    ListDestinationsResponse, PauseDestinationRequest, PauseDestinationResponse, PreviewTransformRequest,
+    PreviewTransformResponse, ResumeDestinationRequest, ResumeDestinationResponse, RotateCredentialRequest,
+    RotateCredentialResponse, TestDestinationRequest, TestDestinationResponse, UpdateDestinationRequest,
+    UpdateDestinationResponse,
+};
+use pushrail_machine::command::WantedState;
+use pushrail_machine::store::Read;
+use pushrail_model::destination;
+use pushrail_model::ids::TenantId;
+use pushrail_model::tenant::Tenant;
+use pushrail_model::token::Token;
+use pushrail_raft::state::view::Freshness;
+use tokio::time::Instant;
+use tonic::{Request, Response, Status};
+
+use crate::grpc::deadline::call_deadline;
+use crate::grpc::{caller, destination_test, service};
+use crate::operations::error::{ApiError, applied_but};
+use crate::operations::parse;
+use crate::operations::settings::Removal;
+use crate::operations::status;
+
+service!(
+    /// Manages destinations and their credentials.
+    Destinations
+);
+
+#[tonic::async_trait]
+impl destinations_server::Destinations for Destinations {
+    async fn create(
+        &self,
+        request: Request<CreateDestinationRequest>,
+    ) -> Result<Response<CreateDestinationResponse>, Status> {
+        let deadline = call_deadline(&request);
+        let failed = status::keyed_write(&request.get_ref().request_id);
+        let actor = caller::actor(&self.operations, &request).map_err(failed)?;
+        let request = request.into_inner();
+        let tenant = request.tenant.clone();
+        let made = self.operations.create_destination(request, actor, deadline).await;
+        let made = made.map_err(failed)?;
+        let destination = self
+            .with_counters(&tenant, made.destination, made.token, deadline)
+            .await
+            .map_err(failed)?;
+        Ok(Response::new(CreateDestinationResponse {
+            destination: Some(destination),
+            credential: String::from_utf8_lossy(&made.credential).into_owned(),
+            token: made.token.to_string(),
+        }))
+    }
+
+    async fn preview(
+        &self,
+        request: Request<PreviewTransformRequest>,
+    ) -> Result<Response<PreviewTransformResponse>, Status> {
+        self.operations
+            .preview_transform(request.into_inner())
+            .await
+            .map(Response::new)
+            .map_err(status::read)
+    }
+
+    async fn get(
+        &self,
+        request: Request<GetDestinationRequest>,
+    ) -> Result<Response<GetDestinationResponse>, Status> {
+        self.find(request.into_inner())
+            .await
+            .map(Response::new)
+            .map_err(status::read)
+    }
+
+    async fn list(
+        &self,
+        request: Request<ListDestinationsRequest>,
+    ) -> Result<Response<ListDestinationsResponse>, Status> {
+        self.list_page(request.into_inner())
+            .await
+            .map(Response::new)
+            .map_err(status::read)
+    }
+
+    async fn pause(
+        &self,
+        request: Request<PauseDestinationRequest>,
+    ) -> Result<Response<PauseDestinationResponse>, Status> {
+        let deadline = call_deadline(&request);
+        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
+        let request = request.into_inner();
+        let paused = self.operations.set_state(
+            &request.tenant,
+            &request.destination,
+            WantedState::Paused,
+            request.request_id,
+            actor,
+            deadline,
+        );
+        let (current, token) = paused.await.map_err(status::write)?;
+        let destination = self
+            .with_counters(&request.tenant, current, token, deadline)
+            .await
+            .map_err(status::write)?;
+        Ok(Response::new(PauseDestinationResponse {
+            destination: Some(destination),
+            token: token.to_string(),
+        }))
+    }
+
+    async fn resume(
+        &self,
+        request: Request<ResumeDestinationRequest>,
+    ) -> Result<Response<ResumeDestinationResponse>, Status> {
+        let deadline = call_deadline(&request);
+        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
+        let request = request.into_inner();
+        let resumed = self.operations.set_state(
+            &request.tenant,
+            &request.destination,
+            WantedState::Active,
+            request.request_id,
+            actor,
+            deadline,
+        );
+        let (current, token) = resumed.await.map_err(status::write)?;
+        let destination = self
+            .with_counters(&request.tenant, current, token, deadline)
+            .await
+            .map_err(status::write)?;
+        Ok(Response::new(ResumeDestinationResponse {
+            destination: Some(destination),
+            token: token.to_string(),
+        }))
+    }
+
+    async fn test(
+        &self,
+        request: Request<TestDestinationRequest>,
+    ) -> Result<Response<TestDestinationResponse>, Status> {
+        destination_test::test(&self.operations, request.into_inner())
+            .await
+            .map(Response::new)
+            .map_err(status::write)
+    }
+
+    async fn update(
+        &self,
+        request: Request<UpdateDestinationRequest>,
+    ) -> Result<Response<UpdateDestinationResponse>, Status> {
+        let deadline = call_deadline(&request);
+        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
+        let request = request.into_inner();
+        let tenant = request.tenant.clone();
+        let updated = self.operations.update_destination(request, actor, deadline).await;
+        let (current, token) = updated.map_err(status::write)?;
+        let destination = self
+            .with_counters(&tenant, current, token, deadline)
+            .await
+            .map_err(status::write)?;
+        Ok(Response::new(UpdateDestinationResponse {
+            destination: Some(destination),
+            token: token.to_string(),
+        }))
+    }
+
+    async fn delete(
+        &self,
+        request: Request<DeleteDestinationRequest>,
+    ) -> Result<Response<DeleteDestinationResponse>, Status> {
+        let deadline = call_deadline(&request);
+        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
+        let request = request.into_inner();
+        let removal = Removal {
+            tenant: request.tenant,
+            object: request.destination,
+            version: request.version,
+            request_id: request.request_id,
+            actor,
+        };
+        let token = self
+            .operations
+            .delete_destination(removal, deadline)
+            .await
+            .map_err(status::write)?;
+        Ok(Response::new(DeleteDestinationResponse {
+            token: token.to_string(),
+        }))
+    }
+
+    async fn rotate_credential(
+        &self,
+        request: Request<RotateCredentialRequest>,
+    ) -> Result<Response<RotateCredentialResponse>, Status> {
+        let deadline = call_deadline(&request);
+        let failed = status::keyed_write(&request.get_ref().request_id);
+        let actor = caller::actor(&self.operations, &request).map_err(failed)?;
+        let request = request.into_inner();
+        let tenant = request.tenant.clone();
+        let rotated = self
+            .operations
+            .rotate_credential(request, actor, deadline)
+            .await
+            .map_err(failed)?;
+        let destination = self
+            .with_counters(&tenant, rotated.destination, rotated.token, deadline)
+            .await
+            .map_err(failed)?;
+        Ok(Response::new(RotateCredentialResponse {
+            destination: Some(destination),
+            credential: String::from_utf8_lossy(&rotated.credential).into_owned(),
+            token: rotated.token.to_string(),
+        }))
+    }
+}
+
+impl Destinations {
+    /// Reads the destination's counters and owner after the write.
+    async fn with_counters(
+        &self,
+        tenant: &str,
+        destination: destination::Destination,
+        token: Token,
+        deadline: Instant,
+    ) -> Result<Destination, ApiError> {
+        let tenant: TenantId = parse::id("tenant", tenant).map_err(applied_but)?;
+        let now = self.operations.replica().lease().state_now();
+        let query = move |view: &dyn Read, tenant: &Tenant| read::message(view, tenant, &destination, now);
+        let freshness = Freshness::AtLeast(token);
+        let read = self
+            .operations
+            .query_tenant_by(freshness, deadline, &tenant, query);
+        Ok(read.await.map_err(applied_but)?.value)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_credential_is_never_in_a_destination() {
+        let destination = destination::Destination {
+            id: "hook".parse().unwrap(),
+            number: pushrail_model::ids::DestinationNo(1),
+            shard: pushrail_model::shard::ShardId::default(),
+            spec: destination::DestinationSpec {
+                kind: "webhook".to_owned(),
+                settings: "{}".into(),
+                credential: r#"{"secret":"whsec_hidden"}"#.into(),
+                retry: pushrail_model::retry::RetryPolicy::default(),
+                concurrency: 1,
+                ..destination::DestinationSpec::default()
+            },
+            state: destination::DestinationState::Active,
+            held: pushrail_model::time::Span::ZERO,
+            held_since: None,
+            version: 1,
+            created: pushrail_model::time::Timestamp::ZERO,
+            credential_version: 1,
+            credential_revision: 0,
+            previous: Vec::new(),
+        };
+
+        let tenant = "acme".parse().unwrap();
+        let shown =
+            crate::convert::destination::message(&tenant, &destination, Default::default(), None, None);
+
+        assert!(!format!("{shown:?}").contains("whsec_hidden"));
+    }
+}

@@ -1,0 +1,139 @@
+//! The backups that this node serves. A backup writes nothing to the log, so it works with every data format.
+
+use std::collections::HashMap;
+use std::io;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use pushrail_api::backup::{PIECE_BYTES, checksum};
+use pushrail_api::v1;
+use pushrail_model::time::Timestamp;
+use pushrail_raft::directory::backup::BackupSource;
+use pushrail_raft::state::view::Freshness;
+use pushrail_raft::supervisor::joined;
+use tokio::sync::{Semaphore, watch};
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+
+use crate::metrics::BACKUP_TIMESTAMP_SECONDS;
+use crate::operations::Operations;
+use crate::operations::error::{ApiError, ObjectType};
+use crate::telemetry::chain;
+
+/// Backups at a time: each keeps files on the disk that the state no longer needs.
+const BACKUPS_MAX: usize = 4;
+/// A backup that nobody reads for so long is given up.
+const IDLE_MAX: Duration = Duration::from_secs(60);
+
+/// The backups in progress. Cheap to clone.
+#[derive(Clone)]
+pub(super) struct Backups {
+    open: Arc<Mutex<HashMap<String, Open>>>,
+    places: Arc<Semaphore>,
+}
+
+struct Open {
+    source: Arc<BackupSource>,
+    /// Signals each read; dropping it ends the backup.
+    reads: watch::Sender<()>,
+}
+
+impl Backups {
+    pub(super) fn new() -> Self {
+        Self {
+            open: Arc::default(),
+            places: Arc::new(Semaphore::new(BACKUPS_MAX)),
+        }
+    }
+
+    pub(super) async fn start(&self, operations: &Operations) -> Result<v1::StartBackupResponse, ApiError> {
+        let place = Arc::clone(&self.places)
+            .try_acquire_owned()
+            // Not `Busy`: a client would ask the next node, whose files are all new to its directory.
+            .map_err(|_| ApiError::LimitReached {
+                what: "backups at a time".to_owned(),
+                limit: BACKUPS_MAX as u64,
+            })?;
+        let replica = operations.replica().clone();
+        // Order: the node catches up first, so that the files hold all that was acknowledged.
+        let source = operations.query(Freshness::Linearizable, move |_| replica.backup_source());
+        let source = Arc::new(source.await?.value);
+        let files = source
+            .files()
+            .iter()
+            .cloned()
+            .map(|(name, bytes)| v1::BackupFile { name, bytes });
+        let started = v1::StartBackupResponse {
+            backup: format!("{:032x}", rand::random::<u128>()),
+            cluster: format!(
+                "{:032x}",
+                operations.replica().status().cluster.ok_or(ApiError::NotFormed)?
+            ),
+            node: operations.replica().node().0,
+            files: files.collect(),
+        };
+        let (reads, mut was_read) = watch::channel(());
+        let (this, id) = (self.clone(), started.backup.clone());
+        self.lock().insert(
+            id.clone(),
+            Open {
+                source: Arc::clone(&source),
+                reads,
+            },
+        );
+        tokio::spawn(async move {
+            while let Ok(Ok(())) = timeout(IDLE_MAX, was_read.changed()).await {}
+            this.lock().remove(&id);
+            // Removing the files waits for the disk.
+            spawn_blocking(move || drop((source, place)));
+        });
+        Ok(started)
+    }
+
+    pub(super) async fn read(
+        &self,
+        request: v1::ReadBackupRequest,
+    ) -> Result<v1::ReadBackupResponse, ApiError> {
+        let gone = ApiError::NotFound {
+            object_type: ObjectType::Backup,
+            id: request.backup.clone(),
+        };
+        let source = self.lock().get(&request.backup).map(|open| {
+            open.reads.send_replace(());
+            Arc::clone(&open.source)
+        });
+        let Some(source) = source else { return Err(gone) };
+        let read = move || match source.read(&request.file, request.offset, PIECE_BYTES) {
+            Ok(Some(mut data)) => {
+                let checksum = checksum(&data);
+                if checksum == request.known_checksum {
+                    data.clear();
+                }
+                Ok(v1::ReadBackupResponse {
+                    data: data.into(),
+                    checksum,
+                })
+            }
+            Ok(None) => Err(ApiError::invalid(
+                "file",
+                format!("`{}` is no file of this backup", request.file),
+            )),
+            // An erasure removes all older checkpoints.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Err(gone),
+            Err(error) => Err(ApiError::Unreadable { why: chain(&error) }),
+        };
+        joined(spawn_blocking(read).await).ok_or(ApiError::Stopping)?
+    }
+
+    /// The caller's verification may outlast the files, so an unknown backup counts, too.
+    pub(super) fn finish(&self, request: &v1::FinishBackupRequest, now: Timestamp) {
+        self.lock().remove(&request.backup);
+        if request.stored {
+            metrics::gauge!(BACKUP_TIMESTAMP_SECONDS).set(Duration::from_micros(now.0));
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, HashMap<String, Open>> {
+        self.open.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,243 @@
+//! The API over HTTP and JSON. Each request is translated by the contract's bindings (`pushrail_api::http`), and answered by the
+//! same services as over gRPC, in this process.
+
+use std::io::Read;
+use std::net::SocketAddr;
+
+use axum::Router;
+use axum::body::Body;
+use axum::extract::{ConnectInfo, Request, State};
+use axum::http::header::{ALLOW, CONTENT_ENCODING, CONTENT_TYPE, ETAG, IF_MATCH};
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
+use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
+use flate2::read::MultiGzDecoder;
+use pushrail_api::http::{self, Binding, Found};
+use pushrail_api::openapi;
+use pushrail_api::origin;
+use serde_json::{Map, Value};
+use url::form_urlencoded;
+
+use crate::http::problem::Problem;
+use crate::http::publish::Form;
+
+mod batch;
+mod cloud_events;
+mod compress;
+pub(crate) mod grpc;
+pub(crate) mod problem;
+mod publish;
+
+/// Bytes of a request's body: a full batch, whose payloads may stand in base64.
+const BODY_BYTES_MAX: usize = 8 * 1024 * 1024;
+
+/// Where the API describes itself.
+const DOCUMENT: &str = "/openapi.json";
+
+const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
+
+/// What the API needs over HTTP.
+#[derive(Clone)]
+pub(crate) struct HttpApi {
+    services: Router,
+    /// Whether callers reach this port from this machine alone.
+    is_local: bool,
+}
+
+/// The API's paths, answered by these services.
+pub(crate) fn router(services: Router, is_local: bool) -> Router {
+    let operations = HttpApi { services, is_local };
+    Router::new().fallback(answer).with_state(operations)
+}
+
+/// An error of the services, as this API tells it.
+pub(crate) fn problem_of(status: &tonic::Status) -> axum::http::Response<String> {
+    Problem::of(status).into_http()
+}
+
+async fn answer(State(operations): State<HttpApi>, request: Request) -> Response {
+    // A client that took this port for the other one cannot read a body.
+    let content_type = request.headers().get(CONTENT_TYPE);
+    if content_type.is_some_and(|value| value.as_bytes().starts_with(b"application/grpc")) {
+        return StatusCode::NOT_FOUND.into_response();
+    }
+    let accepts_gzip = compress::accepts_gzip(request.headers());
+    let response = operations.respond(request).await;
+    let response = response.unwrap_or_else(Problem::into_response);
+    compress::compressed(response, accepts_gzip).await
+}
+
+impl HttpApi {
+    async fn respond(&self, request: Request) -> Result<Response, Problem> {
+        origin::check(request.headers(), request.uri(), self.is_local).map_err(Problem::foreign)?;
+        let (mut parts, body) = request.into_parts();
+        // The server leaves out the body.
+        if parts.method == Method::HEAD {
+            parts.method = Method::GET;
+        }
+        if parts.method == Method::GET && parts.uri.path() == DOCUMENT {
+            let content_type = [(CONTENT_TYPE, "application/json")];
+            return Ok((content_type, openapi::text()).into_response());
+        }
+        let body = unpacked(&parts.headers, read(body).await?)?;
+        let path = parts.uri.path().to_owned();
+        let plain = publish::form_of(&path);
+        match &plain {
+            Some((Form::Event, tenant)) if parts.method == Method::POST => {
+                return publish::event(self, tenant, &parts, body).await;
+            }
+            Some((Form::Lines, tenant)) if parts.method == Method::POST => {
+                return batch::publish(self, tenant, &parts, &body).await;
+            }
+            Some(_) | None => {}
+        }
+        let (binding, fields) = match http::find(parts.method.as_str(), &path) {
+            Found::Method(binding, fields) => (binding, fields),
+            Found::Others(mut methods) => {
+                methods.extend(plain.map(|_| "POST"));
+                return Ok(not_allowed(&methods));
+            }
+            Found::Nothing if plain.is_some() => return Ok(not_allowed(&["POST"])),
+            Found::Nothing => return Err(Problem::no_such_path(&path)),
+        };
+        let body = object(&body)?;
+        let query = parts.uri.query().unwrap_or_default().as_bytes();
+        let query: Vec<(String, String)> = form_urlencoded::parse(query).into_owned().collect();
+        let headers = fields_of(binding, &parts.headers, &body)?;
+        let fields = fields.into_iter().chain(headers);
+        let message = binding.request(body, &query, fields);
+        let message = message.map_err(Problem::unreadable)?;
+        let json = self.call(binding, message, &parts).await?;
+        Ok(respond(&json))
+    }
+
+    /// The answer of a method.
+    async fn call(&self, binding: &Binding, message: Bytes, from: &Parts) -> Result<Value, Problem> {
+        let answer = self.ask(&binding.grpc_path, message, from).await?;
+        binding.response(&answer).ok_or_else(Problem::unreadable_answer)
+    }
+
+    /// The encoded answer of a method.
+    async fn ask(&self, grpc_path: &str, message: Bytes, from: &Parts) -> Result<Bytes, Problem> {
+        let answer = grpc::call(self.services.clone(), grpc_path, message, None, from).await;
+        answer.map_err(|status| Problem::of(&status))
+    }
+}
+
+fn not_allowed(methods: &[&str]) -> Response {
+    let mut response = Problem::method_not_allowed(methods).into_response();
+    if let Ok(allowed) = HeaderValue::from_str(&methods.join(", ")) {
+        response.headers_mut().insert(ALLOW, allowed);
+    }
+    response
+}
+
+async fn read(body: Body) -> Result<Bytes, Problem> {
+    let read = axum::body::to_bytes(body, BODY_BYTES_MAX).await;
+    read.map_err(|_| Problem::too_large(BODY_BYTES_MAX))
+}
+
+/// The body as it was before it was compressed for the way.
+fn unpacked(headers: &HeaderMap, body: Bytes) -> Result<Bytes, Problem> {
+    let coding = headers.get(CONTENT_ENCODING).map(HeaderValue::as_bytes);
+    match coding.unwrap_or_default().to_ascii_lowercase().as_slice() {
+        b"" | b"identity" => Ok(body),
+        b"gzip" | b"x-gzip" => {
+            let mut plain = Vec::new();
+            let read = MultiGzDecoder::new(&body[..])
+                .take(BODY_BYTES_MAX as u64 + 1)
+                .read_to_end(&mut plain);
+            match read {
+                Ok(bytes) if bytes > BODY_BYTES_MAX => Err(Problem::too_large(BODY_BYTES_MAX)),
+                Ok(_) => Ok(plain.into()),
+                Err(error) => Err(Problem::invalid("", &format!("the body is no gzip: {error}"))),
+            }
+        }
+        coding => Err(Problem::unknown_coding(&String::from_utf8_lossy(coding))),
+    }
+}
+
+/// A body of JSON; none is an empty object.
+fn object(body: &[u8]) -> Result<Map<String, Value>, Problem> {
+    if body.trim_ascii().is_empty() {
+        return Ok(Map::new());
+    }
+    match serde_json::from_slice(body) {
+        Ok(Value::Object(object)) => Ok(object),
+        Ok(_) => Err(Problem::invalid("", "the body must be a JSON object")),
+        Err(error) => Err(Problem::invalid("", &format!("the body is no JSON: {error}"))),
+    }
+}
+
+/// A header that means nothing without its text.
+fn text_of(headers: &HeaderMap, name: &HeaderName) -> Result<Option<String>, Problem> {
+    match headers.get(name).map(HeaderValue::to_str) {
+        None => Ok(None),
+        Some(Ok(text)) if !text.is_empty() => Ok(Some(text.to_owned())),
+        Some(_) => Err(Problem::invalid(
+            name.as_str(),
+            "must be visible ASCII, and not empty",
+        )),
+    }
+}
+
+/// What headers say: the key by which a repeat is known, and the version that a change was decided upon.
+fn fields_of(
+    binding: &Binding,
+    headers: &HeaderMap,
+    body: &Map<String, Value>,
+) -> Result<Vec<(&'static str, String)>, Problem> {
+    let input = binding.input();
+    let mut fields = Vec::new();
+    if let Some(key) = text_of(headers, &IDEMPOTENCY_KEY)? {
+        let has = |name| input.get_field_by_name(name).is_some();
+        match has("request_id") {
+            true if !body.contains_key("request_id") => fields.push(("request_id", key)),
+            false if has("event") => fields.push(("event.idempotency_key", key)),
+            true | false => {}
+        }
+    }
+    if let Some(tag) = text_of(headers, &IF_MATCH)?
+        && !body.contains_key("version")
+    {
+        let version = tag.trim_start_matches("W/").trim_matches('"');
+        let has_version = input.get_field_by_name("version").is_some();
+        match (version, has_version || binding.method == "GET") {
+            ("*", _) => {}
+            (_, false) => {
+                let why = "this call takes no version: it would be made whatever the object's is";
+                return Err(Problem::invalid(IF_MATCH.as_str(), why));
+            }
+            (_, true) if has_version => fields.push(("version", version.to_owned())),
+            (_, true) => {}
+        }
+    }
+    Ok(fields)
+}
+
+/// An answer, with the version of the object that it holds.
+fn respond(json: &Value) -> Response {
+    let version = json.as_object().and_then(|answer| {
+        let mut objects = answer.values();
+        objects.find_map(|object| object.get("version")?.as_u64())
+    });
+    let mut response = (StatusCode::OK, json.to_string()).into_response();
+    let headers = response.headers_mut();
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+    if let Some(tag) = version.and_then(|version| HeaderValue::from_str(&format!("\"{version}\"")).ok()) {
+        headers.insert(ETAG, tag);
+    }
+    response
+}
+
+/// Who asks, where the listener knows it.
+pub(crate) fn caller(parts: &Parts) -> Option<SocketAddr> {
+    parts
+        .extensions
+        .get::<ConnectInfo<SocketAddr>>()
+        .map(|ConnectInfo(address)| *address)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,394 @@
+//! Encrypts credentials at rest: in the log, in the state and in snapshots. The API seals them, delivery opens
+//! them, and the leader seals those again that use another key than the first.
+
+use std::fmt;
+use std::io;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
+use bytes::Bytes;
+use chacha20poly1305::XNonce;
+use chacha20poly1305::aead::{Aead as _, Payload};
+use pushrail_model::destination::{Destination, DestinationSpec};
+use pushrail_model::ids::{DestinationId, TenantId};
+use pushrail_model::time::Timestamp;
+
+use crate::config::CredentialsConfig;
+use crate::keyring::key::{Key, id_of, read};
+use crate::text_file;
+
+pub(crate) mod api_secret;
+mod event_keys;
+mod key;
+pub mod needed;
+
+/// First byte of a sealed credential; no JSON object begins with it.
+const SEALED: u8 = 1;
+/// Bytes of a nonce: enough for random nonces during a key's whole life.
+const NONCE_BYTES: usize = 24;
+/// Domain of the encryption; it is authenticated.
+const DOMAIN: &[u8] = b"pushrail credential 1";
+
+/// The keys could not be read.
+#[derive(Debug, thiserror::Error)]
+pub enum KeyringError {
+    /// The file cannot be read.
+    #[error("read the keys in {path} (credentials.keys_file)")]
+    Read {
+        /// Its path.
+        path: PathBuf,
+        /// Why.
+        #[source]
+        source: io::Error,
+    },
+    /// An entry is invalid.
+    #[error(
+        "key {place} of {origin}: allowed is ID:KEY with an id of 1 to 32 characters of a-z, 0-9, - and _, and a key \
+         of 32 bytes as standard base64, such as `openssl rand -base64 32` makes"
+    )]
+    Entry {
+        /// The source of the keys.
+        origin: &'static str,
+        /// Its number, from 1; the text is not shown.
+        place: usize,
+    },
+    /// The file has no key.
+    #[error("{path} (credentials.keys_file) holds no key: write one ID:KEY a line, or name no file")]
+    Empty {
+        /// Its path.
+        path: PathBuf,
+    },
+    /// Two keys have the same id.
+    #[error("{origin} has two keys of the id `{id}`: give the new one an id of its own")]
+    Twice {
+        /// The source of the keys.
+        origin: &'static str,
+        /// The id.
+        id: String,
+    },
+}
+
+/// This node cannot open a credential.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Locked {
+    /// The node lacks the key.
+    #[error(
+        "it is sealed by key `{key}`, which this node has not got; give it that key (credentials.keys_file)"
+    )]
+    KeyMissing {
+        /// Its id.
+        key: String,
+    },
+    /// The node has no key at all, but others have.
+    #[error(
+        "this node has no key, and there are credentials that are sealed; give it the keys of the others \
+         (credentials.keys_file), or where these are lost all nodes a new one, under an id of its own"
+    )]
+    Keyless,
+    /// The node has another key with that id.
+    #[error(
+        "it is sealed by a key `{key}` that is not this node's key `{key}`: all nodes need the same keys \
+         (credentials.keys_file), and a key that differs an id of its own"
+    )]
+    Another {
+        /// Its id.
+        key: String,
+    },
+    /// The bytes are damaged, or were sealed for another destination.
+    #[error("key `{key}` of this node does not open it: damaged bytes, or another destination's")]
+    Refused {
+        /// Its id.
+        key: String,
+    },
+}
+
+/// How a credential is sealed, as one node sees it; later variants are worse.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum SealState {
+    /// With the first key.
+    Sealed,
+    /// With another key of this node.
+    Retiring,
+    /// Not at all.
+    Unsealed,
+    /// With a key that this node lacks.
+    Locked,
+}
+
+impl SealState {
+    /// All of them, in order.
+    pub(crate) const ALL: [Self; 4] = [Self::Sealed, Self::Retiring, Self::Unsealed, Self::Locked];
+
+    /// Its name in metrics.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Sealed => "sealed",
+            Self::Retiring => "retiring",
+            Self::Unsealed => "unsealed",
+            Self::Locked => "locked",
+        }
+    }
+}
+
+/// The keys of a node. The first one seals; all of them open.
+#[derive(Default)]
+pub struct Keyring {
+    keys: Vec<Key>,
+    // Set if credentials use another key with the first key's id: other nodes could not open what this node seals.
+    conflict: AtomicBool,
+    locked_destinations: AtomicU64,
+}
+
+impl fmt::Debug for Keyring {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list()
+            .entries(self.keys.iter().map(|key| &key.id))
+            .finish()
+    }
+}
+
+impl Keyring {
+    /// Loads the configured keys, if there are any.
+    pub fn load(config: &CredentialsConfig) -> Result<Self, KeyringError> {
+        match &config.keys_file {
+            Some(path) => {
+                let text = text_file::read(path).map_err(|source| KeyringError::Read {
+                    path: path.clone(),
+                    source,
+                })?;
+                warn_if_readable(path);
+                let keyring = Self::parse(&text, "credentials.keys_file")?;
+                if !keyring.seals() {
+                    return Err(KeyringError::Empty { path: path.clone() });
+                }
+                Ok(keyring)
+            }
+            None => Self::parse(config.keys.expose(), "credentials.keys"),
+        }
+    }
+
+    /// Parses keys of the form `id:base64`, separated by commas or lines; a line that begins with `#` is a comment.
+    fn parse(text: &str, origin: &'static str) -> Result<Self, KeyringError> {
+        let lines = text.lines().map(str::trim).filter(|line| !line.starts_with('#'));
+        let entries = lines
+            .flat_map(|line| line.split(','))
+            .map(str::trim)
+            .filter(|entry| !entry.is_empty());
+        let mut keys: Vec<Key> = Vec::new();
+        for (place, entry) in (1..).zip(entries) {
+            let key = read(entry).ok_or(KeyringError::Entry { origin, place })?;
+            if keys.iter().any(|other| other.id == key.id) {
+                return Err(KeyringError::Twice { origin, id: key.id });
+            }
+            keys.push(key);
+        }
+        Ok(Self {
+            keys,
+            ..Self::default()
+        })
+    }
+
+    /// Whether there is a key for sealing.
+    pub fn seals(&self) -> bool {
+        !self.keys.is_empty()
+    }
+
+    /// A secret of each key for the console's sessions, that of the first key first.
+    pub(crate) fn session_secrets(&self) -> Vec<u128> {
+        self.keys.iter().map(|key| key.session_secret).collect()
+    }
+
+    /// Whether a credential uses another key with the first key's id, or any key if this node has none.
+    pub(crate) fn conflicts(&self, stored: &Bytes) -> bool {
+        name_of(stored).is_some_and(|name| {
+            let first = self.keys.first();
+            first.is_none_or(|first| id_of(name) == first.id && name != first.name)
+        })
+    }
+
+    /// The destinations whose credentials these keys do not open, as last counted.
+    pub(crate) fn locked_destinations(&self) -> u64 {
+        self.locked_destinations.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_locked_destinations(&self, count: u64) {
+        self.locked_destinations.store(count, Ordering::Relaxed);
+    }
+
+    /// Notes whether any credential conflicts; if so, this node seals nothing.
+    pub(crate) fn set_conflict(&self, conflict: bool) {
+        self.conflict.store(conflict, Ordering::Release);
+    }
+
+    /// Seals a credential for its destination; without a key it stays plain. Fails if other nodes have keys and
+    /// this one has none, or another one with the same id.
+    pub(crate) fn seal(
+        &self,
+        tenant: &TenantId,
+        destination: &DestinationId,
+        plain: &[u8],
+    ) -> Result<Bytes, Locked> {
+        self.seal_for(&owner(tenant, destination), plain)
+    }
+
+    fn seal_for(&self, owner: &[u8], plain: &[u8]) -> Result<Bytes, Locked> {
+        let conflict = self.conflict.load(Ordering::Acquire);
+        let Some(key) = self.keys.first() else {
+            return match conflict {
+                true => Err(Locked::Keyless),
+                false => Ok(Bytes::copy_from_slice(plain)),
+            };
+        };
+        if conflict {
+            return Err(Locked::Another { key: key.id.clone() });
+        }
+        let nonce: [u8; NONCE_BYTES] = rand::random();
+        let payload = Payload {
+            msg: plain,
+            aad: &bound_to(owner, &key.name),
+        };
+        let sealed = key
+            .cipher
+            .encrypt(&XNonce::from(nonce), payload)
+            .expect("a credential is far smaller than the cipher's limit");
+        let length = u8::try_from(key.name.len()).expect("ids are checked when they are read");
+        let mut out = Vec::with_capacity(2 + key.name.len() + NONCE_BYTES + sealed.len());
+        out.extend_from_slice(&[SEALED, length]);
+        out.extend_from_slice(key.name.as_bytes());
+        out.extend_from_slice(&nonce);
+        out.extend_from_slice(&sealed);
+        Ok(out.into())
+    }
+
+    /// Opens a destination's credential.
+    pub(crate) fn open(
+        &self,
+        tenant: &TenantId,
+        destination: &DestinationId,
+        stored: &Bytes,
+    ) -> Result<Bytes, Locked> {
+        self.open_for(&owner(tenant, destination), stored)
+    }
+
+    fn open_for(&self, owner: &[u8], stored: &Bytes) -> Result<Bytes, Locked> {
+        if !is_sealed(stored) {
+            return Ok(stored.clone());
+        }
+        let Some((name, nonce, sealed)) = parts(stored) else {
+            return Err(Locked::Refused { key: String::new() });
+        };
+        let id = id_of(name).to_owned();
+        let Some(key) = self.keys.iter().find(|key| key.name == name) else {
+            return Err(match self.keys.iter().any(|key| key.id == id) {
+                true => Locked::Another { key: id },
+                false => Locked::KeyMissing { key: id },
+            });
+        };
+        let payload = Payload {
+            msg: sealed,
+            aad: &bound_to(owner, name),
+        };
+        match key.cipher.decrypt(&XNonce::from(nonce), payload) {
+            Ok(plain) => Ok(plain.into()),
+            Err(_) => Err(Locked::Refused { key: id }),
+        }
+    }
+
+    /// Returns a destination's spec with its credential opened, and the previous credentials that are valid at
+    /// `now`, newest first.
+    pub(crate) fn unlock(
+        &self,
+        tenant: &TenantId,
+        destination: &Destination,
+        now: Timestamp,
+    ) -> Result<(DestinationSpec, Vec<Bytes>), Locked> {
+        let open = |stored: &Bytes| self.open(tenant, &destination.id, stored);
+        let spec = DestinationSpec {
+            credential: open(&destination.spec.credential)?,
+            ..destination.spec.clone()
+        };
+        let living = destination
+            .previous
+            .iter()
+            .filter(|previous| previous.until > now);
+        let previous = living
+            .map(|previous| open(&previous.credential))
+            .collect::<Result<_, _>>()?;
+        Ok((spec, previous))
+    }
+
+    /// Returns how a credential is sealed, from the key's name alone.
+    pub(crate) fn seal_state(&self, stored: &Bytes) -> SealState {
+        let Some(name) = name_of(stored) else {
+            return SealState::Unsealed;
+        };
+        match self.keys.iter().position(|key| key.name == name) {
+            Some(0) => SealState::Sealed,
+            Some(_) => SealState::Retiring,
+            None => SealState::Locked,
+        }
+    }
+
+    /// Whether the leader should seal a credential again: it uses another key than the first, or none.
+    pub(crate) fn needs_resealing(&self, stored: &Bytes) -> bool {
+        let Some(first) = self.keys.first() else {
+            return false;
+        };
+        !stored.is_empty() && name_of(stored) != Some(first.name.as_str())
+    }
+}
+
+/// Returns the id of a credential's key; `None` if it is not sealed.
+pub(crate) fn key_of(stored: &Bytes) -> Option<&str> {
+    name_of(stored).map(id_of)
+}
+
+fn name_of(stored: &Bytes) -> Option<&str> {
+    parts(stored).map(|(name, _, _)| name)
+}
+
+fn is_sealed(stored: &Bytes) -> bool {
+    stored.first() == Some(&SEALED)
+}
+
+fn parts(stored: &Bytes) -> Option<(&str, [u8; NONCE_BYTES], &[u8])> {
+    let (&[SEALED, length], rest) = stored.split_first_chunk::<2>()? else {
+        return None;
+    };
+    let (name, rest) = rest.split_at_checked(usize::from(length))?;
+    let (nonce, sealed) = rest.split_first_chunk::<NONCE_BYTES>()?;
+    Some((std::str::from_utf8(name).ok()?, *nonce, sealed))
+}
+
+/// The data that a sealed credential is bound to, so that it cannot be moved to another destination. Names hold no
+/// zero byte.
+fn owner(tenant: &TenantId, destination: &DestinationId) -> Vec<u8> {
+    let parts = [
+        DOMAIN,
+        tenant.as_str().as_bytes(),
+        destination.as_str().as_bytes(),
+    ];
+    parts.join(&0)
+}
+
+fn bound_to(owner: &[u8], key: &str) -> Vec<u8> {
+    [owner, key.as_bytes()].join(&0)
+}
+
+/// Warns if other users can use the keys. The file's group may read it: Kubernetes hands secrets over so.
+fn warn_if_readable(path: &Path) {
+    let mode = std::fs::metadata(path).map(|found| found.permissions().mode());
+    if let Ok(mode) = mode
+        && mode & 0o027 != 0
+    {
+        tracing::warn!(
+            path = %path.display(),
+            mode = format!("{:03o}", mode & 0o777),
+            "others than its owner may read or write the keys by which credentials are sealed: chmod 600"
+        );
+    }
+}
+
+#[cfg(test)]
+mod tests;

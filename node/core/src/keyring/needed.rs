@@ -1,0 +1,50 @@
+//! Finds the keys that a state needs. A key's name is its id and a fingerprint, so another key under the same id is told apart.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use pushrail_machine::query::{config, working_keys};
+use pushrail_machine::store::{Read, StoreError};
+
+use super::{Keyring, name_of};
+
+/// Rows per read.
+const PAGE: usize = 1000;
+
+/// Returns the names of the keys that seal credentials or the keys of private events.
+pub fn needed_keys(view: &dyn Read) -> Result<BTreeSet<String>, StoreError> {
+    let mut names = BTreeSet::new();
+    let mut note = |sealed: &Bytes| names.extend(name_of(sealed).map(str::to_owned));
+    let mut after = None;
+    loop {
+        let (rows, next) = config::all_destinations(view, after.as_deref(), PAGE)?;
+        for (_, _, destination) in &rows {
+            note(&destination.spec.credential);
+            destination
+                .previous
+                .iter()
+                .for_each(|previous| note(&previous.credential));
+        }
+        after = next;
+        if after.is_none() {
+            break;
+        }
+    }
+    let mut after = None;
+    loop {
+        let mut keys = working_keys::list(view, after.as_ref(), PAGE)?;
+        keys.iter().for_each(|key| note(&key.sealed));
+        after = keys.pop();
+        if after.is_none() {
+            return Ok(names);
+        }
+    }
+}
+
+impl Keyring {
+    /// Returns those of the `needed` names whose keys it lacks.
+    pub fn missing(&self, needed: &BTreeSet<String>) -> Vec<String> {
+        let lacks = |name: &&String| self.keys.iter().all(|key| key.name != **name);
+        needed.iter().filter(lacks).cloned().collect()
+    }
+}

@@ -1,0 +1,26 @@
+//! A running node: configuration, API, delivery and background work. It decides *when* to act, never *what the state
+//! becomes*. `tests/it/tidy.rs` checks the order of its modules.
+
+#![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test may fail loudly"))]
+
+mod auth;
+pub mod certificates;
+pub mod config;
+mod console_backend;
+mod convert;
+mod delivery;
+pub mod grpc;
+mod housekeeping;
+mod http;
+pub mod keyring;
+pub mod metrics;
+mod notices;
+mod operations;
+mod probes;
+mod readiness;
+pub mod serve;
+pub mod shards;
+pub mod telemetry;
+mod text_file;
+mod transform;
+mod upkeep;

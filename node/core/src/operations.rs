@@ -1,0 +1,170 @@
+//! The operations behind the gRPC services: checks a request, decides, and turns it into a command or a query.
+//! `services/` calls it.
+
+pub(crate) mod dead_letters;
+pub(crate) mod destination_test;
+pub(crate) mod error;
+pub(crate) mod expunge;
+pub(crate) mod filters;
+pub(crate) mod follow;
+pub(crate) mod log;
+pub(crate) mod pack;
+pub(crate) mod parse;
+pub(crate) mod prepare;
+pub(crate) mod preview;
+pub(crate) mod private;
+pub(crate) mod publish;
+pub(crate) mod query;
+pub(crate) mod quotas;
+pub(crate) mod routing;
+pub(crate) mod settings;
+pub(crate) mod status;
+
+use std::sync::{Arc, OnceLock};
+
+use pushrail_adapters::net::Net;
+use pushrail_api::v1;
+use pushrail_machine::store::StoreError;
+use pushrail_model::ids::TenantId;
+use pushrail_raft::replica::Replica;
+use pushrail_scripts::Scripts;
+use tokio::sync::Semaphore;
+use tokio::time::Instant;
+
+use crate::keyring::Keyring;
+use crate::operations::destination_test::DestinationTester;
+use crate::operations::quotas::Quotas;
+use crate::operations::routing::RoutingTables;
+
+/// The configured limits of the API.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct OperationLimits {
+    /// Largest payload in bytes.
+    pub payload_bytes_max: usize,
+}
+
+/// What the gRPC services share. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Operations {
+    inner: Arc<Inner>,
+}
+
+struct Inner {
+    replica: Replica,
+    net: Net,
+    keyring: Arc<Keyring>,
+    scripts: Scripts,
+    limits: OperationLimits,
+    tester: DestinationTester,
+    routing: RoutingTables,
+    quotas: Quotas,
+    hash_key: OnceLock<u64>,
+    publishing: Arc<Semaphore>,
+    followers: Semaphore,
+}
+
+impl Operations {
+    /// Creates the API of this node. It checks and tests destinations over `net`, and seals their credentials with
+    /// `keyring`.
+    pub(crate) fn new(
+        replica: Replica,
+        net: Net,
+        keyring: Arc<Keyring>,
+        limits: OperationLimits,
+        tester: DestinationTester,
+        scripts: Scripts,
+    ) -> Self {
+        let inner = Inner {
+            replica,
+            net,
+            keyring,
+            limits,
+            tester,
+            scripts,
+            routing: RoutingTables::default(),
+            quotas: Quotas::default(),
+            hash_key: OnceLock::new(),
+            publishing: Arc::new(Semaphore::new(publish::PUBLISHING_KIB_MAX)),
+            followers: Semaphore::new(follow::FOLLOWERS_MAX),
+        };
+        Self {
+            inner: Arc::new(inner),
+        }
+    }
+
+    /// This node's replica.
+    pub(crate) fn replica(&self) -> &Replica {
+        &self.inner.replica
+    }
+
+    /// This node's keys for credentials.
+    pub(crate) fn keyring(&self) -> &Keyring {
+        &self.inner.keyring
+    }
+
+    fn net(&self) -> &Net {
+        &self.inner.net
+    }
+
+    fn tester(&self) -> &DestinationTester {
+        &self.inner.tester
+    }
+
+    /// Publishes events; returns one result for each, in order.
+    pub(crate) async fn publish(
+        &self,
+        events: Vec<v1::NewEvent>,
+        until: Instant,
+    ) -> Vec<Result<publish::Accepted, error::ApiError>> {
+        if let Some(refusal) = self.publish_refusal() {
+            return vec![Err(refusal); events.len()];
+        }
+        let room = self.inner.publishing.try_acquire_many(publish::kib(&events));
+        let Ok(_room) = room else {
+            let busy = || error::ApiError::Busy {
+                with: "events that wait to be accepted",
+            };
+            return events.iter().map(|_| Err(busy())).collect();
+        };
+        self.publisher(false).publish(events, until).await
+    }
+
+    /// Publishes what Pushrail itself has to tell a tenant.
+    pub(crate) async fn notify(
+        &self,
+        events: Vec<v1::NewEvent>,
+        until: Instant,
+    ) -> Vec<Result<publish::Accepted, error::ApiError>> {
+        self.publisher(true).publish(events, until).await
+    }
+
+    /// Whether any route of this tenant asks for notices.
+    pub(crate) fn wants_notices(&self, tenant: &TenantId) -> Result<bool, StoreError> {
+        let routing = self.inner.routing.of(&self.inner.replica.view(), tenant)?;
+        Ok(routing.is_some_and(|routing| routing.wants_notices()))
+    }
+
+    /// Returns why the cluster takes no events, if it takes none. A drill must acknowledge none: it is thrown away.
+    fn publish_refusal(&self) -> Option<error::ApiError> {
+        if self.replica().awaits_resume() {
+            return Some(error::ApiError::Restored);
+        }
+        self.replica()
+            .disk_reserve_reached()
+            .then_some(error::ApiError::DiskReserve)
+    }
+
+    fn publisher(&self, are_notices: bool) -> publish::Publisher<'_, Replica> {
+        publish::Publisher {
+            log: &self.inner.replica,
+            node: self.inner.replica.node(),
+            limits: self.inner.limits,
+            routing: &self.inner.routing,
+            quotas: &self.inner.quotas,
+            hash_key: &self.inner.hash_key,
+            are_notices,
+            scripts: &self.inner.scripts,
+            keyring: &self.inner.keyring,
+        }
+    }
+}

@@ -1,0 +1,218 @@
+//! Tests a destination: sends one signed test event from this node and returns the request and the response. It
+//! uses the same adapter, guard and time limits as deliveries.
+//!
+//! Invariant: a test is not recorded, retried or counted as a delivery, and its result never shows the credential.
+//! One that succeeds ends the pauses between single events that a failing destination gets.
+
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use pushrail_adapters::adapter::{Dispatch, Reply};
+use pushrail_adapters::http::shown::ShownRequest;
+use pushrail_adapters::send::{GRACE, send};
+use pushrail_adapters::spec::Family;
+use pushrail_adapters::{registry, rules};
+use pushrail_machine::command::{Command, Rewrap, RewrapCredentials};
+use pushrail_machine::query::{attempts, config};
+use pushrail_machine::store::Read;
+use pushrail_model::destination::{Destination, DestinationSpec};
+use pushrail_model::event::{Details, EventType};
+use pushrail_model::ids::{AttemptNumber, DeliveryId, DestinationId, EventId, EventSeq, TenantId, TenantNo};
+use pushrail_model::limits::{FAILING_FOR, FAILURES_MAX};
+use pushrail_model::outcome::Outcome;
+use pushrail_model::shard::Partition;
+use pushrail_model::tenant::Tenant;
+use pushrail_model::time::{Span, Timestamp};
+use pushrail_model::token::Token;
+use pushrail_raft::state::view::Freshness;
+use tokio::sync::Semaphore;
+use tracing::debug;
+
+use crate::operations::Operations;
+use crate::operations::error::{ApiError, ObjectType};
+
+/// Largest number of concurrent tests on one node: each holds a connection until the receiver answers.
+const TRIALS_MAX: usize = 16;
+/// Prefix of a test event's id; no other event has it.
+const ID_PREFIX: &str = "test_";
+/// Type of a test event, unless the caller names one.
+const EVENT_TYPE: &str = "pushrail.test";
+
+/// Limits tests on this node.
+pub(crate) struct DestinationTester {
+    attempt_timeout: Duration,
+    places: Semaphore,
+}
+
+impl DestinationTester {
+    /// Uses the node's time limit for an attempt.
+    pub(crate) fn new(attempt_timeout: Duration) -> Self {
+        Self {
+            attempt_timeout,
+            places: Semaphore::new(TRIALS_MAX),
+        }
+    }
+}
+
+struct TestEvent<'a> {
+    id: &'a str,
+    event_type: &'a str,
+    body: Bytes,
+}
+
+/// The result of a test.
+pub(crate) struct TestResult {
+    /// The test event's id, as sent to the receiver.
+    pub(crate) event_id: String,
+    /// The request; `None` if the kind cannot show it, or if its settings could not be opened.
+    pub(crate) request: Option<ShownRequest>,
+    /// The response.
+    pub(crate) reply: Reply,
+    /// The outcome that an attempt would have had.
+    pub(crate) outcome: Outcome,
+    /// How long the request took.
+    pub(crate) took: Span,
+    /// The state that the destination was read from.
+    pub(crate) token: Token,
+}
+
+impl Operations {
+    /// Tests a destination, even if it is paused or disabled.
+    pub(crate) async fn test(
+        &self,
+        freshness: Freshness,
+        tenant: TenantId,
+        id: DestinationId,
+        event_type: Option<&EventType>,
+    ) -> Result<TestResult, ApiError> {
+        let Ok(_place) = self.tester().places.try_acquire() else {
+            return Err(ApiError::Busy {
+                with: "tests of destinations under way",
+            });
+        };
+        let wanted = id.clone();
+        let query = move |view: &dyn Read, tenant: &Tenant| {
+            let Some(destination) = config::destination(view, tenant, &wanted)? else {
+                return Ok(None);
+            };
+            let of = (Partition::of(&tenant.id), tenant.number);
+            let only_fails = attempts::only_fails(view, of, destination.number, FAILURES_MAX, FAILING_FOR)?;
+            Ok(Some((destination, only_fails.then_some(of))))
+        };
+        let answered = self.query_tenant(freshness, &tenant, query).await?;
+        let (destination, failing) = answered.value.ok_or_else(|| ApiError::NotFound {
+            object_type: ObjectType::Destination,
+            id: id.to_string(),
+        })?;
+        // Order: after the read, since an empty node may have got a restored state meanwhile.
+        if self.replica().awaits_resume() {
+            return Err(ApiError::Restored);
+        }
+        let now = self.replica().lease().wall_now();
+        let event_id = format!("{ID_PREFIX}{:032x}", rand::random::<u128>());
+        let body = body(&tenant, &destination, now);
+        let plain = self.unlock(&tenant, &destination)?;
+        let event = TestEvent {
+            id: &event_id,
+            event_type: event_type.map_or(EVENT_TYPE, EventType::as_str),
+            body,
+        };
+        let (request, reply, took) = self.sent(plain, &tenant, event, now).await;
+        // Some say of each event what became of it.
+        let reply = reply.of(0);
+        let outcome = match registry::adapter(&destination.spec.kind) {
+            Some(adapter) => rules::classify(adapter.spec(), &reply),
+            None => Outcome::Failed(rules::unknown_kind()),
+        };
+        if let (Outcome::Delivered, Some(of)) = (&outcome, failing) {
+            self.end_pauses(of, &destination);
+        }
+        Ok(TestResult {
+            event_id,
+            request,
+            reply,
+            outcome,
+            took,
+            token: answered.token,
+        })
+    }
+
+    /// Has the owner send at full pace again. Any change of a destination does that, and this one changes nothing: the credential
+    /// is replaced by itself. If it gets lost, the next single event shows the same.
+    fn end_pauses(&self, (partition, tenant): (Partition, TenantNo), destination: &Destination) {
+        let same = Rewrap {
+            partition,
+            tenant,
+            destination: destination.number,
+            revision: destination.credential_revision,
+            credential: destination.spec.credential.clone(),
+            previous: destination.previous.clone(),
+        };
+        let command = Command::RewrapCredentials(RewrapCredentials {
+            credentials: vec![same],
+        });
+        let replica = self.replica().clone();
+        tokio::spawn(async move {
+            if let Err(error) = replica.propose(command).await {
+                debug!(%error, "the owner does not know that a failing destination works");
+            }
+        });
+    }
+
+    async fn sent(
+        &self,
+        (spec, previous): (DestinationSpec, Vec<Bytes>),
+        tenant: &TenantId,
+        event: TestEvent<'_>,
+        now: Timestamp,
+    ) -> (Option<ShownRequest>, Reply, Span) {
+        let adapter = registry::adapter(&spec.kind);
+        let signs = adapter.is_some_and(|adapter| adapter.spec().family == Family::Webhooks);
+        // Elsewhere an earlier credential would hide that the present one is refused.
+        let previous = if signs { previous } else { Vec::new() };
+        let link = match registry::open_with(&spec, &previous, self.net()) {
+            Ok(link) => link,
+            Err(invalid) => return (None, Reply::unopened(&invalid), Span::ZERO),
+        };
+        let details = Details::default();
+        let dispatch = Dispatch {
+            event_id: event.id.to_owned(),
+            // A placeholder: no kind sends it to a receiver.
+            delivery: DeliveryId {
+                event: EventId {
+                    partition: Partition::default(),
+                    seq: EventSeq::ZERO,
+                },
+                place: 0,
+            },
+            number: AttemptNumber(1),
+            tenant: tenant.as_str(),
+            event_type: event.event_type,
+            content_type: "application/json",
+            body: event.body,
+            details: &details,
+            created: now,
+            now,
+            overrides: None,
+        };
+        let request = link.show(std::slice::from_ref(&dispatch));
+        let began = Instant::now();
+        let within: Duration = self.tester().attempt_timeout + GRACE;
+        let reply = send(link.as_ref(), &[dispatch], within).await;
+        (request, reply, Span::from_duration(began.elapsed()))
+    }
+}
+
+/// The payload: says that this is a test, of which destination, and when.
+fn body(tenant: &TenantId, destination: &Destination, now: Timestamp) -> Bytes {
+    let sent = i64::try_from(now.0)
+        .ok()
+        .and_then(|micros| jiff::Timestamp::from_microsecond(micros).ok());
+    let body = serde_json::json!({
+        "type": EVENT_TYPE,
+        "tenant": tenant.to_string(),
+        "destination": destination.id.to_string(),
+        "sent": sent.map(|sent| sent.to_string()),
+    });
+    body.to_string().into()
+}

@@ -1,0 +1,270 @@
+//! Checks a published event field by field and prepares it for storage: compresses its payload if that helps, and
+//! hashes its key and content with the cluster's key.
+
+mod details;
+
+use bytes::Bytes;
+use pushrail_adapters::payload::compress;
+use pushrail_api::v1::NewEvent;
+use pushrail_model::event::{Details, EventType, IdempotencyKey};
+use pushrail_model::ids::TenantId;
+use pushrail_model::limits;
+use pushrail_model::payload::Payload;
+use pushrail_model::time::Timestamp;
+use xxhash_rust::xxh3::{Xxh3Builder, xxh3_128_with_seed};
+
+use crate::operations::error::FieldError;
+use crate::operations::settings::validator::too_long;
+
+/// Content type of an event that names none.
+const CONTENT_TYPE_DEFAULT: &str = "application/json";
+/// Characters of an invalid content type that the error shows.
+const SHOWN_MAX: usize = 64;
+
+/// An event whose fields are all valid.
+#[derive(Clone, Debug)]
+pub(crate) struct Prepared {
+    pub(crate) tenant: TenantId,
+    pub(crate) event_type: EventType,
+    pub(crate) content_type: String,
+    /// The payload as it came.
+    pub(crate) plain: Bytes,
+    pub(crate) payload: Payload,
+    pub(crate) idempotency: Option<IdempotencyKey>,
+    pub(crate) details: Details,
+}
+
+/// Checks all fields and returns all errors at once, with field names as in `NewEvent`.
+pub(crate) fn prepare(
+    incoming: NewEvent,
+    payload_bytes_max: usize,
+    hash_key: u64,
+    now: Timestamp,
+) -> Result<Prepared, Vec<FieldError>> {
+    let mut errors = Vec::new();
+    let details = details::details(&incoming, now, &mut errors);
+    let tenant: Option<TenantId> = match incoming.tenant.parse() {
+        Ok(tenant) => Some(tenant),
+        Err(invalid) => {
+            errors.push(FieldError::id("tenant", &invalid));
+            None
+        }
+    };
+    let event_type: Option<EventType> = match incoming.event_type.parse() {
+        Ok(event_type) => Some(event_type),
+        Err(invalid) => {
+            errors.push(FieldError::id("event_type", &invalid));
+            None
+        }
+    };
+    let content_type = if incoming.content_type.is_empty() {
+        CONTENT_TYPE_DEFAULT.to_owned()
+    } else {
+        incoming.content_type
+    };
+    // It becomes an HTTP header: a line break could forge other headers.
+    let visible = |byte: u8| (b' '..=b'~').contains(&byte);
+    // A blank at either end is malformed to a receiver of HTTP/2 (RFC 9113 section 8.2.1).
+    let bare = content_type.trim_matches(' ') == content_type;
+    if content_type.len() > limits::CONTENT_TYPE_BYTES_MAX || !content_type.bytes().all(visible) || !bare {
+        errors.push(FieldError::new(
+            "content_type",
+            format!(
+                "{} bytes, `{}`; at most {} bytes of visible ASCII and spaces, none of these at an end",
+                content_type.len(),
+                content_type
+                    .chars()
+                    .take(SHOWN_MAX)
+                    .collect::<String>()
+                    .escape_default(),
+                limits::CONTENT_TYPE_BYTES_MAX
+            ),
+        ));
+    }
+    let bytes = incoming.payload.len();
+    if bytes > payload_bytes_max {
+        errors.push(FieldError::new(
+            "payload",
+            format!("{bytes} bytes; this node takes {payload_bytes_max} at most"),
+        ));
+    }
+    if incoming.idempotency_key.len() > limits::IDEMPOTENCY_KEY_BYTES_MAX {
+        errors.push(FieldError::new(
+            "idempotency_key",
+            too_long(&incoming.idempotency_key, limits::IDEMPOTENCY_KEY_BYTES_MAX),
+        ));
+    }
+    let (Some(tenant), Some(event_type), true) = (tenant, event_type, errors.is_empty()) else {
+        return Err(errors);
+    };
+
+    let idempotency = (!incoming.idempotency_key.is_empty()).then(|| IdempotencyKey {
+        key_hash: xxh3_128_with_seed(incoming.idempotency_key.as_bytes(), hash_key),
+        content_hash: content_hash(&event_type, &content_type, &incoming.payload, &details, hash_key),
+        key: incoming.idempotency_key,
+    });
+    Ok(Prepared {
+        tenant,
+        event_type,
+        content_type,
+        plain: incoming.payload.clone(),
+        payload: compress(incoming.payload),
+        idempotency,
+        details,
+    })
+}
+
+/// Hashes everything that counts as the same content. The length of each part precedes it, so that different
+/// contents never read alike. Optional fields are hashed only if the event has some, because the hashes of older
+/// releases must still match.
+fn content_hash(
+    event_type: &EventType,
+    content_type: &str,
+    payload: &[u8],
+    details: &Details,
+    hash_key: u64,
+) -> u128 {
+    let mut hasher = Xxh3Builder::new().with_seed(hash_key).build();
+    let mut add = |part: &[u8]| {
+        hasher.update(&u64::try_from(part.len()).unwrap_or(u64::MAX).to_le_bytes());
+        hasher.update(part);
+    };
+    for part in [event_type.as_str().as_bytes(), content_type.as_bytes(), payload] {
+        add(part);
+    }
+    if *details != Details::default() {
+        for (name, value) in &details.attributes {
+            add(name.as_bytes());
+            add(value.as_bytes());
+        }
+        // No attribute name is this long.
+        add(&[0; 65]);
+        add(details.ordering_key.as_bytes());
+        for at in [details.time, details.deliver_at, details.expires_at] {
+            add(&at.map(|at| at.0.to_le_bytes()).unwrap_or_default());
+        }
+    }
+    hasher.digest128()
+}
+
+#[cfg(test)]
+mod tests {
+    use pushrail_adapters::payload;
+    use pushrail_model::payload::Encoding;
+
+    use super::*;
+
+    fn incoming(payload: &[u8]) -> NewEvent {
+        NewEvent {
+            tenant: "acme".to_owned(),
+            event_type: "order.paid".to_owned(),
+            content_type: String::new(),
+            payload: Bytes::copy_from_slice(payload),
+            idempotency_key: "key".to_owned(),
+            ..NewEvent::default()
+        }
+    }
+
+    fn ready(event: NewEvent, hash_key: u64) -> Result<Prepared, Vec<FieldError>> {
+        prepare(event, 1000, hash_key, Timestamp::ZERO)
+    }
+
+    fn fields(incoming: NewEvent) -> Vec<String> {
+        let errors = ready(incoming, 1).unwrap_err();
+        errors.into_iter().map(|errors| errors.field).collect()
+    }
+
+    #[test]
+    fn every_wrong_field_is_named_at_once() {
+        let errors = NewEvent {
+            tenant: "acme inc".to_owned(),
+            event_type: "a..b".to_owned(),
+            content_type: "text/plain\r\nx-evil: 1".to_owned(),
+            payload: vec![0; 1001].into(),
+            idempotency_key: "k".repeat(257),
+            ..NewEvent::default()
+        };
+
+        assert_eq!(
+            fields(errors),
+            [
+                "tenant",
+                "event_type",
+                "content_type",
+                "payload",
+                "idempotency_key"
+            ]
+        );
+    }
+
+    #[test]
+    fn a_payload_is_kept_the_smaller_way_and_comes_back() {
+        let text = vec![b'a'; 900];
+        // No pattern in it, so nothing to gain.
+        let noise: Vec<u8> = (0u32..900)
+            .map(|n| u8::try_from(xxhash_rust::xxh3::xxh3_64(&n.to_le_bytes()) & 255).unwrap())
+            .collect();
+
+        for (bytes, encoding) in [
+            (&text, Encoding::Lz4),
+            (&noise, Encoding::Identity),
+            (&vec![b'a'; 9], Encoding::Identity),
+        ] {
+            let payload = ready(incoming(bytes), 1).unwrap().payload;
+            assert_eq!(payload.encoding, encoding);
+            assert_eq!(payload::open(&payload).unwrap(), bytes);
+        }
+    }
+
+    #[test]
+    fn a_content_type_has_no_blank_at_an_end() {
+        for content_type in [" ", " text/plain", "text/plain "] {
+            let blank = NewEvent {
+                content_type: content_type.to_owned(),
+                ..incoming(b"x")
+            };
+            assert_eq!(fields(blank), ["content_type"], "{content_type:?}");
+        }
+    }
+
+    #[test]
+    fn same_content_is_type_content_type_and_payload() {
+        let hash = |incoming: NewEvent, hash_key| {
+            let prepared = ready(incoming, hash_key).unwrap();
+            prepared.idempotency.unwrap().content_hash
+        };
+        let first = hash(incoming(b"x"), 1);
+
+        assert_eq!(hash(incoming(b"x"), 1), first);
+        assert_ne!(hash(incoming(b"y"), 1), first);
+        assert_ne!(hash(incoming(b"x"), 2), first);
+        let other_type = NewEvent {
+            event_type: "order.pai".to_owned(),
+            ..incoming(b"x")
+        };
+        assert_ne!(hash(other_type, 1), first);
+        let attributed = NewEvent {
+            attributes: [("a".to_owned(), "b".to_owned())].into(),
+            ..incoming(b"x")
+        };
+        assert_ne!(hash(attributed, 1), first);
+        let other_content_type = NewEvent {
+            content_type: "text/plain".to_owned(),
+            ..incoming(b"x")
+        };
+        assert_ne!(hash(other_content_type, 1), first);
+    }
+
+    #[test]
+    fn without_a_key_nothing_is_remembered() {
+        let unkeyed = NewEvent {
+            idempotency_key: String::new(),
+            ..incoming(b"x")
+        };
+
+        let prepared = ready(unkeyed, 1).unwrap();
+
+        assert_eq!(prepared.idempotency, None);
+        assert_eq!(prepared.content_type, CONTENT_TYPE_DEFAULT);
+    }
+}

@@ -1,0 +1,257 @@
+//! Checks filters and transforms, and tries them on events before they are saved.
+
+mod samples;
+
+use std::sync::Arc;
+
+use pushrail_api::v1::{
+    PreviewTransformRequest, PreviewTransformResponse, RecentEvents, TestRouteRequest, TestRouteResponse,
+    TransformResult,
+};
+use pushrail_machine::query::config;
+use pushrail_machine::store::Read;
+use pushrail_model::destination::DestinationSpec;
+use pushrail_model::ids::{DestinationId, TenantId};
+use pushrail_model::route::{Pattern, Route};
+use pushrail_model::tenant::Tenant;
+use pushrail_raft::state::view::Freshness;
+use pushrail_scripts::{Output, ScriptError, ScriptEvent, ScriptKind};
+
+use crate::operations::Operations;
+use crate::operations::error::{ApiError, ObjectType};
+use crate::operations::parse;
+use crate::transform;
+
+impl Operations {
+    /// Checks a script before it is saved or tried; an empty one is none.
+    pub(super) async fn check_script(
+        &self,
+        tenant: &TenantId,
+        kind: ScriptKind,
+        source: &str,
+    ) -> Result<(), ApiError> {
+        if source.is_empty() {
+            return Ok(());
+        }
+        let field = match kind {
+            ScriptKind::Filter => "filter",
+            ScriptKind::Transform => "transform",
+        };
+        if kind == ScriptKind::Filter && is_literal(source) {
+            let why = "this is true of every event; write a JavaScript condition, such as `data.total > 100`";
+            return Err(ApiError::invalid(field, why));
+        }
+        let checked = self.inner.scripts.check(tenant.as_str(), kind, source).await;
+        checked.map_err(|error| match error {
+            ScriptError::Unavailable(why) => ApiError::NotAccepted { why },
+            ScriptError::Failed { .. } => ApiError::invalid(field, error.to_string()),
+        })
+    }
+
+    /// Tries a route.
+    pub(crate) async fn test_route(&self, request: TestRouteRequest) -> Result<TestRouteResponse, ApiError> {
+        let tenant: TenantId = parse::id("tenant", &request.tenant)?;
+        let (routes, (mut events, mut recent)) = self.routes_and_events(&tenant).await?;
+        let saved = routes.iter().find(|route| route.id.as_str() == request.route);
+        if saved.is_none() && !request.route.is_empty() {
+            return Err(ApiError::NotFound {
+                object_type: ObjectType::Route,
+                id: request.route,
+            });
+        }
+        let pattern = request
+            .pattern
+            .as_deref()
+            .or(saved.map(|route| route.pattern.as_str()));
+        let pattern: Pattern = parse::id("pattern", pattern.unwrap_or("**"))?;
+        let filter = request
+            .filter
+            .as_deref()
+            .or(saved.map(|route| route.filter.as_str()))
+            .unwrap_or_default();
+        self.check_script(&tenant, ScriptKind::Filter, filter).await?;
+        events.retain(|event| type_matches(&pattern, event));
+        let sample = match request.sample {
+            Some(sample) => Some(samples::chosen(self, &tenant, sample).await?),
+            None => events.first().cloned(),
+        };
+
+        let route = [(&pattern, filter)];
+        let mut answer = TestRouteResponse::default();
+        if let Some(sample) = sample {
+            let result = self
+                .select(&tenant, &route, std::slice::from_ref(&sample))
+                .await
+                .pop();
+            answer.matches = Some(matches!(result, Some(Ok(true))));
+            answer.type_matches = type_matches(&pattern, &sample);
+            answer.error = result
+                .and_then(Result::err)
+                .map(|error| error.to_string())
+                .unwrap_or_default();
+            answer.event = sample.id;
+        }
+        count(&mut recent, &events, self.select(&tenant, &route, &events).await);
+        answer.recent = Some(recent);
+        Ok(answer)
+    }
+
+    /// Tries a transform.
+    pub(crate) async fn preview_transform(
+        &self,
+        request: PreviewTransformRequest,
+    ) -> Result<PreviewTransformResponse, ApiError> {
+        let tenant: TenantId = parse::id("tenant", &request.tenant)?;
+        let (routes, (mut events, mut recent)) = self.routes_and_events(&tenant).await?;
+        let mut spec = self.spec_to_try(&tenant, &request.destination).await?;
+        spec.transform = request.transform.unwrap_or(spec.transform);
+        if spec.transform.is_empty() {
+            return Err(ApiError::invalid(
+                "transform",
+                "give one, or name a destination that has one",
+            ));
+        }
+        self.check_script(&tenant, ScriptKind::Transform, &spec.transform)
+            .await?;
+        let own = routes
+            .iter()
+            .filter(|route| route.destination_id.as_str() == request.destination);
+        let own: Vec<_> = own.map(|route| (&route.pattern, route.filter.as_str())).collect();
+        if !own.is_empty() {
+            let mut selected = self.select(&tenant, &own, &events).await.into_iter();
+            events.retain(|_| matches!(selected.next(), Some(Ok(true))));
+        }
+        let sample = match request.sample {
+            Some(sample) => Some(samples::chosen(self, &tenant, sample).await?),
+            None => events.first().cloned(),
+        };
+
+        let run = |events| transform::run(&self.inner.scripts, tenant.as_str(), &spec, events);
+        let mut answer = PreviewTransformResponse::default();
+        if let Some(sample) = sample {
+            answer.event.clone_from(&sample.id);
+            match run(vec![sample]).await.pop().transpose() {
+                Ok(output) => answer.result = output.map(result),
+                Err(error) => answer.error = error.to_string(),
+            }
+        }
+        let outputs = run(events.clone()).await.into_iter();
+        count(
+            &mut recent,
+            &events,
+            outputs.map(|output| Ok(!output?.cancel)).collect(),
+        );
+        answer.recent = Some(recent);
+        Ok(answer)
+    }
+
+    /// Reads the latest state: a try usually follows a change.
+    async fn routes_and_events(
+        &self,
+        tenant: &TenantId,
+    ) -> Result<(Vec<Route>, (Vec<ScriptEvent>, RecentEvents)), ApiError> {
+        let query = |view: &dyn Read, tenant: &Tenant| {
+            Ok((config::routes(view, tenant)?, samples::recent(view, tenant)?))
+        };
+        Ok(self
+            .query_tenant(Freshness::Linearizable, tenant, query)
+            .await?
+            .value)
+    }
+
+    /// The settings of a saved destination, or of some webhook.
+    async fn spec_to_try(&self, tenant: &TenantId, destination: &str) -> Result<DestinationSpec, ApiError> {
+        if destination.is_empty() {
+            return Ok(DestinationSpec {
+                kind: transform::WEBHOOK.to_owned(),
+                settings: r#"{"url":"https://example.com/hook"}"#.into(),
+                ..DestinationSpec::default()
+            });
+        }
+        let id: DestinationId = parse::id("destination", destination)?;
+        let query = move |view: &dyn Read, tenant: &Tenant| config::destination(view, tenant, &id);
+        let found = self.query_tenant(Freshness::Local, tenant, query).await?.value;
+        found.map(|found| found.spec).ok_or_else(|| ApiError::NotFound {
+            object_type: ObjectType::Destination,
+            id: destination.to_owned(),
+        })
+    }
+
+    /// Whether any of these patterns with its filter selects each event.
+    async fn select(
+        &self,
+        tenant: &TenantId,
+        routes: &[(&Pattern, &str)],
+        events: &[ScriptEvent],
+    ) -> Vec<Result<bool, ScriptError>> {
+        let sources: Vec<Arc<str>> = routes
+            .iter()
+            .map(|(_, filter)| if filter.is_empty() { "true" } else { filter }.into())
+            .collect();
+        let with_filters = |event: &ScriptEvent| {
+            let own = routes
+                .iter()
+                .zip(&sources)
+                .filter(|((pattern, _), _)| type_matches(pattern, event));
+            // When filters run, an event has no id yet.
+            (
+                ScriptEvent {
+                    id: String::new(),
+                    ..event.clone()
+                },
+                own.map(|(_, source)| Arc::clone(source)).collect(),
+            )
+        };
+        let results = self
+            .inner
+            .scripts
+            .filter(tenant.as_str(), events.iter().map(with_filters).collect())
+            .await;
+        let any = |results: Vec<Result<bool, ScriptError>>| match results
+            .iter()
+            .any(|result| matches!(result, Ok(true)))
+        {
+            true => Ok(true),
+            false => results.into_iter().find(Result::is_err).unwrap_or(Ok(false)),
+        };
+        results.into_iter().map(any).collect()
+    }
+}
+
+/// Whether a filter is an object to match, as other products take it, or stands in quotes once too often.
+fn is_literal(source: &str) -> bool {
+    let source = source.trim();
+    let quoted =
+        |quote| source.starts_with(quote) && source.ends_with(quote) && source.matches(quote).count() == 2;
+    (source.starts_with('{') && source.ends_with('}')) || quoted('"') || quoted('\'')
+}
+
+fn type_matches(pattern: &Pattern, event: &ScriptEvent) -> bool {
+    event
+        .event_type
+        .parse()
+        .is_ok_and(|event_type| pattern.matches(&event_type))
+}
+
+fn count(recent: &mut RecentEvents, events: &[ScriptEvent], results: Vec<Result<bool, ScriptError>>) {
+    for (event, result) in events.iter().zip(results).rev() {
+        match result {
+            Ok(matches) => recent.matched += u32::from(matches),
+            Err(error) => {
+                recent.failed += 1;
+                (recent.failed_event, recent.error) = (event.id.clone(), error.to_string());
+            }
+        }
+    }
+}
+
+fn result(output: Output) -> TransformResult {
+    TransformResult {
+        payload: output.body,
+        content_type: output.content_type,
+        url: output.url,
+        method: output.method,
+        headers: output.headers,
+        cancel: output.cancel,
+    }
+}

@@ -1,0 +1,101 @@
+//! The events that a filter or a transform is tried on.
+//! Invariant: no private payload is opened here, since a script could show it to the caller.
+
+use pushrail_adapters::payload;
+use pushrail_api::v1::{NewEvent, RecentEvents, SampleEvent};
+use pushrail_machine::query::page::Budget;
+use pushrail_machine::query::{event, events};
+use pushrail_machine::store::{Direction, Read, StoreError};
+use pushrail_model::event::Event;
+use pushrail_model::ids::{EventId, TenantId};
+use pushrail_model::limits;
+use pushrail_model::shard::Partition;
+use pushrail_model::tenant::Tenant;
+use pushrail_raft::state::view::Freshness;
+use pushrail_scripts::ScriptEvent;
+
+use crate::operations::error::{ApiError, ObjectType};
+use crate::operations::parse;
+use crate::operations::prepare::prepare;
+use crate::operations::{Operations, filters};
+use crate::transform;
+
+/// Bytes of the recent payloads that are tried.
+const RECENT_BYTES_MAX: u32 = 8 * 1024 * 1024;
+
+/// The event that the caller gave or named.
+pub(super) async fn chosen(
+    operations: &Operations,
+    tenant: &TenantId,
+    sample: SampleEvent,
+) -> Result<ScriptEvent, ApiError> {
+    if sample.event.is_empty() {
+        let given = NewEvent {
+            tenant: tenant.to_string(),
+            event_type: sample.event_type,
+            content_type: sample.content_type,
+            payload: sample.payload,
+            attributes: sample.attributes,
+            ..NewEvent::default()
+        };
+        let now = operations.replica().lease().state_now();
+        let prepared =
+            prepare(given, operations.inner.limits.payload_bytes_max, 0, now).map_err(ApiError::Invalid)?;
+        return Ok(filters::script_event(&prepared, now));
+    }
+    let id: EventId = parse::id("sample.event", &sample.event)?;
+    let query = move |view: &dyn Read, tenant: &Tenant| match Partition::of(&tenant.id) == id.partition {
+        true => event::event(view, tenant.number, id),
+        false => Ok(None),
+    };
+    let found = operations
+        .query_tenant(Freshness::Local, tenant, query)
+        .await?
+        .value;
+    let found = found.ok_or(ApiError::NotFound {
+        object_type: ObjectType::Event,
+        id: sample.event,
+    })?;
+    readable(&found).ok_or_else(|| {
+        ApiError::invalid(
+            "sample.event",
+            format!("the payload of {id} is sealed or gone: give a payload to try"),
+        )
+    })
+}
+
+/// The tenant's newest events that can be read, newest first, and their count with the others.
+pub(super) fn recent(
+    view: &dyn Read,
+    tenant: &Tenant,
+) -> Result<(Vec<ScriptEvent>, RecentEvents), StoreError> {
+    let mut budget = Budget {
+        rows: limits::PREVIEW_EVENTS,
+        reads: usize::MAX,
+    };
+    let (mut counted, mut bytes) = (RecentEvents::default(), 0);
+    let show = |event: Event| {
+        bytes += event.new.payload.plain_bytes;
+        (bytes <= RECENT_BYTES_MAX).then(|| readable(&event))
+    };
+    let of = (Partition::of(&tenant.id), tenant.number);
+    let page = events::list(
+        view,
+        of,
+        &events::Filter::default(),
+        Direction::Descending,
+        None,
+        &mut budget,
+        show,
+    )?;
+    for row in &page.rows {
+        counted.events += 1;
+        counted.unreadable += u32::from(row.is_none());
+    }
+    Ok((page.rows.into_iter().flatten().collect(), counted))
+}
+
+fn readable(event: &Event) -> Option<ScriptEvent> {
+    let payload = payload::open(&event.new.payload).ok()?;
+    Some(transform::script_event(event, payload))
+}

@@ -1,0 +1,440 @@
+//! Runs a whole node: creates its parts and stops them in order. `pushrail serve` runs one; tests run several in
+//! one process.
+
+use std::io;
+use std::net::SocketAddr;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::time::Duration;
+
+use metrics_exporter_prometheus::PrometheusHandle;
+use pushrail_adapters::net::{Names, Net, NetConfig, NetError};
+use pushrail_console::{self, Console};
+use pushrail_raft::config::{LogLimits, OpenFilter, PeerFilter, ReplicaConfig, ScrubPolicy, Timings};
+use pushrail_raft::error::{Cause, Failure, StartError};
+use pushrail_raft::replica::Replica;
+use pushrail_raft::supervisor::Supervisor;
+use pushrail_raft::time::clock::{Clock, SystemClock};
+use pushrail_raft::tls::PeerTls;
+use pushrail_scripts::Scripts;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::task::JoinHandle;
+use tokio::time::timeout;
+use tracing::{error, info, warn};
+
+use crate::auth::Guard;
+use crate::certificates::{CertificateError, Certificates};
+use crate::config::Config;
+use crate::config::egress::EgressError;
+use crate::config::load::{self, Flags};
+use crate::console_backend::ConsoleBackend;
+use crate::delivery::Delivery;
+use crate::delivery::link_cache::LinkCache;
+use crate::http;
+use crate::keyring::{Keyring, KeyringError};
+use crate::operations::destination_test::DestinationTester;
+use crate::operations::{OperationLimits, Operations};
+use crate::probes::{self, Health};
+use crate::readiness::Readiness;
+use crate::serve::listener::{Listener, listen, serve_api, serve_http};
+use crate::shards::balancer;
+use crate::telemetry::{self, chain};
+use crate::{grpc, housekeeping, metrics, notices, upkeep};
+
+pub mod exit;
+mod http_port;
+mod incoming;
+mod listener;
+pub mod open_files;
+mod shutdown;
+mod systemd;
+
+/// Time for the replica to report the cause that also ended another part of the node.
+const SHARED_FAILURE_TIME: Duration = Duration::from_millis(500);
+
+/// A node could not start.
+#[derive(Debug, thiserror::Error)]
+pub enum ServeError {
+    /// An address could not be listened on.
+    #[error("listen on {address} ({key})")]
+    Listen {
+        /// The configuration key of the address.
+        key: &'static str,
+        /// The address.
+        address: SocketAddr,
+        /// Why not.
+        #[source]
+        source: io::Error,
+    },
+    /// The replica did not start.
+    #[error("start the replica")]
+    Replica(#[from] StartError),
+    /// The outgoing connections could not be set up.
+    #[error("set up the way out")]
+    Net(#[from] NetError),
+    /// A file for outgoing connections could not be used.
+    #[error("set up the way out")]
+    Egress(#[from] EgressError),
+    /// The keys for credentials could not be loaded.
+    #[error("read the keys by which credentials are sealed")]
+    Keyring(#[from] KeyringError),
+    /// The certificates could not be loaded.
+    #[error("read the node's certificates")]
+    Certificates(#[from] CertificateError),
+    /// The delivery loop did not start.
+    #[error("start the delivery loop")]
+    Delivery(#[source] io::Error),
+}
+
+/// What a node needs from its machine; tests replace it.
+#[derive(Clone)]
+pub struct Environment {
+    /// The clock.
+    pub clock: Arc<dyn Clock>,
+    /// Which peers can be reached.
+    pub peers: Arc<dyn PeerFilter>,
+    /// The resolver for host names.
+    pub names: Names,
+    /// The page of the sandbox's receiver, to which the console links.
+    pub receiver_page: Option<String>,
+}
+
+impl Default for Environment {
+    fn default() -> Self {
+        Self {
+            clock: Arc::new(SystemClock),
+            peers: Arc::new(OpenFilter),
+            names: Names::System,
+            receiver_page: None,
+        }
+    }
+}
+
+/// A running node.
+pub struct Running {
+    config: Config,
+    replica: Replica,
+    delivery: Delivery,
+    readiness: Readiness,
+    services: grpc::health::Health,
+    guard: Guard,
+    // Watches all tasks that must not end before the node stops.
+    supervisor: Supervisor,
+    health_follower: JoinHandle<()>,
+    background: Vec<JoinHandle<()>>,
+    api_listener: Listener,
+    http_listener: Listener,
+}
+
+/// Starts a node; returns once it answers.
+pub async fn start(config: Config, environment: Environment) -> Result<Running, ServeError> {
+    let metrics_handle = metrics::start();
+    // Order: the node binds its addresses first, so that it does not open its store if they are taken.
+    let api_listener = listen("listen", config.listen).await?;
+    let http_listener = listen("http_listen", config.http_listen).await?;
+    let certificates = Certificates::load(&config.tls)?;
+    let keyring = Arc::new(Keyring::load(&config.credentials)?);
+    if !keyring.seals() {
+        warn!(
+            "no key is configured (credentials.keys_file): credentials of destinations lie on disk as they were given; rotate \
+             them once there is one, since the log keeps what was written before"
+        );
+    }
+    let net = Net::new(NetConfig {
+        allowed_networks: config.delivery.allowed_networks.clone(),
+        refused_networks: config.delivery.refused_networks.clone(),
+        connect_timeout: config.delivery.connect_timeout,
+        total_timeout: config.delivery.attempt_timeout,
+        names: environment.names,
+        proxy: config.egress.open()?,
+        extra_roots: config.egress.roots()?,
+    })?;
+    let replica = Replica::start(
+        replica_config(&config, environment.peers, certificates.peers()),
+        Arc::clone(&environment.clock),
+    )
+    .await?;
+    let supervisor = Supervisor::default();
+    let scripts = Scripts::default();
+    let delivery = Delivery::start(
+        config.node_id,
+        replica.clone(),
+        LinkCache::new(net.clone(), Arc::clone(&keyring)),
+        scripts.clone(),
+        &config.delivery,
+        &supervisor,
+    )
+    .map_err(ServeError::Delivery)?;
+    let readiness = Readiness::of(replica.clone());
+    let clock = Arc::clone(&environment.clock);
+    let mut background = background(&supervisor, &replica, &keyring, clock, metrics_handle);
+    let verifying = upkeep::verify::run(replica.clone(), config.state.verify_every);
+    background.push(tokio::spawn(
+        supervisor.fallible_task("the schedule of comparisons", verifying),
+    ));
+    let limits = OperationLimits {
+        payload_bytes_max: config.publish.payload_bytes_max,
+    };
+    let tester = DestinationTester::new(config.delivery.attempt_timeout);
+    let operations = Operations::new(
+        replica.clone(),
+        net,
+        Arc::clone(&keyring),
+        limits,
+        tester,
+        scripts,
+    );
+    let notices = notices::run(operations.clone(), config.notices.tenant.clone());
+    background.push(tokio::spawn(supervisor.fallible_task("notices", notices)));
+    let guard = Guard::new(
+        replica.clone(),
+        config.asks_for_keys(),
+        config.auth.bootstrap_key_file.as_deref(),
+        &keyring,
+    );
+    let (routes, services) = grpc::router(&operations, guard.clone()).await;
+    let http_tls = certificates.http_port(config.node_id);
+    let in_process = routes.clone().into_axum_router();
+    let console = Console {
+        backend: Arc::new(ConsoleBackend {
+            services: in_process.clone(),
+            guard: guard.clone(),
+        }),
+        // Whoever has a key may use any name.
+        is_local: http_listener.1.ip().is_loopback() && !guard.is_on(),
+        has_tls: http_tls.is_some(),
+        receiver_page: environment.receiver_page,
+    };
+    // Both ports have the same services.
+    let http_api = http::router(in_process, console.is_local);
+    let recording = supervisor.task("the record of refused calls", guard.clone().record());
+    background.push(tokio::spawn(recording));
+    let api_listener = serve_api(
+        api_listener,
+        certificates.grpc_port(config.node_id),
+        routes,
+        &supervisor,
+    );
+    let health_follower = services.clone().follow(readiness.clone());
+    let health_follower = tokio::spawn(supervisor.task("the health service", health_follower));
+    let health = Health {
+        readiness: readiness.clone(),
+        metrics_handle,
+        guard: guard.clone(),
+    };
+    let http_routes = probes::router(health)
+        .merge(pushrail_console::router(console))
+        .merge(http_api);
+    let http_listener = serve_http(http_listener, http_tls, http_routes, &supervisor);
+    let certificates = supervisor.task(
+        "the watch of the certificates",
+        certificates.follow(environment.clock),
+    );
+    background.push(tokio::spawn(certificates));
+    info!(
+        node = %config.node_id,
+        listen = %api_listener.address,
+        peer_listen = %config.peer_listen,
+        http_listen = %http_listener.address,
+        "node serves"
+    );
+    Ok(Running {
+        config,
+        replica,
+        delivery,
+        readiness,
+        services,
+        guard,
+        supervisor,
+        health_follower,
+        background,
+        api_listener,
+        http_listener,
+    })
+}
+
+/// Starts the background tasks.
+fn background(
+    supervisor: &Supervisor,
+    replica: &Replica,
+    keyring: &Arc<Keyring>,
+    clock: Arc<dyn Clock>,
+    metrics_handle: &'static PrometheusHandle,
+) -> Vec<JoinHandle<()>> {
+    let balancer = balancer::run(replica.clone(), clock);
+    let upkeep = upkeep::run(replica.clone(), Arc::clone(keyring));
+    let jobs = upkeep::jobs::run(replica.clone());
+    let housekeeping = housekeeping::run(replica.clone(), Arc::clone(keyring), metrics_handle);
+    vec![
+        tokio::spawn(supervisor.fallible_task("shard balancing", balancer)),
+        tokio::spawn(supervisor.fallible_task("upkeep", upkeep)),
+        tokio::spawn(supervisor.fallible_task("jobs over dead letters", jobs)),
+        tokio::spawn(supervisor.task("housekeeping", housekeeping)),
+    ]
+}
+
+fn replica_config(config: &Config, peers: Arc<dyn PeerFilter>, tls: Option<PeerTls>) -> ReplicaConfig {
+    let data_dir = config.data_dir.clone();
+    ReplicaConfig {
+        timings: Timings {
+            heartbeat: config.raft.heartbeat,
+            election_min: config.raft.election_min,
+            election_max: config.raft.election_max,
+        },
+        clock_bound: config.raft.clock_bound,
+        scrub: match config.state.scrub_bytes_per_second {
+            0 => ScrubPolicy::Never,
+            bytes => ScrubPolicy::Paced {
+                bytes_per_second: bytes as u64,
+            },
+        },
+        log: LogLimits {
+            bytes: config.raft.log_bytes_max as u64,
+            entries: config.raft.log_entries_max,
+        },
+        snapshot_bytes_per_second: config.raft.snapshot_bytes_per_second as u64,
+        erase_within: config.raft.erase_within,
+        disk_reserve_bytes: config.disk.reserve_bytes as u64,
+        tls,
+        filter: peers,
+        ..ReplicaConfig::new(config.node_id, data_dir, config.peer_listen)
+    }
+}
+
+impl Running {
+    /// The address for gRPC clients.
+    pub fn client_address(&self) -> SocketAddr {
+        self.api_listener.address
+    }
+
+    /// The address for health checks and metrics.
+    pub fn http_address(&self) -> SocketAddr {
+        self.http_listener.address
+    }
+
+    /// This node's replica.
+    pub fn replica(&self) -> &Replica {
+        &self.replica
+    }
+
+    /// Resolves when the node cannot go on, with the reason: it must be dropped, and its process end non-zero.
+    pub fn failed(&self) -> impl Future<Output = Failure> + Send + 'static {
+        let (replica, a_moment_later) = (self.replica.failed(), self.replica.failed());
+        let supervisor = self.supervisor.clone();
+        async move {
+            let failure = tokio::select! {
+                // If several parts end at once, the replica knows the cause.
+                biased;
+                failure = replica => return failure,
+                failure = supervisor.failed() => failure,
+            };
+            // A failure of the store can end another part just before the replica.
+            timeout(SHARED_FAILURE_TIME, a_moment_later)
+                .await
+                .unwrap_or(failure)
+        }
+    }
+}
+
+/// Runs `pushrail serve`: a node until SIGTERM, Ctrl-C or a failure. Ends the process.
+pub fn main(flags: &Flags) -> ! {
+    let config = match load::load(flags, std::env::vars_os()) {
+        Ok(config) => config,
+        Err(error) => {
+            // There is no process log yet.
+            telemetry::say(&format!("error: {}\n", chain(&error)));
+            exit::end(exit::MISCONFIGURED);
+        }
+    };
+    telemetry::start(&config.log);
+    open_files::raise_limit();
+    if config.insecure_listen && !config.asks_for_keys() {
+        warn!(
+            "insecure_listen = true: callers need no API key, whoever reaches these ports rules the cluster"
+        );
+    }
+    let runtime = match tokio::runtime::Runtime::new() {
+        Ok(runtime) => runtime,
+        Err(error) => {
+            error!(%error, "no threads to run on");
+            exit::end(exit::FAILED);
+        }
+    };
+    // A panic has been logged where it happened.
+    let code = catch_unwind(AssertUnwindSafe(|| runtime.block_on(run(config)))).unwrap_or(exit::INTERNAL);
+    // Does not wait for abandoned tasks.
+    runtime.shutdown_background();
+    exit::end(code)
+}
+
+async fn run(config: Config) -> u8 {
+    let signals = (signal(SignalKind::terminate()), signal(SignalKind::interrupt()));
+    let (Ok(mut terminate), Ok(mut interrupt)) = signals else {
+        error!("signals cannot be listened for");
+        return exit::FAILED;
+    };
+    let mut asked = async || {
+        tokio::select! {
+            _ = terminate.recv() => {}
+            _ = interrupt.recv() => {}
+        }
+    };
+    let started = tokio::select! {
+        started = start(config, Environment::default()) => started,
+        () = asked() => return exit::STOPPED,
+    };
+    let running = match started {
+        Ok(running) => running,
+        Err(error) => {
+            let code = match &error {
+                ServeError::Replica(error) => exit::code(error.cause()),
+                ServeError::Egress(_)
+                | ServeError::Net(_)
+                | ServeError::Keyring(_)
+                | ServeError::Certificates(_) => exit::MISCONFIGURED,
+                ServeError::Listen { .. } | ServeError::Delivery(_) => exit::FAILED,
+            };
+            error!(error = %chain(&error), help = %remedy::remedy(&error), "node cannot start");
+            return code;
+        }
+    };
+    // It waits for no leader: the first of three nodes would never be ready.
+    systemd::notify("READY=1");
+    let code = tokio::select! {
+        failure = running.failed() => {
+            if failure.cause != Cause::Removed {
+                error!(why = %failure, "{}", exit::message(failure.cause));
+                return exit::code(failure.cause);
+            }
+            // This was intended, and clients may still have calls here.
+            info!(why = %failure, "{}", exit::message(failure.cause));
+            exit::code(failure.cause)
+        }
+        () = asked() => exit::STOPPED,
+    };
+    systemd::notify("STOPPING=1");
+    let failed = running.failed();
+    // A core that was told to end has not failed; a disk that refuses the last writes, or a part that panics, has.
+    let broken = async {
+        let failure = failed.await;
+        if matches!(failure.cause, Cause::Other | Cause::Removed) {
+            std::future::pending::<()>().await;
+        }
+        failure
+    };
+    tokio::select! {
+        () = running.stop() => code,
+        failure = broken => {
+            error!(why = %failure, "{}", exit::message(failure.cause));
+            exit::code(failure.cause)
+        }
+        () = asked() => {
+            warn!("asked to stop again, ending at once");
+            exit::FAILED
+        }
+    }
+}
+
+mod remedy;
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,51 @@
+//! Raises the limit of open files. Services commonly start with a low soft limit and a high hard one, for old
+//! programs that use `select`.
+
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use tracing::warn;
+
+/// Open files of a busy node: the state's files (1,024) and connections to receivers, clients and peers.
+const WANTED: u64 = 8192;
+
+/// Raises the limit as far as possible, and warns if that is not enough.
+pub fn raise_limit() {
+    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
+    if current != maximum {
+        let raised = Rlimit {
+            current: maximum,
+            maximum,
+        };
+        if let Err(error) = setrlimit(Resource::Nofile, raised) {
+            warn!(%error, "the limit of open files cannot be raised");
+        }
+    }
+    // `None` means no limit.
+    let limit = getrlimit(Resource::Nofile).current;
+    if let Some(limit) = limit.filter(|limit| *limit < WANTED) {
+        warn!(
+            limit,
+            wanted = WANTED,
+            "few files may be open at once (ulimit -n, LimitNOFILE): under load connections fail, and the node ends when its \
+             state cannot open one"
+        );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_limit_is_raised_as_far_as_it_goes() {
+        let hard = getrlimit(Resource::Nofile).maximum;
+        let low = Rlimit {
+            current: Some(256),
+            maximum: hard,
+        };
+        setrlimit(Resource::Nofile, low).unwrap();
+
+        raise_limit();
+
+        assert_eq!(getrlimit(Resource::Nofile).current, hard);
+    }
+}

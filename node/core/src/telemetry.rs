@@ -1,0 +1,139 @@
+//! The process log on stderr: JSON lines, or readable text on a terminal. `serve` sets it up once. A node writes to
+//! stderr only through this log, because a direct write could block or fail.
+
+mod queue;
+
+use std::error::Error;
+use std::io::{self, IsTerminal as _, Write};
+use std::panic::PanicHookInfo;
+use std::sync::Once;
+use std::time::Duration;
+
+use tracing_subscriber::EnvFilter;
+use tracing_subscriber::util::SubscriberInitExt as _;
+
+use crate::config::{LogConfig, LogFormat};
+use crate::telemetry::queue::LogQueue;
+
+/// The metric that counts log lines which stderr did not accept.
+pub const LOG_LINES_DROPPED_TOTAL: &str = "pushrail_log_lines_dropped_total";
+
+/// How long an ending process waits for a reader that does not read.
+const FLUSH_LIMIT: Duration = Duration::from_secs(1);
+
+static QUEUE: LogQueue = LogQueue::new();
+
+/// Starts the log. Does nothing if it has been started.
+pub fn start(config: &LogConfig) {
+    start_writer();
+    std::panic::set_hook(Box::new(log_panic));
+    let terminal = io::stderr().is_terminal();
+    let json = match config.format {
+        LogFormat::Json => true,
+        LogFormat::Human => false,
+        LogFormat::Auto => !terminal,
+    };
+    let filter = EnvFilter::try_new(&config.level).unwrap_or_else(|_| EnvFilter::new("info"));
+    let lines = tracing_subscriber::fmt()
+        .with_env_filter(filter)
+        .with_writer(|| Line)
+        // It would print them to stderr, and panic if that fails.
+        .log_internal_errors(false)
+        .with_ansi(terminal && std::env::var_os("NO_COLOR").is_none());
+    let started = if json {
+        lines
+            .json()
+            .flatten_event(true)
+            .with_current_span(false)
+            .with_span_list(false)
+            .finish()
+            .try_init()
+    } else {
+        lines.finish().try_init()
+    };
+    // Several nodes in one process share one log.
+    started.ok();
+}
+
+/// Prints a text that is no log line, such as an error before the log starts.
+pub fn say(text: &str) {
+    start_writer();
+    QUEUE.push(text.as_bytes());
+}
+
+/// Waits until everything is written, for a limited time. For the end of the process.
+pub(crate) fn flush() {
+    QUEUE.flush(FLUSH_LIMIT);
+}
+
+/// The number of dropped lines since the start.
+pub(crate) fn dropped_lines() -> u64 {
+    QUEUE.dropped()
+}
+
+fn start_writer() {
+    static STARTED: Once = Once::new();
+    STARTED.call_once(|| {
+        let thread = std::thread::Builder::new().name("log".to_owned());
+        // Without threads no node runs; then only the exit code reports the failure.
+        drop(thread.spawn(|| QUEUE.write_to(io::stderr())));
+    });
+}
+
+/// Writes one line to the queue.
+struct Line;
+
+impl Write for Line {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        QUEUE.push(bytes);
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// Logs a panic. The standard library's hook writes to stderr directly, where the thread could hang.
+fn log_panic(panic: &PanicHookInfo<'_>) {
+    let thread = std::thread::current();
+    let place = panic.location().map(ToString::to_string).unwrap_or_default();
+    // Empty unless RUST_BACKTRACE asks for it.
+    let trace = std::backtrace::Backtrace::capture();
+    let trace = (trace.status() == std::backtrace::BacktraceStatus::Captured).then(|| trace.to_string());
+    tracing::error!(
+        thread = thread.name().unwrap_or_default(),
+        place,
+        why = panic.payload_as_str().unwrap_or_default(),
+        trace,
+        "panicked"
+    );
+}
+
+/// Returns an error and its causes on one line.
+pub fn chain(error: &dyn Error) -> String {
+    let mut text = error.to_string();
+    let mut cause = error.source();
+    while let Some(error) = cause {
+        text.push_str(": ");
+        text.push_str(&error.to_string());
+        cause = error.source();
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[derive(Debug, thiserror::Error)]
+    #[error("outer")]
+    struct Outer(#[source] std::io::Error);
+
+    #[test]
+    fn a_chain_names_every_cause_once() {
+        let error = Outer(std::io::Error::other("inner"));
+
+        assert_eq!(chain(&error), "outer: inner");
+    }
+}
