@@ -1,5 +1,5 @@
-//! Sends one request through an adapter, with a time limit, and catches panics. Deliveries and tests of
-//! destinations use it.
+//! Sends one request through an adapter with a timeout, and catches panics. Both deliveries and destination tests use
+//! this module.
 
 use std::panic::AssertUnwindSafe;
 use std::time::Duration;

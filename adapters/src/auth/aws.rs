@@ -1,5 +1,4 @@
-//! What destinations at Amazon Web Services share: a user's key, the role that it may assume, signed requests, and the code
-//! of an error.
+//! Shared code for AWS destinations: access keys, assuming an IAM role, signing requests and parsing error codes.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! What destinations at Google Cloud share: a service account's key file as the credential, and the tokens that it brings.
+//! Shared code for Google Cloud destinations. The credential is a service account's key file, which is used to obtain
+//! access tokens.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! OAuth 2.0: tokens that a provider gives for a form, and a client that asks for them with an id and a secret of its own.
+//! Requests OAuth 2.0 access tokens from a provider, and implements the client credentials grant.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;

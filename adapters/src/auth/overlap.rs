@@ -1,5 +1,6 @@
-//! A rotated credential: while the one before it still counts, it serves where the new one is refused. So a server may learn of
-//! the new one later than Pushrail. Webhooks do not need this: they are signed by both.
+//! Falls back to previous credentials after a rotation. If a destination rejects the new credential, the request is
+//! retried with the previous ones that are still valid, so the destination can be updated later than Pushrail. Webhooks
+//! do not need this, because they are signed with both the new and the previous secret.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! How a receiver can know that a request is ours.
+//! Signs requests so that a receiver can verify who sent them.
 
 #[cfg(feature = "google")]
 pub(crate) mod jwt;

@@ -1,4 +1,4 @@
-//! Tokens that end: each is renewed before, once for all who wait for it.
+//! Caches an access token and renews it before it expires. Concurrent callers share one renewal.
 
 use std::future::Future;
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -1,7 +1,7 @@
-//! The body of a request that goes out over HTTP. [`crate::http::exchange`] makes one for each exchange.
+//! The body of an outbound HTTP request. [`crate::http::exchange`] creates one for each exchange.
 //!
-//! Invariant: no event is sent after its exchange has ended. Over HTTP/2 a request may wait inside the client for a
-//! stream that the receiver allows, and goes out when there is one, though whoever asked has given up long ago.
+//! Invariant: no event is sent after its exchange has ended. Over HTTP/2, the client may queue a request until the
+//! receiver allows another stream, and would otherwise send it long after the caller has given up.
 
 use std::pin::Pin;
 use std::sync::{Arc, Weak};

@@ -1,5 +1,5 @@
-//! Receivers that repeat what they were sent, as debugging pages do: what came from the credential is taken out of their
-//! answers before anything of these is kept or shown.
+//! Redacts credentials from a response before any of it is stored or shown. Some receivers, such as debugging pages,
+//! echo the request in their response.
 
 use std::collections::BTreeSet;
 use std::ops::Range;

@@ -1,5 +1,5 @@
-//! The URL that a destination posts to. [`parse`] checks it when the destination is made, [`uri`] makes the request's
-//! from it. The check uses `uri` too, so that no URL is accepted for which no request can be made.
+//! Parses and validates destination URLs. [`parse`] validates a URL when the destination is created, and [`uri`]
+//! converts it to the request URI. Validation also calls `uri`, so a request can be built for every accepted URL.
 
 use http::Uri;
 use rustls::pki_types::ServerName;

@@ -1,5 +1,5 @@
-//! The beginning of an answer's body, as it is kept: text that somebody can read. [`crate::http`] has each answer's made so
-//! before anything of it is recorded or shown. Pure.
+//! Turns the start of a response body into a readable excerpt, decompressing it if necessary. [`crate::http`] applies
+//! this to every response before it is recorded or shown. The functions are pure.
 
 use std::io::Read;
 

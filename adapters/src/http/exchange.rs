@@ -1,6 +1,6 @@
-//! One request and its answer over a link's own connections, which are kept and used again. [`crate::net`] asks through
-//! this; nothing is asked more than once, but for a request that its connection kept from an answer: that one twice.
-//! Answers are read as leniently as browsers read them: an event that its receiver took is not sent to it again.
+//! Sends an HTTP request over a link's own connection pool and returns the response. [`crate::net`] sends its requests
+//! through this module. A request is retried at most once, and only if a connection problem prevented the response.
+//! Responses are parsed as leniently as in browsers, so that an event the receiver accepted is not sent again.
 
 use std::error::Error;
 use std::future::{Future, poll_fn};

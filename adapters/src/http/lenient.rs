@@ -1,5 +1,6 @@
-//! Reads the beginning of an HTTP/1 answer that the client refuses. As in browsers, a status line that can be read counts,
-//! whatever follows it. [`crate::http::exchange`] asks for it where an exchange failed though something came. Pure.
+//! Parses the start of an HTTP/1 response that the client rejected. As in browsers, a readable status line is accepted
+//! regardless of what follows it. [`crate::http::exchange`] uses this parser when an exchange fails after receiving
+//! some data. The functions are pure.
 
 use bytes::Bytes;
 use http::{HeaderName, HeaderValue, Response, StatusCode};

@@ -1,4 +1,4 @@
-//! How long a receiver asks to wait: `Retry-After` in seconds or as a date. Pure.
+//! Parses the `Retry-After` header, which is either a number of seconds or a date. The functions are pure.
 
 use std::time::{Duration, SystemTime};
 

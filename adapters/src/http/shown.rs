@@ -1,5 +1,5 @@
-//! Requests and responses as shown by a test of a destination. They never contain a secret of the credential;
-//! signatures are visible.
+//! Formats the request and response that a destination test displays. They never contain secrets from the credential,
+//! but signatures are visible.
 
 use bytes::Bytes;
 use http::{HeaderMap, Version};

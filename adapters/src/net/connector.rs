@@ -1,5 +1,6 @@
-//! What a link's connections are made by. TLS, names, guard and time limit are the same for all links; what is known of
-//! the receiver is the link's own. How many connections are kept for later is bounded here, over all links.
+//! Creates a link's HTTP connections. All links share the TLS configuration, resolver, address guard and timeout, but
+//! each link tracks what it has learned about its receiver. This module also limits the number of pooled connections
+//! across all links.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,7 +1,7 @@
-//! From a URL's host to an open connection: what the name means now, what the guard lets through, and a TCP
-//! connection to that very address, direct or through the proxy. Every new connection of every kind is made here.
+//! Connects to a host: resolves its name, checks the addresses with the guard, and opens a TCP connection to an allowed
+//! address, either directly or through the proxy. Every connection to a destination of any type is opened here.
 //!
-//! Invariant: nothing is dialled that the guard was not asked about in this very dial; no answer is kept for later.
+//! Invariant: the guard checks the address for every new connection. No lookup or check result is cached.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};

@@ -1,6 +1,6 @@
-//! Which addresses may be dialled: public ones and those of `allowed_networks`, but none of `refused_networks`. It is
-//! asked about the resolved address that is then used, and about an address that stands in a URL itself; so no name, and
-//! no change of what a name means, leads a customer's destination into our own network.
+//! Decides which addresses outbound connections may use. Public addresses and those in `allowed_networks` are allowed,
+//! unless they are in `refused_networks`. The guard checks the resolved address that the connection then uses, as well
+//! as IP literals in URLs, so neither a host name nor a DNS change can point a destination at the internal network.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};

@@ -1,4 +1,5 @@
-//! Connections of wire drivers that nobody uses now. They are kept for a while: each costs its server memory, or a process.
+//! A pool of idle connections for the drivers of non-HTTP protocols. Connections are kept only briefly, because each
+//! one uses memory or a process on its server.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};

@@ -1,6 +1,8 @@
-//! Looks names up with the system's resolver, which blocks a thread for ten seconds and more if the name servers
-//! are silent. Invariant: each name has at most one lookup in progress, their total is limited, and neither one
-//! zone's names nor slow names delay the others.
+//! Looks up host names with the system resolver, which can block a thread for ten seconds or more if the name servers
+//! do not respond.
+//!
+//! Invariant: each name has at most one lookup in progress, the total number of lookups is limited, and neither the
+//! names in one zone nor slow names delay other lookups.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, ToSocketAddrs};

@@ -1,6 +1,6 @@
-//! An egress proxy that every connection goes through, where the node's configuration names one. The node resolves
-//! and checks the destination itself and asks the proxy for a tunnel to that very address, never to a name: so what
-//! the guard checked is what is reached, and TLS is spoken with the destination, not with the proxy.
+//! Tunnels all outbound connections through an egress proxy, if the node is configured with one. The node resolves and
+//! checks the destination itself, and requests a tunnel to that IP address, never to a host name. The connection
+//! therefore reaches the address that the guard checked. TLS is negotiated with the destination, not with the proxy.
 
 use std::fmt;
 use std::net::SocketAddr;

@@ -1,5 +1,5 @@
-//! Drivers that can only dial by themselves dial here: each connection that they make to this process' own relay goes on
-//! to the destination through [`crate::net::stream`], and so past the guard and through the proxy.
+//! A local relay for drivers that cannot be given an existing connection. The driver connects to the relay in this
+//! process, which forwards to the destination through [`crate::net::stream`], so the guard and the proxy still apply.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex, PoisonError};

@@ -1,5 +1,5 @@
-//! Connections for protocols that are not HTTP. Names, guard, proxy and time limits are those of [`crate::net`]: a driver
-//! gets a connection, and opens none itself.
+//! Opens connections for protocols other than HTTP, with the resolver, address guard, proxy and timeouts of
+//! [`crate::net`]. Drivers are given a connection and never open one themselves.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! Which certificates [`crate::net`] accepts: those that a public authority or one of `egress.ca_file` has signed, and
-//! those that stand in this file themselves, whoever signed them.
+//! Verifies TLS certificates for [`crate::net`]. A certificate is trusted if it was signed by a public certificate
+//! authority or by one in `egress.ca_file`, or if it is itself in that file, regardless of who signed it.
 
 use std::sync::Arc;
 

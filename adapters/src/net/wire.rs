@@ -1,6 +1,6 @@
-//! An open connection as those who send over it see it, above TLS: which bytes came, and whether anything was ever
-//! answered. [`crate::http::exchange`] looks there after an exchange that failed: was its connection stale, and did the receiver answer
-//! though the client could not read it?
+//! Observes an open connection above the TLS layer, and records which bytes arrived and whether it has ever carried a
+//! response. After a failed exchange, [`crate::http::exchange`] uses this to determine whether the connection was
+//! stale, and whether the receiver sent a response that the client could not parse.
 
 use std::io;
 use std::pin::Pin;

@@ -1,5 +1,5 @@
-//! The setting `batch` of types that take several events in one request: how many, how much, and for how long they wait for
-//! others.
+//! The `batch` setting for destination types that accept several events in one request. It limits the number of events,
+//! their total size, and how long an event waits for the batch to fill.
 
 use std::fmt::Write as _;
 use std::time::Duration;

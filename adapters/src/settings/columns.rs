@@ -1,4 +1,5 @@
-//! The columns of a customer's table, and what each gets of an event: shared by warehouses and databases.
+//! Maps the parts of an event to the columns of a customer's table. Warehouse and database destinations share this
+//! code.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! What a field of settings or credential takes: the one declaration from which follow its check, its words, and the form
-//! that a program draws for it.
+//! Declares the type and limits of a settings or credential field. The field's validation, description and input form
+//! are all derived from this declaration.
 
 use std::fmt;
 use std::time::Duration;

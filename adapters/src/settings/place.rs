@@ -1,4 +1,4 @@
-//! Fields of an event that a setting names, such as `payload.customer.id`.
+//! Validates and looks up the event field paths used in settings, such as `payload.customer.id`.
 
 use serde_json::Value;
 

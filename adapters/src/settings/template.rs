@@ -1,4 +1,4 @@
-//! Names that are made for each event, such as a topic `orders.{type}`.
+//! Expands name templates for each event, such as the topic name `orders.{type}`.
 
 use crate::adapter::Dispatch;
 use crate::settings::form::{Form, Text};

@@ -1,5 +1,5 @@
-//! Settings and credential, read as their type declares them. All that is wrong is said at once, field by field; what is
-//! left is typed, and there.
+//! Parses settings and credentials according to the fields that the destination type declares. All errors are reported
+//! together, by field. After a successful parse, every value is typed and every required field is present.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Tokens that are signed with a private key (RS256), as Google and Snowflake know their users by.
+//! Creates JSON Web Tokens signed with an RSA private key (RS256), which Google and Snowflake use for authentication.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! Requests signed for Amazon's services and those that speak the same: Signature Version 4.
+//! Signs requests to AWS and compatible services with Signature Version 4.
 
 use std::time::{Duration, SystemTime};
 

@@ -1,6 +1,6 @@
-//! Signatures as the Standard Webhooks specification says (version 1, symmetric): HMAC-SHA256 over
-//! `id.timestamp.body`, with a secret that both sides know as `whsec_` and base64. A secret that receivers have from
-//! another sender is taken over in the form that it has there.
+//! Implements Standard Webhooks signatures (version 1, symmetric): HMAC-SHA256 over `id.timestamp.body`, with a shared
+//! secret written as `whsec_` followed by base64. A secret that receivers already have from another sender can be
+//! imported in its existing format.
 
 use std::fmt;
 

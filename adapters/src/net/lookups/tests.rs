@@ -1,4 +1,4 @@
-//! Lookups that hang for as long as a test wants, and what that leaves to others.
+//! Tests how hanging lookups affect other lookups, using a resolver that blocks until the test releases it.
 
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
