@@ -1,5 +1,5 @@
-//! Parses events as JSON objects, usually one a line: the command line's batch files, and `events:batch` over HTTP.
-//! Errors name the first line of an event, as editors show it. Pure.
+//! Parses events from JSON objects, usually one per line, for the CLI's batch files and the `events:batch` HTTP
+//! endpoint. Errors give the line on which the event starts, numbered as in an editor. The functions are pure.
 
 use std::collections::BTreeMap;
 

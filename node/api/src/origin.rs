@@ -1,4 +1,5 @@
-//! Any web page can make a browser send requests to this machine: those of foreign pages are refused. Pure.
+//! Rejects cross-origin and DNS rebinding requests, because any web page can make a browser send requests to this
+//! machine. The functions are pure.
 
 use hyper::header::{HOST, ORIGIN};
 use hyper::{HeaderMap, Uri};

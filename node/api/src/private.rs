@@ -1,5 +1,6 @@
-//! Seals private payloads as age files. An event's key is the file key of its payload: the tenant's identities unwrap it,
-//! and the cluster holds it while it delivers. It also opens what is sealed later for that event.
+//! Encrypts private payloads as age files. An event's key is the age file key of its payload. The tenant's identities
+//! can unwrap this key, and the cluster holds it while it delivers the event. The same key decrypts any data that is
+//! encrypted for the event later.
 
 #![allow(deprecated, reason = "X25519 is what every implementation of age opens")]
 

@@ -1,5 +1,5 @@
-//! Every reason of an API error, once. `node/docs/errors.md` is printed from this list and the command line takes
-//! its hints from it. Callers rely on the names, so none is ever renamed.
+//! Defines all API error reasons. `node/docs/errors.md` is generated from this list, and the CLI takes its hints from
+//! it. Callers depend on the names, so a reason is never renamed.
 
 use tonic::Code;
 

@@ -1,4 +1,4 @@
-//! Finds the JSON objects in a batch file: one a line, spread over lines, or all in one list.
+//! Finds the JSON objects in a batch file. They can be one per line, span several lines, or be elements of one array.
 
 use serde_json::value::RawValue;
 use serde_json::{Deserializer, Error};

@@ -1,4 +1,4 @@
-//! What became of the events of a batch, as one JSON object for each.
+//! Formats the result of each event in a batch as a JSON object.
 
 use serde_json::{Value, json};
 use tonic::Status;
