@@ -1,4 +1,4 @@
-//! The files that a backup is copied from: a checkpoint of the state, which goes when it is dropped.
+//! Provides the files for a backup from a checkpoint of the state. The checkpoint is deleted when it is dropped.
 
 use std::fs::{self, File};
 use std::io::{self, Read as _, Seek as _, SeekFrom};

@@ -1,6 +1,7 @@
-//! Measures the free space of this node's disk, and decides on the leader whether the cluster has room for more events.
+//! Measures this node's free disk space. On the leader, it also decides whether the cluster has room for more events.
 //!
-//! Reports and the decision travel with the leases, not through the log: a full disk must not need a write.
+//! The reports and the decision are sent in lease messages, not through the log, because handling a full disk must not
+//! require a write.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Reads a stopped node's directory or the files of a state. It changes nothing, and so works on a full disk.
+//! Opens a stopped node's data directory, or a set of state files, read-only. This also works when the disk is full.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -1,8 +1,8 @@
-//! What a node knows about its own data directory: whose it is, and how often it was started.
+//! Locks the data directory and stores its identity: which node owns it and how many times that node has started.
 //!
-//! These few records can be made anew by hand, so they alone are bincode, behind a version byte; everything that
-//! is replicated or large is protobuf and lies elsewhere. A directory is made in two steps, so that one whose
-//! making was interrupted is recognised.
+//! These few records can be recreated by hand, so they are the only ones encoded with bincode, after a version byte.
+//! Replicated or large data is encoded with protobuf and stored elsewhere. A directory is created in two steps so that
+//! an interrupted creation can be detected.
 
 use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
 use std::io::{self, Write};

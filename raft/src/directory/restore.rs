@@ -1,7 +1,7 @@
-//! Makes the data directory of a new cluster's first node from the state of another cluster.
+//! Creates the data directory for the first node of a new cluster from another cluster's state.
 //!
-//! Invariant: the new cluster has a new id and knows no address of the old one, so their nodes never talk. No node starts
-//! on the directory before the last step, and the source is never changed.
+//! Invariant: the new cluster has a new ID and knows none of the old cluster's addresses, so their nodes never
+//! communicate. No node can start on the directory before the last step, and the source is never modified.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! Log and state of one node, opened together in its data directory.
+//! Opens a node's log and state together in its data directory, and checks that they are consistent.
 
 use std::io;
 use std::path::Path;

@@ -1,7 +1,8 @@
-//! Who leads best in place of a leader that gives way.
+//! Chooses the best successor for a leader that is stepping down.
 //!
-//! What somebody's log lacks is sent in moments; what its state has left to apply may take minutes, in which no leader
-//! can say the time and nothing is accepted. So the state decides, among those whose log is level.
+//! Missing log entries are replicated quickly, but applying a backlog can take minutes, during which a new leader
+//! cannot assign timestamps or accept writes. So among the members whose log is up to date, the one with the fewest
+//! unapplied entries is preferred.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};

@@ -1,7 +1,7 @@
-//! Keeps a drained node out of elections while others can be elected.
+//! Keeps a drained node out of elections as long as another node can be elected.
 //!
-//! Where no leader has answered for some seconds, the others may lack an entry that only this node holds: then it stands
-//! for election, too, and steps aside once another node is level with it (`leadership_transfer`).
+//! If no leader has responded for a few seconds, the other nodes may be missing an entry that only this node has. It
+//! then stands for election too, and transfers leadership once another node has caught up (see `handover`).
 
 use std::sync::Arc;
 use std::time::Duration;

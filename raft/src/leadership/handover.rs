@@ -1,8 +1,8 @@
-//! Has a leader step aside where another is of more use: a majority does not share its clock; its state is so far behind
-//! that it cannot say the time yet, and another's is not; it is drained; or a member lost its disk, which only the next
-//! leader fills.
+//! Transfers leadership when another node is better suited to lead. This happens if the leader's clock disagrees with
+//! the majority, if its state is too far behind to assign timestamps and another node's is well ahead, if it is
+//! drained, or if a member has lost its disk, because only a new leader replicates the log to that member again.
 //!
-//! Once begun it is gone through with: the core proposes nothing more, whatever clocks and state do.
+//! Once started, a transfer is never cancelled: the Raft core stops proposing, even if the clocks or the state recover.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,7 +1,8 @@
-//! Whether a node without a lease has caught up, and may ask for one. Pure: what was told and when come as arguments.
+//! Decides whether a node without a lease has caught up and may request one. The logic is pure: commit indexes and
+//! times are passed as arguments.
 //!
-//! It applies what is committed when it is told, then what was committed meanwhile, and so on. Each round is shorter than
-//! the one before; where one is not, the cluster goes on as fast as this node follows, and waiting brings it no nearer.
+//! The node catches up in rounds, each applying the entries committed during the previous one. If a round is no shorter
+//! than the previous one, the cluster is committing as fast as the node can apply, so waiting longer would not help.
 
 use std::time::{Duration, Instant};
 

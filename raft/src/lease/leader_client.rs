@@ -1,5 +1,5 @@
-//! A node's questions to whoever leads: at its own leader service, or over the wire. Where the leader changes or cannot be
-//! reached, a question with time left is asked again.
+//! Sends requests to the current leader, either to this node's own leader service or over the network. If the leader
+//! changes or is unreachable, a request is retried until its deadline.
 
 use std::future::Future;
 use std::sync::Arc;

@@ -1,5 +1,6 @@
-//! What a leader answers to the members' questions. Invariant: nothing is answered on the strength of a leadership
-//! that a majority has not confirmed after the question came.
+//! Handles the members' requests to the leader: leases, read indexes, fences and cluster status.
+//!
+//! Invariant: a response relies on this node's leadership only if a majority confirmed it after the request arrived.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

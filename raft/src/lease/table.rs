@@ -1,8 +1,9 @@
-//! The leader's half of the conversation: who reported what, and until when each may start attempts.
+//! The leader's lease table, which records each member's last report and until when the member may start attempts.
 //!
-//! Invariant: whoever this calls *over* has no lease, of this leader or of one before; so nothing is known about
-//! anybody in the first moments of a leadership. Only as true as the leadership itself: confirm that where it counts.
-//! And nobody is granted a lease while its shards are being given away: it would start on terms that others end.
+//! Invariant: a node that the table reports as *over* holds no lease from this or any previous leader, so no node is
+//! reported as over at the start of a term. This holds only while this node is the leader, so callers that depend on it
+//! must confirm leadership. No node is granted a lease while its shards are being reassigned, because it would start
+//! attempts under an ownership that is being revoked.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};

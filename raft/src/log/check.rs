@@ -1,5 +1,5 @@
-//! Looks at the files of a stopped node's log before anything opens, cuts or removes them: what was on disk must be
-//! there, byte for byte, and what was not is said.
+//! Verifies the log files before anything opens, truncates or deletes them. All data that was synced must still be
+//! present, byte for byte, and any missing or corrupt data is reported.
 
 use std::collections::BTreeMap;
 use std::fs::File;

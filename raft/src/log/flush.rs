@@ -1,9 +1,9 @@
-//! Group commit above the log's crate, which groups nothing unless it is made to wait.
+//! Implements group commit on top of the `raft-log` crate, which only groups writes if it is configured with a delay.
 //!
-//! Invariant: at most one flush is under way; those who come meanwhile are carried by the next one, together and
-//! in order. A lone entry waits for nobody.
-//! Order of locks: the log, then the group. The log's own thread, on which flushes end, takes the group alone, and
-//! before that the sealer, which nobody else wants meanwhile.
+//! Invariant: at most one flush is in progress. Writes that arrive during it share the next flush, in order. A single
+//! entry is flushed without delay.
+//! Order of locks: the log, then the group. Flushes complete on the log's own thread, which locks the sealer and then
+//! the group, but never the log. No other thread needs the sealer during that time.
 
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};

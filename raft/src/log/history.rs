@@ -1,8 +1,8 @@
-//! Whether this node's log and its leader's tell one history.
+//! Detects when this node's log has diverged from the leader's.
 //!
-//! In one history what is committed never changes, and an entry's id stands for its content. The core relies on both,
-//! unseen. Where the directories of some nodes were put back to older copies neither holds, and a node would go on with a
-//! state of its own. It is looked at here, before the core hears of it.
+//! The Raft core assumes, without checking, that committed entries never change and that an entry's ID determines its
+//! content. Neither holds if some nodes' directories were rolled back to older copies, and a node would then continue
+//! with a diverged state. This module checks each append request before it reaches the core.
 
 use openraft::raft::AppendEntriesRequest;
 

@@ -1,5 +1,6 @@
-//! Whose the files of a log are: of which data directory, and written since which of its starts. Without it, files of
-//! another cluster's node would pass for this node's where numbers and terms are alike, and so would an older copy.
+//! Identifies the data directory that a log's files belong to, and the node start in which they were written. Without
+//! this, files from another cluster with matching indexes and terms, or an older copy, would be accepted as this
+//! node's.
 
 /// A data directory in its present start. Starts are numbered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,4 +1,4 @@
-//! Reading the log, for peers and for applying: in parts of bounded size, however long the backlog.
+//! Reads log entries for replication and for applying. Reads are bounded in size, regardless of the backlog.
 
 use std::fmt::Debug;
 use std::io;

@@ -1,8 +1,8 @@
-//! What lies in the log: each payload and vote behind our own header, each log id in a fixed form.
+//! Defines the log's record format. Each payload and vote has a Pushrail header, and log IDs have a fixed encoding.
 //!
-//! The log's crate has checksums of its own, but takes a record that ends too early for one whose writing was
-//! interrupted, and cuts it off with all that follows. A flipped length would look like that: so the header has a
-//! checksum over itself, and a length that is not what we wrote is damage and never a torn tail.
+//! The `raft-log` crate has its own checksums, but it treats a record that ends early as a torn write, and truncates
+//! the log there. A corrupt length would look the same. The header therefore has its own checksum, so that a wrong
+//! length is always reported as corruption and never treated as a torn write.
 
 use std::cmp::Ordering;
 use std::io::{self, Read, Write};

@@ -1,9 +1,9 @@
-//! Checksums over whole files of the log: each record has its own, but none of them tells a record that belongs here
-//! from one that lies in another node's log, or in the file beside it.
+//! Computes checksums over whole log files. Each record also has a checksum, but that cannot detect a valid record that
+//! came from another node's log or from a neighboring file.
 //!
-//! The newest file is summed up as it grows, to where it was last flushed, and the watermark keeps that; of a file
-//! that is full, the file `seals` keeps length and sum until it is purged. Invariant: what is sealed is on disk and
-//! never changes.
+//! The newest file's checksum is updated at each flush and stored in the watermark. The length and checksum of each
+//! full file are stored in the `seals` file until that log file is purged.
+//! Invariant: sealed data is on disk and never changes.
 
 use std::fs::{File, OpenOptions};
 use std::io;

@@ -1,7 +1,7 @@
-//! The log on disk, as the consensus core wants it: entries and votes in one file after another, by `raft-log`.
+//! Implements log storage for the Raft core, using `raft-log` to store entries and votes in a sequence of files.
 //!
-//! What is appended is readable at once and acknowledged once it is on disk ([`crate::log::flush`]). Nothing else in
-//! this crate knows how the log lies on disk.
+//! An appended entry is readable immediately, and is acknowledged once it is on disk ([`crate::log::flush`]).
+//! The rest of the crate accesses entries through this module and does not depend on how they are encoded.
 
 mod open;
 

@@ -1,8 +1,8 @@
-//! Keeps the log from growing for ever: once it is above its limits, what a snapshot of the state holds is removed from
-//! its beginning.
+//! Bounds the size of the log. When the log exceeds its limits, the oldest entries covered by a snapshot are purged.
 //!
-//! A good part always stays, so that a node that was away for minutes is sent entries and not the whole state; and so
-//! does what a node will need that is sent the state just now, however long that takes: else it would begin anew.
+//! A large part of the log is always kept, so that a node that was offline for minutes can catch up without a snapshot.
+//! The entries needed by a node that is receiving a snapshot are also kept, however long the transfer takes, because
+//! the node would otherwise have to start over.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;

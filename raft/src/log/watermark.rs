@@ -1,9 +1,9 @@
-//! How far the log was once on disk: a small file beside it that tells a lost tail from one never written.
+//! Records in a small file how far the log has been synced, to distinguish a lost tail from one that was never written.
 //!
-//! Two slots are written in turn, each within one sector, which a disk writes whole or not at all: so one that is
-//! neither empty nor whole is damage. It is written after every flush of the log, and synced by its owner now and
-//! then; before the log is truncated it is lowered and synced.
-//! Invariant: what it names has been fsynced in the log, and was not truncated since.
+//! Two slots are written alternately. Each fits in one sector, which disks write atomically, so a slot that is neither
+//! empty nor valid is corrupt. The watermark is written after every log flush and synced periodically by its owner. It
+//! is lowered and synced before the log is truncated.
+//! Invariant: everything that the watermark covers has been fsynced in the log and has not been truncated since.
 
 use std::fs::{File, OpenOptions};
 use std::io;

@@ -1,7 +1,8 @@
-//! Before a cluster is formed: each member is asked at its address who it is, and agrees to be one of these members.
-//! Only then is anything written; a cluster formed with a wrong, absent or foreign member would stay so for good.
+//! Verifies the members before a cluster is formed. Each member is contacted at its address, identifies itself, and
+//! agrees to the member list. The membership is written only after that, because a cluster formed with a wrong, absent
+//! or foreign member would keep it permanently.
 //!
-//! The same question tells a node at its start whether another process lives at its own address.
+//! At startup, a node uses the same request to detect whether another process is running at its own address.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};

@@ -1,8 +1,8 @@
-//! On the leader: brings the membership to what the state says was asked for, one step at a time. Whoever leads next goes
-//! on from what is there.
+//! Runs on the leader and moves the Raft membership, one step at a time, toward the desired membership recorded in the
+//! state. A new leader continues where the previous one stopped.
 //!
-//! Invariant: no step is taken after which the voters that are heard from would be no majority; and whoever leaves owns no
-//! shard any more.
+//! Invariant: after every step, the responsive voters still form a majority. A member leaves only once it owns no
+//! shards.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

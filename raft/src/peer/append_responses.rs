@@ -1,4 +1,5 @@
-//! What a node's answers to heartbeats and entries mean to the leader, and to the core.
+//! Interprets a peer's responses to heartbeats and appended entries for the Raft core, and detects when the peer has
+//! lost entries that it had acknowledged.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

@@ -1,4 +1,4 @@
-//! What the core asks its peers, and what they answer, as messages: entries to append, votes, a leadership handed over.
+//! Converts the Raft core's requests and responses to and from protobuf: appends, votes and leadership transfers.
 
 use openraft::raft::{
     AppendEntriesRequest, StreamAppendError, StreamAppendResult, TransferLeaderError, TransferLeaderRequest,

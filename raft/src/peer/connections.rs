@@ -1,6 +1,6 @@
-//! Connections to the other nodes, and what every message between nodes bears.
+//! Manages the connections to other nodes, and adds and checks the headers of every message between nodes.
 //!
-//! Heartbeats, log entries, snapshots and a node's batches have connections of their own: none waits behind another.
+//! Heartbeats, log entries, snapshots and forwarded batches use separate connections, so they cannot block each other.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,8 +1,9 @@
-//! Which start of each node is listened to, so that a copied or set-back data directory never speaks beside the node
-//! that it was taken from.
+//! Detects duplicate processes of a node, so that a copied or rolled-back data directory cannot take part in the
+//! cluster alongside the original node.
 //!
-//! A directory counts its starts, and each start draws a number of its own. Invariant: of one node only the latest
-//! start that was heard is heard again; another process in the same start, or in an earlier one, is a copy.
+//! A data directory counts its starts, and each start also generates a random number.
+//! Invariant: messages from a node are accepted only from its latest known start or a newer one. Another process with
+//! the same or a lower start count is a copy.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};

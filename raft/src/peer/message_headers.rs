@@ -1,4 +1,5 @@
-//! What every message between nodes bears, and how it is read: who speaks, to whom, of which cluster, in which start.
+//! Writes and parses the headers of every message between nodes: the sender, the recipient, the cluster, and the
+//! sender's current start.
 
 use pushrail_model::ids::{BootId, NodeId};
 use tonic::Status;

@@ -1,4 +1,4 @@
-//! Who of the other nodes answers this one: said once when it changes, however often the core asks.
+//! Tracks which peers respond to this node. Each change is logged once, however often the Raft core retries.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -1,6 +1,6 @@
-//! What a node answers its peers: the core's messages, other nodes' batches, and questions to the leader.
+//! The gRPC service for peers. It handles Raft messages, batches forwarded by other nodes, and requests to the leader.
 //!
-//! It runs beside the core, on the same runtime: a busy node must not look like a dead node.
+//! It runs on the same runtime as the Raft core, so that a busy node is not mistaken for a dead one.
 
 use std::pin::Pin;
 use std::sync::Arc;

@@ -1,6 +1,7 @@
-//! openraft's types as protobuf and back, by hand: its own layouts change between releases, these must not.
+//! Converts openraft's types to and from protobuf. The conversions are explicit because openraft's own layouts change
+//! between releases, and these formats must stay stable.
 //!
-//! The log store and the state's meta rows use the same messages, so what is on the wire is also on the disk.
+//! The log store and the state's metadata rows use the same messages, so the wire format is also the on-disk format.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! Counts commands that are about to be proposed, so that the batcher keeps a place for them.
+//! Counts commands that are about to be proposed, so that the batcher reserves an in-flight slot for them.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

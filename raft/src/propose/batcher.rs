@@ -1,7 +1,7 @@
-//! The batcher: which commands share a batch, which leader gets a copy, and what those who wait are told.
+//! Groups commands into batches, sends copies of each batch to the leader, and returns the results to the callers.
 //!
-//! Invariant: *not accepted* is said only when every copy that was sent has been refused; a batch keeps its number
-//! until it is answered or given up.
+//! Invariant: *not accepted* is returned only if every copy that was sent has been rejected. A batch keeps its number
+//! until it gets a response or is abandoned.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! The batcher's links to the leader: directly to this node's proposer, or over one open call to another node.
+//! Implements the batcher's links to the leader. Batches go directly to the local proposer if this node is the leader,
+//! and otherwise over one streaming call to the leader.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! How much a batch or an entry holds, as the batcher and the proposer put them together: bytes, and the work that these
-//! do not tell.
+//! Measures a batch or log entry while the batcher or the proposer assembles it. The load consists of the size in bytes
+//! and a weight, which accounts for work that the size does not reflect.
 
 use pushrail_model::limits;
 

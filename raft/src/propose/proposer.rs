@@ -1,7 +1,9 @@
-//! The leader's side of the batcher: batches of many nodes that wait together become one entry, stamped and proposed.
+//! Runs the leader's side of batching: combines waiting batches from all nodes into one entry, timestamps it and
+//! proposes it.
 //!
-//! Runs on every node; on one that does not lead the core refuses at once. An idle leader proposes at once. While an entry
-//! is in flight the next one fills, because each entry costs every node an fsync and several thread switches.
+//! The proposer runs on every node, but on a follower the Raft core rejects proposals immediately. An idle leader
+//! proposes without delay. While an entry is in flight, batches accumulate for the next one, because each entry costs
+//! every node an fsync and several thread switches.
 
 use std::pin::pin;
 use std::sync::Arc;

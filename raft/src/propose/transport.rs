@@ -1,4 +1,5 @@
-//! A node's links to leaders, as the batcher sees them: copies of batches go in, outcomes come back, and an end is told.
+//! Defines the batcher's interface to the leader. A link sends copies of batches, returns their outcomes, and notifies
+//! the batcher when it closes.
 
 use bytes::Bytes;
 use pushrail_model::ids::{BatchNumber, NodeId};

@@ -1,8 +1,8 @@
-//! Bringing a snapshot to another node, file by file, over a connection of its own.
+//! Transfers a snapshot to another node, file by file, over a dedicated connection.
 //!
-//! The receiver asks for what it lacks, piece by piece. What it holds from an earlier call it keeps, if it has the same
-//! checksum as the sender's; so a transfer that broke off goes on, also after either of the two was restarted and with
-//! a later snapshot, most of whose files are the same.
+//! The receiver requests the data it is missing in chunks, and keeps data from an earlier transfer if its checksum
+//! matches the sender's. An interrupted transfer therefore resumes, even after either node restarts, and even with a
+//! newer snapshot, because most of the files are the same.
 
 mod fetch;
 pub(crate) mod receive;

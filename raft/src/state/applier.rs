@@ -1,8 +1,9 @@
-//! The thread that applies entries: the only writer of the state, away from the runtime that keeps Raft's time.
+//! Applies entries on a dedicated thread, which is the state's only writer and does not block Raft's timers.
 //!
-//! Invariant: a write holds whole entries, with the applied index and the membership in it; whoever waits for an
-//! answer gets it after that write. Nothing may depend on where one write ends and the next begins. A panic ends the
-//! process: what is committed would not be applied here, and the core would notice only at its next command.
+//! Invariant: each write contains whole entries, together with the applied index and the membership. Callers get their
+//! results only after that write. Nothing may depend on how entries are split into writes. A panic terminates the
+//! process, because committed entries would no longer be applied and the Raft core would not notice until its next
+//! command.
 
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread::JoinHandle;

@@ -1,7 +1,7 @@
-//! Removes from this node's disk what the state has erased: from the log, from the state's files and from snapshots.
+//! Removes erased data from this node's disk: from the log, the state's files and snapshots.
 //!
-//! Each kind of erasure has its own task, so that a long pass for payloads does not delay one for keys.
-//! Invariant: every step of a pass can be repeated, and the record says "clean" only after the last one.
+//! Each kind of erasure has its own task, so that a long pass for payloads does not delay a pass for keys.
+//! Invariant: every step of a pass is idempotent, and the disk is recorded as clean only after the last step.
 
 mod record;
 

@@ -1,4 +1,5 @@
-//! The state, as the consensus core drives it: entries in, answers out, snapshots on demand.
+//! Implements the state machine for the Raft core. It applies entries, returns their results, and builds and installs
+//! snapshots on demand.
 
 use std::io;
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! This node's own state as the rest of the crate sees it: views, and waiting until something is applied.
+//! Gives the rest of the crate access to this node's state: creating views and waiting for an index to be applied.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! Brings the state to disk now and then, so that a restart has little to apply again. On a thread of its own: a
-//! flush of the state must hold up neither applying nor Raft's timers.
+//! Flushes the state to disk periodically, so that few entries must be reapplied after a restart. Flushes run on a
+//! dedicated thread, because they must not block the applier or Raft's timers.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

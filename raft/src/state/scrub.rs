@@ -1,5 +1,5 @@
-//! Reads the state through in the background, at a gentle pace and again and again: a disk that changes bytes which
-//! nobody reads is found out while the other nodes still have theirs. What it finds stops the node.
+//! Repeatedly reads the entire state in the background, at a limited rate. This detects corruption in rarely read data
+//! while the other nodes still have intact copies. If corruption is found, the node stops.
 
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::JoinHandle;

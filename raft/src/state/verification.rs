@@ -1,4 +1,4 @@
-//! The comparison of the nodes' states at one index, and what follows from their digests. Pure.
+//! Compares the digests of the nodes' states at one log index and determines the outcome. The functions are pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 

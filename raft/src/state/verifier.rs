@@ -1,7 +1,7 @@
-//! Computes this node's digest at the entry of a `VerifyState`, and exchanges it with the other members.
+//! Computes this node's state digest at a `VerifyState` entry, and exchanges it with the other members.
 //!
-//! Invariant: each node judges only itself, so a diverged leader stops nobody else. A question carries the asker's
-//! digest, so the others know it before that node stops.
+//! Invariant: each node decides only whether its own state has diverged, so a diverged leader cannot stop other nodes.
+//! A request includes the sender's digest, so the other members receive it before that node stops.
 
 use std::cell::Cell;
 use std::ops::ControlFlow;

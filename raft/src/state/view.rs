@@ -1,4 +1,4 @@
-//! One consistent sight of a node's own state, and how fresh a reader wants it.
+//! Defines consistent, read-only views of a node's state, and the freshness levels that a reader can request.
 
 use std::sync::Arc;
 use std::time::Duration;

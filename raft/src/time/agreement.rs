@@ -1,8 +1,8 @@
-//! Whether the wall clocks of the members agree, and what they say together. Pure: clocks come as numbers.
+//! Determines whether the members' wall clocks agree, and computes their median. The functions are pure.
 //!
-//! A clock is told by its *offset*: how far it is ahead of the leader's counting clock, in microseconds. An offset stays
-//! what it is until somebody sets that clock, so one that was heard a while ago is as good as a new one.
-//! Invariant: a minority of clocks, however wrong, moves no median out of what the majority says.
+//! Each clock is passed as an *offset*: the number of microseconds that it is ahead of the leader's monotonic clock. An
+//! offset changes only when the clock is adjusted, so an older reading is as useful as a new one.
+//! Invariant: a minority of clocks, however wrong, cannot move the median outside the range of the majority's clocks.
 
 use std::collections::{BTreeMap, BTreeSet};
 

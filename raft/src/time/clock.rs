@@ -1,5 +1,5 @@
-//! The clocks of a node. What they say together, and what time it is in the state, is decided elsewhere: see
-//! `agreement`, `state_clock` and `timekeeper`.
+//! Provides a node's wall clock and monotonic clock. For how the members' clocks are combined into the time of the
+//! replicated state, see `agreement`, `state_clock` and `timekeeper`.
 
 use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};

@@ -1,5 +1,5 @@
-//! On the leader: shows how far the members' clocks are apart, warns, and sees to it that a leader which is of no use as
-//! one steps aside.
+//! Monitors the members' clocks on the leader. It exports their offsets as metrics, warns about clock skew, and
+//! triggers a leadership transfer if this node is unfit to lead.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
-//! The state's time as a leader counts it, from its election on. Pure: times come as numbers.
+//! Computes the state's time on the leader, starting at its election. The logic is pure: times are passed as arguments.
 //!
-//! Invariant: it never falls, never jumps, and never stands still. It goes on by the counting clock, a little faster
-//! where the clocks of a majority are ahead of it, and slower where they are behind; it never passes them by that.
+//! Invariant: the time never decreases, jumps or stops. It advances with the monotonic clock, slightly faster if the
+//! majority's clocks are ahead of it and slower if they are behind. This correction never overshoots those clocks.
 
 use pushrail_model::time::{Span, Timestamp};
 

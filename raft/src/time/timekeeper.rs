@@ -1,8 +1,9 @@
-//! What time it is in the state, as the leader says it: the one who stamps entries and answers leases asks here.
+//! Provides the state's time on the leader, which uses it to timestamp entries and to respond to lease requests.
 //!
-//! A leader hears the members' wall clocks with their questions for leases. It says no time before those of a majority
-//! were heard in its term and the state of its predecessors is applied, and none while its own clock and a majority's
-//! differ beyond the bound. Every time is one of a term: an entry is stamped and proposed in that term or not at all.
+//! Members report their wall clocks in lease requests. The leader provides no time until it knows a majority's clocks
+//! in its term and has applied all entries from earlier terms, or while its own clock differs from the majority's by
+//! more than the limit. Every timestamp belongs to a term: an entry is timestamped and proposed in that term or not at
+//! all.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -1,4 +1,4 @@
-//! Takes data directories for commands that run no node.
+//! Opens and locks data directories for commands that do not run a node.
 
 use std::io;
 use std::path::{Path, PathBuf};

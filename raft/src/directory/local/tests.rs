@@ -1,4 +1,4 @@
-//! Whose a data directory is, and what is refused.
+//! Tests the ownership of a data directory and the cases in which opening it fails.
 
 use super::*;
 use crate::error::Cause;

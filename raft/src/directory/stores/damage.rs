@@ -1,5 +1,5 @@
-//! Every file of a stopped node's directory, damaged in every way there is: flipped bits, cuts, deletion, and another
-//! file in its place, the node's own or another node's. Nothing damaged may be read as if it were whole.
+//! Tests corruption of every file in a stopped node's directory: bit flips, truncation, deletion, and replacement with
+//! another file from the same or a different node. Corrupt data must never be read as valid.
 
 use std::collections::BTreeMap;
 use std::fs;

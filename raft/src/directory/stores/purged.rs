@@ -1,5 +1,5 @@
-//! A node's data directory whose log no longer has its beginning: it starts again, whichever of log and state came to
-//! disk last, and says so where the two leave a gap.
+//! Tests a data directory whose oldest log entries have been purged. The node restarts whether the log or the state was
+//! flushed last, and reports an error if there is a gap between them.
 
 use std::fs;
 

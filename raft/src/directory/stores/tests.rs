@@ -1,4 +1,4 @@
-//! A node's data directory as a whole: over kills, and where it is not what it should be.
+//! Tests the data directory as a whole: recovery after the process is killed, and damaged or inconsistent contents.
 
 use std::fs;
 use std::path::PathBuf;

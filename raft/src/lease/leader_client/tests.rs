@@ -1,4 +1,4 @@
-//! Questions and answers come back as they went.
+//! Tests that requests and responses survive a round trip through their protobuf messages.
 
 use super::*;
 use crate::types::NodeAddresses;

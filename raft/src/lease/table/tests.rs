@@ -1,4 +1,4 @@
-//! Who may hold a lease, and who certainly holds none.
+//! Tests when a node may hold a lease and when it is certain to hold none.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Opening the log: nothing is read of one that does not hold what was once on disk.
+//! Opens the log. A log that has lost previously synced data is rejected before any of its entries are used.
 
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, RwLock};

@@ -1,4 +1,5 @@
-//! What the conformance suite does not ask: who is told when, what a kill leaves, and what damage looks like.
+//! Tests what the conformance suite does not cover: when writes are acknowledged, what survives a killed process, and
+//! how corruption is reported.
 
 mod damage;
 mod purge;

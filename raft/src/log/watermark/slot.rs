@@ -1,4 +1,4 @@
-//! One slot of the watermark, as it lies on disk: fixed places for all numbers, a checksum over all of them.
+//! Defines the on-disk format of a watermark slot: numbers at fixed offsets, with a checksum over all of them.
 
 use crate::log::seal::Sealed;
 use crate::log::watermark::Mark;

@@ -1,4 +1,4 @@
-//! Which step brings the membership nearer to what was asked for. Pure: how the members stand comes as an argument.
+//! Chooses the next step toward the desired membership. The functions are pure: the members' status is an argument.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

@@ -1,4 +1,4 @@
-//! Who is admitted, who may vote, and who is not reached.
+//! Tests which peers are admitted, which may vote, and which are unreachable.
 
 use super::*;
 use crate::config::{CutFilter, OpenFilter};

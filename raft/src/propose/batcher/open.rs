@@ -1,7 +1,7 @@
-//! A batch without an answer: who waits for it, which copies of it are out, and what may be said of it.
+//! Tracks a pending batch: the callers waiting for it, its copies in flight, and which result may be reported.
 //!
-//! Invariant: whoever waits is told once, at the latest at its own deadline; and *not accepted* only while no copy is
-//! out or was lost, and none will be sent any more.
+//! Invariant: each caller gets exactly one result, no later than its own deadline. The result is *not accepted* only if
+//! no copy is in flight or was lost, and no further copy will be sent.
 
 use std::collections::VecDeque;
 

@@ -1,4 +1,4 @@
-//! Fetches the files of a snapshot into a directory, piece by piece, and keeps what it has of them already.
+//! Downloads a snapshot's files into a directory in chunks, reusing matching data that is already there.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::fs::{self, File, OpenOptions};

@@ -1,4 +1,5 @@
-//! The other side: takes one snapshot at a time, and has the core make it the state once all before it is done.
+//! The receiving side of a snapshot transfer. It accepts one snapshot at a time, and has the Raft core install it once
+//! all earlier entries have been flushed and, if committed, applied.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;

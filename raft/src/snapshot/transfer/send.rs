@@ -1,4 +1,5 @@
-//! The leader's side: makes the files, offers them, and answers what the receiver asks for.
+//! The leader's side of a snapshot transfer. It creates a checkpoint, offers its files, and serves the receiver's
+//! requests.
 
 use std::fs::{self, File};
 use std::io;

@@ -1,7 +1,7 @@
-//! Records how far this node has erased, so that a restart neither postpones a pass nor repeats a finished one.
+//! Records this node's erasure progress, so that a restart neither postpones a pass nor repeats a finished one.
 //!
-//! The file lies in the database's directory and is in no checkpoint, so an installed snapshot starts without it.
-//! Invariant: a missing, damaged or outdated record only brings a pass forward. It therefore needs no fsync.
+//! The file is stored in the database directory but not in checkpoints, so an installed snapshot starts without it.
+//! Invariant: a missing, corrupt or outdated record can only make a pass run earlier, so the file needs no fsync.
 
 use std::fs;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! The conformance suite of the consensus core on the real stores, and what it does not ask.
+//! Runs openraft's conformance suite against the real stores, and tests the cases that the suite does not cover.
 
 use std::fs;
 use std::path::Path;

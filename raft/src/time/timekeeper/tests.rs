@@ -1,4 +1,4 @@
-//! What a leader says about the time: when, how much, and why not.
+//! Tests when a leader provides the time, which time it provides, and the errors it returns when it cannot.
 
 use super::*;
 use crate::time::clock::TestClock;

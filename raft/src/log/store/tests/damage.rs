@@ -1,4 +1,4 @@
-//! What a log says at its start whose files are not what they were.
+//! Tests the errors reported when a log is opened with corrupt, missing or replaced files.
 
 use super::*;
 

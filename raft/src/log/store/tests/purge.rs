@@ -1,5 +1,5 @@
-//! A log whose beginning goes: whatever a kill leaves of it starts again, and what is missing without having been purged
-//! is still missed.
+//! Tests purging. The log must reopen after the process is killed at any point, and a file that is missing without
+//! having been purged must still be detected.
 
 use super::*;
 

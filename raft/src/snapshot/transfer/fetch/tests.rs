@@ -1,4 +1,4 @@
-//! One transfer, with a sender that damages what it likes.
+//! Tests a single snapshot transfer with a sender that corrupts chunks.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
