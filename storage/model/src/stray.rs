@@ -1,5 +1,5 @@
-//! Finds quotes, blanks and variables that a shell would have processed. Docker's environment files, systemd units
-//! and TOML keep them, and the value would silently mean another path or name.
+//! Detects quotes, whitespace and variables that a shell would have processed. Docker environment files, systemd units
+//! and TOML keep them literally, so the value would silently refer to a different path or name.
 
 const QUOTED: &str = "the quotes are part of the value here: leave them out";
 const BLANK: &str = "a space or line end at its start or end is part of the value here: leave it out";
