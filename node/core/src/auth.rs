@@ -1,6 +1,6 @@
-//! Who may call what. Every call of the API passes here, over gRPC and over HTTP, before a service sees it.
+//! Authenticates and authorizes API calls. Every call, over gRPC or HTTP, is checked here before it reaches a service.
 //!
-//! Invariant: a method of which the contract says nothing is for administrators alone.
+//! Invariant: a method that has no access rule in the API definition is restricted to administrators.
 
 mod denied;
 pub(crate) mod grant;

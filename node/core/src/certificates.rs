@@ -1,5 +1,7 @@
-//! The node's certificates. They are read at the start, and again when their files change; new connections use the new
-//! ones. The log tells when one ends soon. Invariant: files that cannot be used never replace certificates that can.
+//! Loads the node's certificates at startup and reloads them when their files change. New connections use the new
+//! certificates. A warning is logged when a certificate is about to expire.
+//!
+//! Invariant: unusable files never replace working certificates.
 
 use std::path::PathBuf;
 use std::sync::Arc;

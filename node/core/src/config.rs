@@ -1,7 +1,7 @@
-//! A node's configuration: one validated `Config` with a section for each part of the process.
+//! A node's configuration: a validated `Config` with one section for each part of the process.
 //!
-//! Settings belong here if two nodes may differ in them without their states diverging. All others are commands in
-//! the log.
+//! A setting belongs here if it can differ between nodes without making their states diverge. All other settings are
+//! changed through commands in the replicated log.
 
 use std::fmt;
 use std::net::SocketAddr;

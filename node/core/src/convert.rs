@@ -1,5 +1,5 @@
-//! Converts between the model and the API's messages. Every `match` is exhaustive, so that a new variant of the
-//! model needs a conversion here.
+//! Converts between model types and API messages. Every `match` is exhaustive, so a new model variant does not compile
+//! until it has a conversion here.
 
 mod attempt;
 pub(crate) mod destination;

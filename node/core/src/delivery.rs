@@ -1,5 +1,6 @@
-//! Delivers events: schedules due deliveries, makes the attempts, decides what follows and records it in the log.
-//! `serve` starts and stops it; it uses only the replica and the adapters.
+//! Delivers events. This module schedules due deliveries, runs the attempts, decides what happens after each one and
+//! records the result in the log. `serve` starts and stops it. It works directly with the replica and the adapters, and
+//! does not call the API services.
 
 use std::io;
 use std::sync::Arc;

@@ -1,5 +1,6 @@
-//! The gRPC services, one file each, with their message conversions. They share errors (`status`), paging (`page`),
-//! list filters (`filter`) and the conversion between model and API (`convert`).
+//! The gRPC services and their message conversions, with one file per service. The services share error handling
+//! (`operations::status`), pagination (`page`), list filters (`filter`) and the conversions between model types and API
+//! messages (`crate::convert`).
 
 pub(crate) mod health;
 

@@ -1,4 +1,4 @@
-//! Updates metrics that are read from the state and the store.
+//! Periodically updates the metrics that are derived from the state and the store.
 
 use std::sync::Arc;
 use std::time::Duration;

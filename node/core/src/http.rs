@@ -1,5 +1,5 @@
-//! The API over HTTP and JSON. Each request is translated by the contract's bindings (`pushrail_api::http`), and answered by the
-//! same services as over gRPC, in this process.
+//! Serves the API over HTTP and JSON. Each request is translated using the API's HTTP bindings (`pushrail_api::http`)
+//! and handled in-process by the same services as a gRPC request.
 
 use std::io::Read;
 use std::net::SocketAddr;

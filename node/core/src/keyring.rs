@@ -1,5 +1,5 @@
-//! Encrypts credentials at rest: in the log, in the state and in snapshots. The API seals them, delivery opens
-//! them, and the leader seals those again that use another key than the first.
+//! Encrypts credentials at rest: in the log, in the state and in snapshots. The API encrypts (seals) them, and delivery
+//! decrypts (opens) them. The leader re-encrypts any credential that does not use the keyring's first key.
 
 use std::fmt;
 use std::io;

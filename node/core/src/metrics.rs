@@ -1,4 +1,5 @@
-//! The names of all metrics. `node/docs/metrics.md` documents them, and a test compares the two.
+//! Defines the names of all metrics. They are documented in `node/docs/metrics.md`, and a test checks that the two
+//! match.
 
 mod page;
 

@@ -1,6 +1,6 @@
-//! Runs on the leader: tells tenants what happened to their destinations, by events that go to routes which ask for them.
-//! Each notice has an idempotency key that follows from what happened, so that the next leader, which looks a little
-//! further back, tells nothing twice.
+//! Publishes notices, which are events that tell a tenant what happened to its destinations. The task runs on the
+//! leader, and notices go only to routes that subscribe to them. Each notice's idempotency key is derived from the
+//! occurrence, so a new leader, which starts slightly further back, publishes no duplicates.
 
 use std::collections::HashSet;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! The operations behind the gRPC services: checks a request, decides, and turns it into a command or a query.
-//! `services/` calls it.
+//! The operations behind the gRPC services in `grpc`. An operation validates a request, decides what to do, and turns
+//! the request into a command or a query.
 
 pub(crate) mod dead_letters;
 pub(crate) mod destination_test;

@@ -1,4 +1,4 @@
-//! The HTTP endpoints: liveness, readiness and metrics.
+//! The HTTP endpoints for liveness, readiness and metrics.
 
 use axum::Router;
 use axum::extract::State;

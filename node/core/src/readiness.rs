@@ -1,5 +1,5 @@
-//! Whether this node can serve clients, and if not, why. `http` reports it to supervisors and `services::health` to
-//! gRPC clients.
+//! Determines whether this node can serve clients and, if not, why. `probes` reports the result to supervisors, and
+//! `grpc::health` reports it to gRPC clients.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,5 +1,5 @@
-//! Runs a whole node: creates its parts and stops them in order. `pushrail serve` runs one; tests run several in
-//! one process.
+//! Runs a complete node, starting its components and stopping them in order. `pushrail serve` runs one node, and tests
+//! run several in one process.
 
 use std::io;
 use std::net::SocketAddr;

@@ -1,5 +1,5 @@
-//! The process log on stderr: JSON lines, or readable text on a terminal. `serve` sets it up once. A node writes to
-//! stderr only through this log, because a direct write could block or fail.
+//! Writes the process log to stderr, as JSON lines or, on a terminal, as readable text. `serve` sets it up once. A node
+//! writes to stderr only through this log, because a direct write could block or fail.
 
 mod queue;
 

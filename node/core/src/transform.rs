@@ -1,5 +1,5 @@
-//! Runs a destination's transform, and checks what it returned against the destination's kind. Deliveries and previews
-//! use it.
+//! Runs a destination's transform and validates the output against the destination type. Both deliveries and previews
+//! use this module.
 
 use std::collections::BTreeMap;
 

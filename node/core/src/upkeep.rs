@@ -1,6 +1,7 @@
-//! Runs on the leader: applies retention and finishes changes of settings (`settings`). Retention runs each hour of
-//! the state's time and when a node begins to lead. Each step asks the state what has expired and proposes short
-//! commands, one at a time, so that other entries find room between them. Without expired rows it writes nothing.
+//! Applies retention and completes changes to settings (`settings`) on the leader. Retention runs once per hour of the
+//! state's time, and whenever a node becomes leader. Each step queries the state for expired rows and proposes small
+//! commands one at a time, so that other entries can be applied in between. Retention writes nothing if no rows have
+//! expired.
 
 mod buckets;
 mod credentials;

@@ -1,5 +1,5 @@
-//! Refused requests: counted by key and minute, and put on record every few seconds. Whoever sends a flood of them causes no
-//! more entries than one who sends a few.
+//! Counts denied requests by API key and minute, and records the counts every few seconds. A flood of denied requests
+//! therefore creates no more log entries than a few do.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};

@@ -1,6 +1,8 @@
-//! Portal links and sessions of the console: signed statements of what their bearer may do. Pure.
+//! Signs and verifies grants, which state what the bearer of a portal link or console session may do. The functions are
+//! pure.
 //!
-//! Invariant: the signature depends on the stored hash of the making key, so every node can check it, and it ends with the key.
+//! Invariant: the signature depends on the stored hash of the API key that created the grant. Every node can therefore
+//! verify a grant, and the grant is valid only as long as the key is.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;

@@ -1,6 +1,6 @@
-//! Makes and checks the console's sessions and portal links. No node stores them.
+//! Creates and verifies console sessions and portal links. No node stores them.
 //!
-//! Invariant: a grant allows no more than its key, and nothing that only an administrator may do.
+//! Invariant: a grant never allows more than its API key does, and never allows an administrator-only operation.
 
 use pushrail_api::v1::Access;
 use pushrail_machine::query::config;

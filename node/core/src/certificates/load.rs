@@ -1,4 +1,4 @@
-//! Makes the TLS settings of a node's ports out of its certificates. There is one crypto provider, ring.
+//! Builds the TLS configuration of a node's ports from its certificates. The only crypto provider is `ring`.
 
 use std::sync::Arc;
 

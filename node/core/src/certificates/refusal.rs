@@ -1,4 +1,4 @@
-//! What callers in plain text are told at a port that takes TLS alone.
+//! Builds the error response for plaintext requests to a port that requires TLS.
 
 use std::collections::HashMap;
 

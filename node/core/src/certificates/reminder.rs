@@ -1,4 +1,5 @@
-//! Decides when the log speaks of a certificate's end: each day of the two weeks before it, and each day after it. Pure.
+//! Decides when to log a reminder about a certificate's expiry: daily for the two weeks before it expires, and daily
+//! afterwards. The logic is pure.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

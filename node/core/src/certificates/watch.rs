@@ -1,4 +1,4 @@
-//! Files that are used together, and what was made of them.
+//! Watches a set of related certificate files and reloads the TLS configuration built from them when they change.
 
 use std::path::PathBuf;
 

@@ -1,5 +1,5 @@
-//! The proxy for deliveries with its credentials, which are read at the start and never shown, and certificates
-//! that are trusted besides the public authorities.
+//! Configures outbound connections: the proxy for deliveries, and the certificates to trust in addition to the public
+//! authorities. The proxy's credentials are read at startup and are never displayed.
 
 use std::io;
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! Parses the configuration file to a list of dotted keys, values as text, and line numbers.
+//! Parses the configuration file into a list of dotted keys, each with its value as a string and its line number.
 
 use toml::Spanned;
 use toml::de::{DeArray, DeTable, DeValue};

@@ -1,5 +1,5 @@
-//! Collects the given keys with their sources. `Config::read` asks for each known key once; the others are unknown.
-//! Every error names the key, its value and what is allowed.
+//! Collects the supplied configuration keys and their sources. `Config::read` reads each known key once, and any
+//! remaining key is reported as unknown. An error for an invalid value names the key, the value and what is allowed.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -1,5 +1,5 @@
-//! Masks secrets in printed values. A key's name tells whether it holds a secret; a refused value may also be a
-//! secret in the wrong place.
+//! Masks secrets in printed configuration values. A key's name determines whether it holds a secret. Rejected values
+//! are checked too, because they may be secrets entered in the wrong place.
 
 /// Replaces a secret.
 pub const MASK: &str = "***";

@@ -1,4 +1,4 @@
-//! Configuration errors: each names the place, the value, what is allowed and what to do.
+//! Configuration errors. Each error gives its location, the value, what is allowed and how to fix it.
 
 use std::fmt;
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! The node's certificates: where they are, and what they protect.
+//! The TLS configuration: the paths of the node's certificates and the ports that they protect.
 
 use std::path::{Path, PathBuf};
 

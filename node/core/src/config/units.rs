@@ -1,4 +1,4 @@
-//! Parsers for configuration values; each also describes what it accepts.
+//! Parsers for configuration values. Each parser includes a description of the values that it accepts.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! Converts attempts and their failures.
+//! Converts attempts and their failures to API messages.
 
 use pushrail_api::v1;
 use pushrail_model::attempt::{AttemptRecord, Refusal as RefusedBatch};

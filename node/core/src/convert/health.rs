@@ -1,4 +1,4 @@
-//! Tells how deliveries to a destination go.
+//! Converts a destination's health to its API message, including a readable explanation.
 
 use pushrail_api::v1::{self, HealthStatus};
 use pushrail_model::destination::DestinationState;

@@ -1,5 +1,5 @@
-//! One exchange: sends a batch of deliveries in one request and returns outcome and verdict of each. The delivery
-//! loop spawns it.
+//! Runs one exchange, which sends a batch of deliveries in a single request and returns the outcome and verdict of
+//! each. The delivery loop spawns the exchanges.
 
 use std::collections::HashMap;
 use std::sync::Arc;

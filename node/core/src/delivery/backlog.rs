@@ -1,4 +1,5 @@
-//! One destination's backlog: a cursor, rows read ahead, and the next due time. Pure; part of the queue.
+//! The backlog of one destination: a cursor, the rows that were read ahead, and the next due time. This module is part
+//! of the queue and is pure.
 
 use std::collections::VecDeque;
 

@@ -1,4 +1,5 @@
-//! The state of each destination's backlog: waiting, ready, full or idle. Pure; part of the queue.
+//! Tracks whether each destination's backlog is waiting, ready, full or idle. This module is part of the queue and is
+//! pure.
 
 use std::collections::{BTreeSet, HashMap};
 

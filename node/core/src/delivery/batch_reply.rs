@@ -1,4 +1,5 @@
-//! Splits the reply to a batch: which events it concerns, and which are sent again because of another event. Pure.
+//! Splits the response to a batch by event. It determines which events the response applies to, and which must be
+//! resent because they failed only on account of another event. The functions are pure.
 
 use bytes::Bytes;
 use pushrail_adapters::adapter::Reply;

@@ -1,8 +1,8 @@
-//! The delivery loop of a node: it reacts to hints and to its own timer, starts the deliveries that the queue
-//! selects, and reports its fence to the replica. It reads the store, so it has its own thread; attempts run
-//! elsewhere.
+//! A node's delivery loop. It wakes on hints and on its own timer, starts the deliveries that the queue selects, and
+//! reports its fence to the replica. The loop has its own thread because it reads the store. Attempts run on other
+//! threads.
 //!
-//! Invariant: no attempt starts without a lease at that instant, or on a view older than the reported fence.
+//! Invariant: an attempt starts only while the node holds a lease, and never on a view older than the reported fence.
 
 use std::time::{Duration, Instant};
 

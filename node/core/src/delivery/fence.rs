@@ -1,8 +1,8 @@
-//! Computes the fence: the index up to which no attempt can start on an older state.
+//! Computes the fence, a log index such that no attempt can start on a state older than that index.
 //!
-//! Invariant: an attempt sends nothing unless the lease is held at that instant, and until then its guard keeps the
-//! fence at the index of the view that it was decided on. So once the fence has passed an index, no attempt starts
-//! on an older state, however long its task waited for a thread.
+//! Invariant: an attempt sends only if the node holds the lease at that instant. Until then, its guard keeps the fence
+//! at the index of the view on which the attempt was scheduled. Once the fence has passed an index, no attempt starts
+//! on an older state, no matter how long its task waited for a thread.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};

@@ -1,5 +1,5 @@
-//! Checks a due row against the present state. Every start passes this check: the queue's memory may be old, and
-//! only the present state counts.
+//! Checks a due row against the current state. Every delivery passes this check before it starts, because the queue's
+//! in-memory data may be stale and only the current state is authoritative.
 
 use pushrail_machine::query;
 use pushrail_machine::query::due::DueDelivery;

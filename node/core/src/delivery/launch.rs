@@ -1,5 +1,5 @@
-//! Spawns exchanges. Each holds the fence until it starts, and reports to the delivery loop when it ends, even
-//! after a panic.
+//! Spawns exchanges. Each exchange holds back the fence until it starts, and notifies the delivery loop when it
+//! finishes, even if it panics.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Messages to the delivery loop from the attempts, the recorder and `stop`.
+//! The messages that attempts, the recorder and `stop` send to the delivery loop.
 
 use std::time::Instant;
 

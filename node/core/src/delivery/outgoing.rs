@@ -1,5 +1,5 @@
-//! Makes what is sent for each delivery: the event's payload, what its transform returned before, or what that returns now.
-//! The one place where payloads are opened for a destination.
+//! Builds the content to send for each delivery: the event's payload, the stored output of an earlier transform, or the
+//! output of running the transform now. This is the only place where payloads are decrypted for a destination.
 
 use bytes::Bytes;
 use pushrail_adapters::webhooks::overrides::Overrides;

@@ -1,7 +1,7 @@
-//! Tracks the shards of this node for the delivery loop: which it has gained or lost, which it must still load, and
-//! which it may release. It compares the assignment in the loop's view with the queue.
+//! Tracks this node's shards for the delivery loop: which it has gained or lost, which it must still load, and which it
+//! may release. It does so by comparing the assignment in the loop's view with the queue.
 //!
-//! Invariant: a released shard has no unrecorded delivery, and nothing of it is started any more.
+//! Invariant: a released shard has no unrecorded deliveries, and this node starts no further deliveries for it.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::{Duration, Instant};

@@ -1,5 +1,5 @@
-//! How fast a destination is served: as its rate limit allows, and with single probes while it fails. Pure; part of the
-//! queue.
+//! Paces deliveries to each destination. It enforces the rate limit and sends only single events as probes while the
+//! destination is failing. This module is part of the queue and is pure.
 
 use std::collections::HashMap;
 

@@ -1,9 +1,9 @@
-//! Decides which deliveries start, and in what order. Pure: it has no store, no clock and no lease;
-//! `delivery_loop.rs` asks it and carries out its steps.
+//! Decides which deliveries start, and in what order. The queue is pure: it has no store, clock or lease.
+//! `delivery_loop.rs` requests steps from it and executes them.
 //!
-//! For each destination it keeps a *backlog*: a cursor (nothing below it is left to start), a few rows read ahead,
-//! and the next due time. So it never reads finished rows again. Invariant: an unrecorded delivery is never started
-//! again, however often its row is met.
+//! Each destination has a *backlog*: a cursor below which nothing is left to start, a few rows that were read ahead,
+//! and the next due time. The queue therefore never rereads finished rows.
+//! Invariant: an unrecorded delivery is never started again, no matter how often its row is read.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 

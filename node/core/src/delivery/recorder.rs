@@ -1,8 +1,8 @@
-//! Records attempts in the log: collects them while earlier ones are being recorded, repeats a proposal until it
-//! succeeds, and reports an attempt as recorded only when this node's state shows it.
+//! Records attempts in the log. The recorder batches attempts while earlier ones are being recorded, retries each
+//! proposal until it succeeds, and reports an attempt as recorded only once this node has applied it.
 //!
-//! Invariant: no outcome is dropped while the process lives, and its delivery stays unrecorded in the queue until
-//! then. `delivery.unrecorded_max` bounds their number.
+//! Invariant: no outcome is dropped while the process is running, and the queue treats a delivery as unrecorded until
+//! its outcome is applied. `delivery.unrecorded_max` limits the number of unrecorded deliveries.
 
 use pushrail_machine::command::{Command, RecordAttempts};
 

@@ -1,8 +1,9 @@
-//! Schedules tenants in turn, and each tenant's destinations in turn. Pure; part of the queue.
+//! Schedules tenants round-robin, and likewise each tenant's destinations. This module is part of the queue and is
+//! pure.
 //!
-//! Hanging destinations of one tenant must not take all slots of the node. So a tenant starts an attempt only while
-//! it uses fewer slots than are free, and a destination only while it uses fewer than are left to its tenant. One
-//! tenant alone gets half of the node, and the next one always finds free slots.
+//! One tenant's unresponsive destinations must not occupy all of the node's slots. A tenant therefore starts an attempt
+//! only while it uses fewer slots than are free, and a destination only while it uses fewer than remain for its tenant.
+//! A single tenant gets at most half of the slots, so the next tenant always finds free ones.
 
 use std::collections::{BTreeMap, HashMap};
 

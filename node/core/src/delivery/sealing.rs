@@ -1,4 +1,4 @@
-//! Opens private events for an attempt, and seals what the attempt puts on record.
+//! Decrypts private events for an attempt, and encrypts the data that the attempt records.
 
 use bytes::Bytes;
 use pushrail_adapters::payload;

@@ -1,4 +1,4 @@
-//! Deliveries that were started and are not recorded yet. Pure; part of the queue.
+//! Tracks deliveries that have started but are not yet recorded. This module is part of the queue and is pure.
 
 use std::collections::{BTreeSet, HashMap};
 

@@ -1,5 +1,6 @@
-//! Decides what follows from an outcome: settle, retry after a delay, or dead-letter. Pure: time and chance are
-//! arguments. The verdict is part of the command, so no replica evaluates a policy.
+//! Decides whether to settle a delivery, retry it after a delay, or dead-letter it, based on the attempt's outcome. The
+//! functions are pure: time and randomness are passed as arguments. The verdict is part of the command, so replicas
+//! never evaluate a retry policy.
 
 use pushrail_machine::query::due::DueDelivery;
 use pushrail_model::delivery::Delivery;

@@ -1,5 +1,5 @@
-//! Checks that each new member answers at its client and HTTP address, before other nodes learn these. The replica
-//! itself checks peer addresses.
+//! Checks that each new member responds at its client and HTTP addresses before other nodes learn those addresses. The
+//! replica checks peer addresses itself.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! `pushrail.v1.ApiKeys`: makes, finds and revokes API keys.
+//! The `pushrail.v1.ApiKeys` service, which creates, retrieves, lists and revokes API keys. It also lists denied
+//! requests and creates portal links.
 
 use pushrail_api::v1::api_keys_server;
 use pushrail_api::v1::{

@@ -1,4 +1,5 @@
-//! `pushrail.v1.Attempts`: lists attempts by their start; `recorded` lists and follows them by their record.
+//! The `pushrail.v1.Attempts` service, which lists attempts by start time. The `recorded` module lists and follows them
+//! in the order in which they were recorded.
 
 mod recorded;
 

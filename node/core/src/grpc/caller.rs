@@ -1,4 +1,5 @@
-//! Reads who makes a change: the API key, the name in the call's metadata, which proves nothing, and the caller's address.
+//! Identifies the actor of a change by the API key, the unverified name in the call's metadata, and the caller's
+//! address.
 
 use pushrail_api::{ACTOR, ACTOR_BIN};
 use pushrail_model::change::Actor;

@@ -1,4 +1,5 @@
-//! `pushrail.v1.Changes`: lists changes of settings with the fields that differ. Secrets are never included.
+//! The `pushrail.v1.Changes` service, which lists changes to settings along with the fields that changed. Secrets are
+//! never included.
 
 mod fields;
 

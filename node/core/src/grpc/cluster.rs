@@ -1,4 +1,4 @@
-//! `pushrail.v1.Cluster`: forms the cluster, changes its members and reports its status.
+//! The `pushrail.v1.Cluster` service, which forms the cluster, changes its members and reports its status.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! `pushrail.v1.DeadLetters`: lists, replays and discards dead letters. `details` describes single ones and counts
-//! causes; `jobs` has the jobs.
+//! The `pushrail.v1.DeadLetters` service, which lists, replays and discards dead letters. The `details` module
+//! describes individual dead letters and counts them by cause, and the `jobs` module manages bulk jobs.
 
 pub(super) mod count;
 mod details;

@@ -1,4 +1,4 @@
-//! Computes when a call must be answered, so that the answer arrives before the caller gives up.
+//! Computes a call's deadline so that the response arrives before the caller times out.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! `pushrail.v1.Deliveries`: lists deliveries and sends them again: chosen ones (`chosen`) or many (`replays`).
+//! The `pushrail.v1.Deliveries` service, which lists deliveries and resends them, either individually (`chosen`) or in
+//! bulk (`replays`).
 
 pub(super) mod chosen;
 mod replays;

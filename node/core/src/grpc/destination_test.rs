@@ -1,4 +1,4 @@
-//! `pushrail.v1.Destinations.Test`: sends a test event to a destination.
+//! The `pushrail.v1.Destinations.Test` method, which sends a test event to a destination.
 
 use pushrail_adapters::http::shown::ShownRequest;
 use pushrail_api::v1::{TestDestinationRequest, TestDestinationResponse, TestHeader, TestRequest};

@@ -1,4 +1,5 @@
-//! `pushrail.v1.Destinations`. A credential is returned only in the answer to the request that set it.
+//! The `pushrail.v1.Destinations` service, which manages destinations and their credentials. A credential is returned
+//! only in the response to the request that set it.
 
 mod read;
 

@@ -1,4 +1,5 @@
-//! `pushrail.v1.Events`: lists and reads events, explains their deliveries, and sends them again.
+//! The `pushrail.v1.Events` service, which lists, retrieves and replays events, explains their deliveries, and erases
+//! their payloads.
 
 pub(super) mod explain;
 mod list;

@@ -1,4 +1,4 @@
-//! Parses the filters of lists: causes, statuses, types, time spans and order.
+//! Parses the filters of list requests: causes, statuses, event types, time ranges and sort order.
 
 use prost_types::Timestamp;
 use pushrail_api::v1;

@@ -1,5 +1,5 @@
-//! Reports the health of each service by `grpc.health.v1`. Services that need a quorum are not serving without one,
-//! so clients and balancers use another node.
+//! Reports the health of each service through `grpc.health.v1`. A service that needs a quorum is reported as not
+//! serving while there is none, so that clients and load balancers use another node.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! `pushrail.v1.Kinds`: lists the kinds of destinations, from the specs that the adapters themselves use.
+//! The `pushrail.v1.Kinds` service, which describes the destination types, using the same specs as the adapters.
 
 use pushrail_adapters::registry;
 use pushrail_adapters::rules::{Class, Effects, Rule};

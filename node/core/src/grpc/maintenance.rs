@@ -1,4 +1,5 @@
-//! `pushrail.v1.Maintenance`: backups, the end of a restore, and comparisons of the nodes' states.
+//! The `pushrail.v1.Maintenance` service, which serves backups, resumes a restored cluster and compares the nodes'
+//! states.
 
 mod backups;
 mod preview;

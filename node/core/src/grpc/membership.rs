@@ -1,5 +1,5 @@
-//! Changes the members of a running cluster: checks the request against the leader's view and proposes it. The
-//! leader's steward carries it out.
+//! Changes the members of a running cluster. A request is validated against the leader's view and then proposed. The
+//! steward task on the leader performs the change.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,5 @@
-//! `pushrail.v1.Nodes`: drains and resumes this node. The replica hands over shards and leadership; this reports
-//! the progress.
+//! The `pushrail.v1.Nodes` service, which drains and resumes this node. The replica hands over shards and leadership,
+//! and this service reports the progress.
 
 use pushrail_api::v1::nodes_server;
 use pushrail_api::v1::{DrainNodeRequest, DrainNodeResponse, ResumeNodeRequest, ResumeNodeResponse};

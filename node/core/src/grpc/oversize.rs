@@ -1,5 +1,5 @@
-//! Explains why a request is too large. The transport refuses it before a service sees it, with a bare code; this
-//! adds a reason.
+//! Adds an error reason to the response for an oversized request. The transport rejects such a request before it
+//! reaches a service, and returns only a bare status code.
 
 use std::collections::HashMap;
 

@@ -1,4 +1,5 @@
-//! Pages of lists: their size, their start, and tokens that only work for the same list and filter.
+//! Paginates lists. It handles the page size, the start position, and page tokens, which are valid only for the same
+//! list and filter.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;

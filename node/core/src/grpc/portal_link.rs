@@ -1,4 +1,4 @@
-//! Checks the request for a portal link, and makes the link.
+//! Validates a request for a portal link and creates the link.
 
 use pushrail_api::v1::{CreatePortalLinkRequest, CreatePortalLinkResponse, Role};
 use pushrail_model::ids::TenantId;

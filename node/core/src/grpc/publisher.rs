@@ -1,4 +1,4 @@
-//! `pushrail.v1.Publisher`: accepts events.
+//! The `pushrail.v1.Publisher` service, which accepts events.
 
 use std::time::Instant;
 

@@ -1,4 +1,4 @@
-//! `pushrail.v1.Routes`: manages routes.
+//! The `pushrail.v1.Routes` service, which manages routes.
 
 use pushrail_api::v1::routes_server;
 use pushrail_api::v1::{

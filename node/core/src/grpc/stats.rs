@@ -1,4 +1,4 @@
-//! `pushrail.v1.Stats`: counts what came of attempts, from the counters that are kept by the minute.
+//! The `pushrail.v1.Stats` service, which aggregates attempt outcomes from per-minute counters.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;

@@ -1,4 +1,4 @@
-//! `pushrail.v1.Tenants`: manages tenants.
+//! The `pushrail.v1.Tenants` service, which manages tenants.
 
 use pushrail_api::v1::tenants_server;
 use pushrail_api::v1::{

@@ -1,4 +1,5 @@
-//! A state for tests of lists: a tenant `acme` with a destination `hook`, changed by commands as from a log.
+//! A fixture for the list tests: a state with the tenant `acme` and the destination `hook`. Tests change it by applying
+//! commands, as the log would.
 
 use bytes::Bytes;
 use pushrail_machine::apply::apply;

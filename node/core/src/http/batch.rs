@@ -1,5 +1,5 @@
-//! `POST /v1/tenants/{tenant}/events:batch`: events as lines of JSON, in the form of the command line's batch files. Each gets a
-//! line of result.
+//! Handles `POST /v1/tenants/{tenant}/events:batch`. The body contains events as JSON lines, in the same format as the
+//! CLI's batch files. The response has one result line per event.
 
 use axum::http::header::CONTENT_TYPE;
 use axum::http::request::Parts;

@@ -1,4 +1,5 @@
-//! CloudEvents as events, in the forms that their HTTP binding has. Their data stays as it is written. Pure.
+//! Converts CloudEvents to events, in each content mode of the CloudEvents HTTP binding. The event data is preserved
+//! exactly as written. The functions are pure.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Compresses answers with gzip, where the caller accepts it and it pays.
+//! Compresses responses with gzip if the caller accepts it and compression is worthwhile.
 
 use std::io::{self, Write as _};
 

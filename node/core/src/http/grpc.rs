@@ -1,4 +1,4 @@
-//! Calls a gRPC method of this process.
+//! Calls a gRPC method in-process.
 
 use axum::Router;
 use axum::body::Body;

@@ -1,4 +1,4 @@
-//! Errors as `application/problem+json` (RFC 9457), with the same reasons as over gRPC.
+//! Formats errors as `application/problem+json` (RFC 9457), with the same error reasons as the gRPC API.
 
 use axum::http::header::{CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
 use axum::http::{HeaderValue, StatusCode};

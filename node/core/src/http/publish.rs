@@ -1,5 +1,5 @@
-//! `POST /v1/tenants/{tenant}/events?type=order.paid`: the body is the payload, byte for byte. CloudEvents are taken in the three
-//! forms that their HTTP binding has.
+//! Handles `POST /v1/tenants/{tenant}/events?type=order.paid`. The request body is the payload, byte for byte.
+//! CloudEvents are also accepted, in all three content modes of their HTTP binding.
 
 use std::collections::BTreeSet;
 

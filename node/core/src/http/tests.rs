@@ -1,4 +1,4 @@
-//! What headers say.
+//! Tests the parsing of request headers and bodies.
 
 use std::io::Write;
 

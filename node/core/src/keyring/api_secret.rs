@@ -1,4 +1,5 @@
-//! What a caller sends to prove who it is: `prk_`, the key's id, `_`, and 192 bits of chance. Nobody keeps it but its owner.
+//! The secret of an API key, which a caller sends to authenticate. It consists of `prk_`, the key's id, `_` and 192
+//! random bits. Only its owner has the secret; the cluster stores a hash.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! Seals the keys of private events, each for its tenant.
+//! Encrypts and decrypts the keys of private events. Each encrypted key is bound to its tenant.
 
 use bytes::Bytes;
 use pushrail_api::private::EventKey;

@@ -1,4 +1,4 @@
-//! One key: its id, its unique name and its cipher.
+//! A single encryption key, with its id, its unique name and its cipher.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

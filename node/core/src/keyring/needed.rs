@@ -1,4 +1,5 @@
-//! Finds the keys that a state needs. A key's name is its id and a fingerprint, so another key under the same id is told apart.
+//! Finds the encryption keys that a state needs. A key's name consists of its id and a fingerprint, which distinguishes
+//! different keys that have the same id.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! What is sealed opens for its destination alone, under any key of the node.
+//! Tests that a credential can be decrypted only for its own destination, whichever of the node's keys encrypted it.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

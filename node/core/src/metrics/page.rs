@@ -1,4 +1,4 @@
-//! Every metric with its labels and its description, in the order of `node/docs/metrics.md`.
+//! Lists every metric with its labels and description, in the same order as `node/docs/metrics.md`.
 
 use pushrail_raft::metrics as raft;
 

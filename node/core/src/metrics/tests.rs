@@ -1,4 +1,4 @@
-//! Names, labels, and the page that shows them.
+//! Tests metric names and labels, their rendering, and the page that documents them.
 
 use std::collections::BTreeSet;
 

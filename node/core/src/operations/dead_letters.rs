@@ -1,4 +1,4 @@
-//! Replays, retries or discards deliveries: chosen ones at once, many by a job.
+//! Replays, retries or discards deliveries. Selected deliveries are handled immediately, and bulk requests run as jobs.
 
 use pushrail_machine::command::{CancelJob, Command, DiscardDeadLetters, SetJobState, StartJob, StartReplay};
 use pushrail_machine::query::{config, delivery, jobs};

@@ -1,8 +1,9 @@
-//! Tests a destination: sends one signed test event from this node and returns the request and the response. It
-//! uses the same adapter, guard and time limits as deliveries.
+//! Tests a destination by sending one signed test event from this node, and returns the request and the response. A
+//! test uses the same adapter, network guard and timeouts as a delivery.
 //!
-//! Invariant: a test is not recorded, retried or counted as a delivery, and its result never shows the credential.
-//! One that succeeds ends the pauses between single events that a failing destination gets.
+//! Invariant: a test is not recorded, retried or counted as a delivery, and its result never contains the credential.
+//!
+//! A successful test ends the backoff between the single-event probes that are sent to a failing destination.
 
 use std::time::{Duration, Instant};
 

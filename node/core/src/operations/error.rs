@@ -1,4 +1,4 @@
-//! The errors of the API's operations. The services turn them into gRPC errors, one for one.
+//! The errors returned by API operations. The services map each one to a gRPC error.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! Erases payloads on request: of one event at once, of a tenant in steps that the leader takes.
+//! Erases (expunges) payloads on request. An event's payload is erased immediately, and the leader erases a tenant's
+//! payloads in steps.
 
 use pushrail_api::v1::{
     ExpungeEventRequest, ExpungeEventResponse, ExpungeTenantRequest, ExpungeTenantResponse,

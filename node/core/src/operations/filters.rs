@@ -1,4 +1,5 @@
-//! Evaluates the filters of events that are being published: those of one tenant together, each event once for all its routes.
+//! Evaluates route filters for events that are being published. A tenant's events are evaluated together, and each
+//! event is evaluated once for all of its routes.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -1,5 +1,6 @@
-//! Waits for what is applied next, on behalf of callers that follow a list. Invariant: a caller never waits on a node that
-//! cannot learn of new entries, because another one can.
+//! Waits for new entries to be applied, on behalf of callers that follow a list.
+//!
+//! Invariant: a caller never waits on a node that cannot receive new entries, because another node could serve it.
 
 use std::time::Duration;
 

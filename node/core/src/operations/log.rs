@@ -1,5 +1,5 @@
-//! The part of replication that publishing needs, so that tests can replace it by a state in memory, even one that
-//! lags behind.
+//! A trait for the part of replication that publishing needs. Tests replace it with an in-memory state, which can also
+//! simulate replication lag.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! Packs events into commands: each has events of one partition and is short work. The order within a partition is
-//! kept.
+//! Packs events into commands. Each command holds events from a single partition and is small enough to apply quickly.
+//! The order of events within a partition is preserved.
 
 use pushrail_machine::command::AcceptEvents;
 

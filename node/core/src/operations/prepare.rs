@@ -1,5 +1,5 @@
-//! Checks a published event field by field and prepares it for storage: compresses its payload if that helps, and
-//! hashes its key and content with the cluster's key.
+//! Validates each field of a published event and prepares the event for storage. It compresses the payload if that
+//! saves space, and hashes the idempotency key and the content with the cluster's key.
 
 mod details;
 

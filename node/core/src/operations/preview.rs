@@ -1,4 +1,4 @@
-//! Checks filters and transforms, and tries them on events before they are saved.
+//! Validates filters and transforms, and runs them on sample events before they are saved.
 
 mod samples;
 

@@ -1,4 +1,5 @@
-//! What the API does about private payloads: checks recipients, seals new events, and takes the key for a replay.
+//! Handles private payloads in the API. It validates recipients, encrypts new events, and accepts the key that a caller
+//! supplies for a replay.
 
 use pushrail_api::private::{self, EventKey};
 use pushrail_machine::query::event;

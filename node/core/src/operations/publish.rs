@@ -1,7 +1,7 @@
-//! Publishes events: prepare, filter, route, seal, pack, propose. Repeats this for events whose tenant's routes changed
-//! meanwhile, on a state that has the change.
+//! Publishes events by preparing, filtering, routing, encrypting, packing and proposing them. If a tenant's routes
+//! change in the meantime, its events are processed again on a state that includes the change.
 //!
-//! Invariant: an error says *not accepted* only if that is certain.
+//! Invariant: an error reports *not accepted* only if the event was certainly not accepted.
 
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};

@@ -1,4 +1,4 @@
-//! Queries the state with the requested freshness, and turns the errors of the store into those of the API.
+//! Queries the state with the requested freshness, and converts store errors to API errors.
 
 use std::time::Duration;
 
@@ -31,7 +31,7 @@ impl Operations {
             .await
     }
 
-    /// As [`Api::query`], waiting no longer than until `deadline`.
+    /// As [`Operations::query`], waiting no longer than until `deadline`.
     pub(crate) async fn query_by<T: Send + 'static>(
         &self,
         freshness: Freshness,
@@ -99,7 +99,7 @@ impl Operations {
         self.query_tenant_by(freshness, deadline, id, query).await
     }
 
-    /// As [`Api::query_tenant`], waiting no longer than until `deadline`.
+    /// As [`Operations::query_tenant`], waiting no longer than until `deadline`.
     pub(crate) async fn query_tenant_by<T: Send + 'static>(
         &self,
         freshness: Freshness,

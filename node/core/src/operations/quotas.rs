@@ -1,5 +1,6 @@
-//! Refuses events of tenants that have used up their quota, before they enter the log. What was accepted is counted by the state,
-//! so all nodes decide alike; events that are on their way to it may exceed a quota by as many.
+//! Rejects events from tenants that have used up their quota, before the events enter the log. Usage is counted in the
+//! replicated state, so all nodes reach the same decision. Events in flight are not counted yet, so a tenant can exceed
+//! its quota by that many events.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};

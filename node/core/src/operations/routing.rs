@@ -1,5 +1,5 @@
-//! Routes events on the node that accepts them, under the routing revision that it has applied. Every decision is
-//! stored with the event. Pure, except for a cache of each tenant's routes by revision.
+//! Routes events on the node that accepts them, using the routing revision that the node has applied. Every routing
+//! decision is stored with the event. The functions are pure, except for a cache of each tenant's routes by revision.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};

@@ -1,5 +1,5 @@
-//! Changes settings: checks the request, also with the kind's adapter, proposes a command and reads the result
-//! back. One file for each type of object.
+//! Changes settings. Each operation validates the request (using the destination type's adapter where relevant),
+//! proposes a command and reads back the result. Each type of object has its own file.
 
 pub(crate) mod api_keys;
 mod credentials;

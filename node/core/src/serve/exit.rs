@@ -1,4 +1,4 @@
-//! Exit codes of a node: besides 0, 1 (failed) and 2 (wrong configuration) four codes of sysexits.h.
+//! A node's exit codes: 0 (stopped), 1 (failed), 2 (invalid configuration), and four codes from `sysexits.h`.
 
 use pushrail_raft::error::{Cause, RECOVERY};
 

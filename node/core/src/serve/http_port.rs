@@ -1,4 +1,4 @@
-//! The HTTP port's connections, with or without TLS, as `axum` serves them. Requests know their caller's address.
+//! Accepts connections on the HTTP port for `axum`, with or without TLS, and adds the caller's address to each request.
 
 use std::convert::Infallible;
 use std::future::{Ready, pending, ready};

@@ -1,5 +1,5 @@
-//! Accepts client connections. When the node stops, connections that wait in the kernel are still accepted: closing
-//! the port would reset them, and clients could not tell whether their calls were carried out.
+//! Accepts client connections. When the node stops, connections that are already in the kernel's backlog are still
+//! accepted. Closing the port would reset them, and clients could not tell whether their calls had been executed.
 
 use std::io;
 use std::net;

@@ -1,4 +1,4 @@
-//! The ports for gRPC clients and for health checks and metrics.
+//! Binds and serves the gRPC port and the HTTP port. The HTTP port serves the HTTP API, health checks and metrics.
 
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! Raises the limit of open files. Services commonly start with a low soft limit and a high hard one, for old
-//! programs that use `select`.
+//! Raises the open file limit. Services commonly start with a high hard limit but a low soft limit, for compatibility
+//! with old programs that use `select`.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tracing::warn;

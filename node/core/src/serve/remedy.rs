@@ -1,4 +1,4 @@
-//! Advice for a node that cannot start. The error itself says what was tried and what went wrong.
+//! Suggests a fix when a node cannot start. The error itself describes what was attempted and what went wrong.
 
 use std::io::{self, ErrorKind};
 

@@ -1,4 +1,4 @@
-//! Stops a node in order, and waits for a limited time for other nodes that stop at the same time.
+//! Shuts a node down gracefully. The node waits a limited time for other nodes that are shutting down at the same time.
 
 use std::time::{Duration, Instant};
 

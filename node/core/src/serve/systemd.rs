@@ -1,4 +1,4 @@
-//! Tells systemd how the process stands, as `sd_notify` does.
+//! Reports the process's status to systemd using the `sd_notify` protocol.
 
 use std::ffi::OsStr;
 use std::io;

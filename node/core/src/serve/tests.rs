@@ -1,4 +1,4 @@
-//! One whole node on a real disk, with a receiver of real HTTP requests.
+//! Tests a complete node on a real disk, with a receiver that handles real HTTP requests.
 
 mod background;
 mod keeping;

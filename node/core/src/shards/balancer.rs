@@ -1,5 +1,5 @@
-//! Runs on the leader: assigns shards without an owner and moves others towards an even spread. `plan` says where
-//! each shard should be, and `choose_moves` what can be done now.
+//! Assigns unowned shards and moves others toward an even distribution. The balancer runs on the leader. `plan`
+//! computes where each shard should be, and `choose_moves` selects the moves that are possible now.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! Tracks which shards this node owns, from its own state. Pure; the delivery loop feeds it rows of the assignment
-//! and acts on the changes.
+//! Tracks which shards this node owns, according to its local state. The logic is pure: the delivery loop passes in
+//! rows of the shard assignment and acts on the resulting changes.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
-//! Plans the fewest moves to an even spread of shards over the live nodes. Pure; the balancer uses it.
+//! Plans the fewest moves that distribute shards evenly over the live nodes, for the balancer. The functions are pure.
 //!
-//! Each partition's shards are spread first, so that one big tenant does not land on one node, and then all shards
-//! together. In both spreads, nodes differ by at most one.
+//! Each partition's shards are balanced first, so that a large tenant does not end up on a single node, and then all
+//! shards are balanced together. In both cases, the nodes' shard counts differ by at most one.
 
 use std::collections::{BTreeMap, BTreeSet};
 

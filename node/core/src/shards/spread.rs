@@ -1,8 +1,8 @@
-//! Distributes the shards that do not divide evenly: each partition has some extras, each node takes at most one of
-//! a partition, and over all partitions the nodes' numbers differ by at most one. Pure.
+//! Distributes the extra shards that remain when a partition does not divide evenly among the nodes. Each node gets at
+//! most one extra shard per partition, and the nodes' totals differ by at most one. The functions are pure.
 //!
-//! This is a minimum-cost flow from partitions to nodes. With 64 partitions and a few nodes, successive shortest
-//! paths (Bellman-Ford) are fast enough.
+//! This is a minimum-cost flow problem from partitions to nodes. With 64 partitions and a few nodes, successive
+//! shortest paths (Bellman-Ford) are fast enough.
 
 /// Returns for each partition and node whether it gets an extra. `keeps[p][n]`: giving an extra of partition p to
 /// node n saves a move. `extras[p]`: the number of extras of p, below the number of nodes.

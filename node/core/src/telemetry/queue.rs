@@ -1,5 +1,5 @@
-//! A bounded queue of log lines, written to stderr by its own thread. If the reader is slow or gone, or the disk is
-//! full, lines are dropped and counted; logging never blocks.
+//! A bounded queue of log lines, which a dedicated thread writes to stderr. Logging never blocks: if the reader is slow
+//! or has exited, or the disk is full, lines are dropped and counted.
 
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind, Write};

@@ -1,4 +1,5 @@
-//! Drops expired time buckets: idempotency keys and requests and counts by hour, attempts by day.
+//! Deletes expired time buckets: hourly buckets of idempotency keys, requests and counts, and daily buckets of
+//! attempts.
 
 use pushrail_machine::command::{Bucketed, Command};
 use pushrail_machine::query::upkeep::buckets;

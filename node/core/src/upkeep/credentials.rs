@@ -1,5 +1,5 @@
-//! Seals credentials again that use a retired key or none, and drops expired previous ones. It goes through all
-//! destinations, a part at a time.
+//! Re-encrypts credentials that use a retiring key or are unencrypted, and deletes previous credentials that have
+//! expired. It scans all destinations in batches.
 
 use std::sync::Arc;
 use std::time::Duration;

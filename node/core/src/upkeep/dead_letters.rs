@@ -1,4 +1,4 @@
-//! Expires dead letters whose retention has ended.
+//! Expires dead letters whose retention period has ended.
 
 use pushrail_machine::command::{Command, ExpireDeadLetters};
 use pushrail_machine::query::upkeep::letters;

@@ -1,4 +1,4 @@
-//! Drops the records of calls that were refused long ago.
+//! Deletes old records of denied requests.
 
 use pushrail_machine::command::{Command, RecordDenied};
 use pushrail_machine::query::api_keys;

@@ -1,4 +1,5 @@
-//! Disables destinations at which nothing has arrived for days, and gives up what disabled ones have held for too long.
+//! Disables destinations whose attempts have all failed for the configured period, and dead-letters the deliveries that
+//! disabled destinations have held for too long.
 
 use pushrail_machine::command::{Command, DisableDestination};
 use pushrail_machine::query::upkeep::{failing, held};

@@ -1,4 +1,4 @@
-//! Seals the keys of private events again that use a retiring key of the ring, a part at a time.
+//! Re-encrypts, in batches, the keys of private events that are encrypted with a retiring key of the keyring.
 
 use pushrail_machine::command::{Command, RewrapKeys, SealedKey};
 use pushrail_machine::query::working_keys;

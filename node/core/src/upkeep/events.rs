@@ -1,4 +1,4 @@
-//! Drops expired events, by tenant and in the order of acceptance.
+//! Deletes expired events, tenant by tenant, in the order in which they were accepted.
 
 use pushrail_machine::command::{Command, DropEvents};
 use pushrail_machine::query::upkeep::{Keeper, events};

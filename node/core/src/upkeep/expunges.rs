@@ -1,4 +1,4 @@
-//! Erases the payloads of tenants in short steps, one tenant after the other.
+//! Erases tenants' payloads in small steps, one tenant at a time.
 
 use pushrail_machine::command::Command;
 use pushrail_machine::query::expunges;

@@ -1,6 +1,6 @@
-//! Runs on the leader: advances jobs over deliveries, counts old dead letters by cause, and puts old failed attempts
-//! into their index. Each of these has one step in flight, which names its starting point, so a repeated step or one of
-//! a former leader changes nothing.
+//! Advances bulk jobs on deliveries, and backfills the counts of dead letters by cause and the index of failed
+//! attempts. The task runs on the leader. Each job or backfill has one step in flight, and a step specifies its
+//! starting point, so a repeated step or a step from a previous leader has no effect.
 
 mod pace;
 

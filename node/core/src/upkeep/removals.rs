@@ -1,4 +1,4 @@
-//! Cancels the deliveries of removed destinations in short steps, one destination after the other.
+//! Cancels the deliveries of deleted destinations in small steps, one destination at a time.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Drops the records of old requests: answers of replays and finished jobs.
+//! Deletes the records of old requests: stored replay responses and finished jobs.
 
 use pushrail_machine::command::Command;
 use pushrail_machine::query::upkeep::requests::{self, Place};

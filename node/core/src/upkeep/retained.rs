@@ -1,4 +1,4 @@
-//! Drops events that were retained past their expiry once nothing needs them.
+//! Deletes events that were retained past their expiry, once they are no longer needed.
 
 use pushrail_machine::command::{Command, DropRetained};
 use pushrail_machine::query::upkeep::{Keeper, retained};

@@ -1,5 +1,5 @@
-//! Finishes changes of settings: removals of destinations, erasures, and sealing under a new key. After a change of leader the
-//! next one continues.
+//! Completes changes to settings in the background: deleting destinations, erasing payloads, and re-encrypting with a
+//! new key. If the leader changes, the new leader continues the work.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! Runs on the leader: has the nodes compare their states on a schedule. The state has the time of the last comparison, so
-//! restarts and elections keep the schedule.
+//! Starts scheduled comparisons of the nodes' states. The task runs on the leader. The time of the last comparison is
+//! stored in the state, so the schedule survives restarts and elections.
 
 use std::time::Duration;
 

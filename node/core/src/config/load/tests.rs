@@ -1,4 +1,5 @@
-//! Precedence, refusals, and the file that shows every key.
+//! Tests the precedence of configuration sources, the rejection of invalid input, and the example file that lists every
+//! key.
 
 use std::os::unix::ffi::OsStringExt as _;
 use std::path::PathBuf;

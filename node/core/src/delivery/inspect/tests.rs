@@ -1,4 +1,4 @@
-//! Inspects rows in a state made by commands.
+//! Tests the inspection of due rows against a state built by applying commands.
 
 use bytes::Bytes;
 use pushrail_machine::apply::apply;

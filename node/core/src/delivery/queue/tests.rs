@@ -1,4 +1,5 @@
-//! The queue with a sorted set as its store: fairness, reads, and that nothing is lost.
+//! Tests the queue with a sorted set as its store. The tests cover fairness and reads, and check that no delivery is
+//! lost.
 
 use std::collections::BTreeSet;
 

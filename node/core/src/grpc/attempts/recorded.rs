@@ -1,5 +1,7 @@
-//! Lists a tenant's attempts in the order in which they were recorded, and waits for new ones. Invariant: every answer to a
-//! caller that waits bears a token behind all that its state holds, from which any node goes on.
+//! Lists a tenant's attempts in the order in which they were recorded, and waits for new ones.
+//!
+//! Invariant: every response to a waiting caller includes a page token that points past everything in the state that
+//! was read. Any node can continue from that token.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Parses members in requests: checks numbers and addresses field by field.
+//! Parses the cluster members in a request and validates their node ids and addresses field by field.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv6Addr;

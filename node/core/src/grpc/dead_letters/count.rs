@@ -1,4 +1,4 @@
-//! Counts the dead letters of a destination by the time of their deaths, before they are replayed.
+//! Counts a destination's dead letters by the time they were dead-lettered, as a preview of a replay.
 
 use pushrail_api::v1::{CountDeadLettersRequest, CountDeadLettersResponse, DeadLetterPart};
 use pushrail_machine::query::{config, dead_letters};

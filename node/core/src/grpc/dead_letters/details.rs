@@ -1,4 +1,4 @@
-//! Explains single dead letters and counts them by cause.
+//! Returns the details of individual dead letters, and counts dead letters by cause.
 
 use std::collections::HashMap;
 

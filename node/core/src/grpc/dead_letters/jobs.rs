@@ -1,4 +1,4 @@
-//! Jobs that replay, retry or discard many deliveries.
+//! Manages the jobs that replay, retry or discard deliveries in bulk.
 
 use pushrail_api::v1::{
     self, CancelDeadLetterJobRequest, CancelDeadLetterJobResponse, DeadLetterJob, DeadLetterJobKind,

@@ -1,4 +1,5 @@
-//! Sends chosen deliveries again: those of an event, whatever became of them, or such as wait for a retry.
+//! Resends selected deliveries: either an event's deliveries, whatever their state, or deliveries that are waiting for
+//! a retry.
 
 use std::collections::HashMap;
 

@@ -1,5 +1,5 @@
-//! Sends many deliveries again, by jobs: those of a span of time, which can be counted before, or all of a destination
-//! that wait for a retry.
+//! Starts jobs that resend deliveries in bulk: either those in a time range, which can be counted beforehand, or all of
+//! a destination's deliveries that are waiting for a retry.
 
 use pushrail_api::v1::{
     CountReplayRequest, CountReplayResponse, ReplayDeliveriesRequest, ReplayDeliveriesResponse, ReplayPart,

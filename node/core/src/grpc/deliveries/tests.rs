@@ -1,4 +1,4 @@
-//! Which page a token belongs to, and what a page reads.
+//! Tests which requests accept a page token, and how many store reads a page needs.
 
 use std::cell::Cell;
 

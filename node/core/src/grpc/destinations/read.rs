@@ -1,4 +1,4 @@
-//! Finds and lists destinations, with counters, owner and health.
+//! Retrieves and lists destinations, including their counters, owner and health.
 
 use pushrail_api::v1::{
     Destination, GetDestinationRequest, GetDestinationResponse, ListDestinationsRequest,

@@ -1,5 +1,5 @@
-//! Explains an event from the state: its routing, deliveries, attempts and next steps. Pure, so that every case can
-//! be tested.
+//! Builds the explanation of an event from the state: its routing, deliveries, attempts and next steps. The functions
+//! are pure so that every case can be tested.
 
 use pushrail_api::v1::next_step::{self, Step};
 use pushrail_api::v1::{

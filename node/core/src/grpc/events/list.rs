@@ -1,4 +1,4 @@
-//! `Events.List`: pages of a tenant's events, and the wait for the next ones.
+//! The `Events.List` method, which returns a page of a tenant's events and can wait for new ones.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! The backups that this node serves. A backup writes nothing to the log, so it works with every data format.
+//! Tracks and serves the backups in progress on this node. A backup writes nothing to the log, so it works with every
+//! data format.
 
 use std::collections::HashMap;
 use std::io;

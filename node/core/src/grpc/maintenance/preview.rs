@@ -1,4 +1,4 @@
-//! Says what a restored cluster would send once it is resumed. It reads counters, never the deliveries.
+//! Reports what a restored cluster would send once it is resumed. It reads only counters, never individual deliveries.
 
 use std::cmp::Reverse;
 

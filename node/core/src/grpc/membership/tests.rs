@@ -1,4 +1,4 @@
-//! Which changes of the members are refused, and why.
+//! Tests which membership changes are rejected, and with which errors.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Checks an event's optional fields: attributes, ordering key and times.
+//! Validates an event's optional fields: its attributes, ordering key and timestamps.
 
 use pushrail_api::v1::NewEvent;
 use pushrail_model::event::Details;

@@ -1,5 +1,6 @@
-//! The events that a filter or a transform is tried on.
-//! Invariant: no private payload is opened here, since a script could show it to the caller.
+//! Selects the sample events on which a filter or transform is previewed.
+//!
+//! Invariant: private payloads are never decrypted here, because a script could reveal them to the caller.
 
 use pushrail_adapters::payload;
 use pushrail_api::v1::{NewEvent, RecentEvents, SampleEvent};

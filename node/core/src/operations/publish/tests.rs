@@ -1,4 +1,4 @@
-//! Publishing without a network: batching, repeated routing, and the results.
+//! Tests publishing without a network: batching, rerouting after a route change, and the result for each event.
 
 use std::sync::Mutex;
 

@@ -1,4 +1,4 @@
-//! Makes and revokes API keys.
+//! Creates and revokes API keys.
 
 use std::time::Duration;
 

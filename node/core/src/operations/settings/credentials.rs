@@ -1,4 +1,5 @@
-//! Opens credentials: to use them, to check new settings against them, and to return them once.
+//! Decrypts credentials in order to use them, to validate new settings against them, or to return them once to the
+//! caller that set them.
 
 use bytes::Bytes;
 use pushrail_adapters::registry;

@@ -1,5 +1,5 @@
-//! Creates, changes, pauses, resumes and removes destinations. A credential is sealed before it goes into a
-//! command, and opened once, for the answer to the request that set it.
+//! Creates, updates, pauses, resumes and deletes destinations. A credential is encrypted before it is put in a command,
+//! and is decrypted once for the response to the request that set it.
 
 use bytes::Bytes;
 use pushrail_adapters::registry;

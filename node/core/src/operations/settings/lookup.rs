@@ -1,5 +1,5 @@
-//! Reads an object before a change, to fill in what the caller left out. Recognises a repeated request whose object
-//! was removed, so that it does not get *not found*.
+//! Reads an object before a change, to fill in the fields that the caller omitted. It also recognizes a retried request
+//! whose object has since been deleted, so that the retry does not fail with *not found*.
 
 use pushrail_machine::query::config;
 use pushrail_machine::query::requests::{self, Act, Asked, Object, Remembered};

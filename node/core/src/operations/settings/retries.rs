@@ -1,4 +1,4 @@
-//! Applies a caller's retry settings to the defaults or to the present policy.
+//! Merges a caller's retry settings into the default policy or the current policy.
 
 use pushrail_api::v1::{self, retry_policy};
 use pushrail_model::retry::{RetryPolicy, Waits};

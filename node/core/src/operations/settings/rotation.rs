@@ -1,5 +1,5 @@
-//! Rotates credentials: combines the caller's fields, generated ones and those kept from the present credential.
-//! The answer shows only what the request set.
+//! Rotates credentials. The new credential combines fields from the caller, generated fields and fields kept from the
+//! current credential. The response contains only the fields that the request set.
 
 use bytes::Bytes;
 use pushrail_adapters::registry;

@@ -1,4 +1,4 @@
-//! Creates, changes and removes routes.
+//! Creates, updates and deletes routes.
 
 use pushrail_api::v1::{CreateRouteRequest, UpdateRouteRequest};
 use pushrail_machine::command::{Command, PutRoute, RemoveRoute, UpdateRoute};

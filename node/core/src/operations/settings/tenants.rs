@@ -1,4 +1,4 @@
-//! Creates, changes and removes tenants.
+//! Creates, updates and deletes tenants.
 
 use pushrail_api::v1::{CreateTenantRequest, UpdateTenantRequest};
 use pushrail_machine::command::{Command, PutTenant, RemoveTenant, UpdateTenant};

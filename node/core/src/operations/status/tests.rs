@@ -1,4 +1,4 @@
-//! What callers are told of each refusal.
+//! Tests the gRPC status that callers receive for each error.
 
 use tonic::Code;
 

@@ -1,4 +1,4 @@
-//! A node whose background tasks do not all run has failed: it is never half alive.
+//! Tests that a node fails as a whole when any of its background tasks exits.
 
 use tokio::task::AbortHandle;
 

@@ -1,4 +1,5 @@
-//! What is over goes by the state's time, on a whole node: a clock that jumps over weeks, the leader's own upkeep.
+//! Tests retention on a complete node. The clock jumps ahead by weeks, and the leader's upkeep deletes the data that
+//! has expired according to the state's time.
 
 use pushrail_machine::query::upkeep::{self, Keeper};
 

@@ -1,4 +1,4 @@
-//! When a shard is given, when it is asked for, and when nothing is done.
+//! Tests when the balancer assigns a shard, when it requests a release, and when it does nothing.
 
 use super::*;
 

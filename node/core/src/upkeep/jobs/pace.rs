@@ -1,5 +1,5 @@
-//! How many deliveries a job with a rate limit may take now. Only what it took counts, not what it passed by. A new
-//! leader starts anew, which costs or gains a job one second at most.
+//! Computes how many deliveries a rate-limited job may process now. Skipped deliveries do not count toward the limit. A
+//! new leader resets the allowance, so a job gains or loses at most one second.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! Values and files as people type and save them.
+//! Tests common input quirks: stray quotes and spaces, unexpanded variables, byte order marks and UTF-16 files.
 
 use super::*;
 

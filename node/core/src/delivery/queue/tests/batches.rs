@@ -1,4 +1,5 @@
-//! Batches: rows wait for others, are not started again, and go in smaller batches after a refusal.
+//! Tests batching: rows wait for a batch to fill, are not started twice, and are resent in smaller batches after a
+//! rejection.
 
 use pushrail_model::attempt::Refusal;
 use pushrail_model::outcome::{Cause, Failure, FailureClass, Observed};

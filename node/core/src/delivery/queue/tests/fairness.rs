@@ -1,4 +1,4 @@
-//! Fairness between tenants and destinations, and limits.
+//! Tests concurrency limits and fairness between tenants and between destinations.
 
 use super::*;
 

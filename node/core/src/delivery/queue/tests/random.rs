@@ -1,4 +1,4 @@
-//! Random sequences of operations.
+//! A property test that runs random sequences of operations on the queue.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Reads of a backlog: due rows, once, in order, and never finished ones.
+//! Tests that a backlog yields each due row once and in order, and never rereads finished rows.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! What a page of events holds, and which requests are refused.
+//! Tests the contents of event pages and the rejection of invalid list requests.
 
 use pushrail_machine::query;
 use pushrail_model::limits::PAYLOAD_BYTES_HARD_MAX;
