@@ -1,4 +1,4 @@
-//! `pushrail bench`: measures a cluster through the public API, with a tenant and a receiver of its own.
+//! `pushrail bench`: measures a cluster through the public API, using its own tenant and receiver.
 
 mod load;
 mod machine;

@@ -1,4 +1,4 @@
-//! `pushrail changes`: lists, exports and verifies changes of settings.
+//! `pushrail changes`: lists, exports and verifies the log of settings changes.
 
 use clap::{Args, Subcommand};
 use pushrail_api::json::of;

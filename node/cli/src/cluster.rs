@@ -1,4 +1,5 @@
-//! `pushrail cluster`.
+//! `pushrail cluster`: the subcommands that need only the public API, such as `init` and `status`. `backup` and
+//! `restore` are in `node/server`.
 
 mod members;
 mod resume;

@@ -1,4 +1,5 @@
-//! Counts what a replay would send, and shows when it was accepted, or when it died: a row of small bars for each state.
+//! Counts the deliveries that a replay would send, and prints one histogram per delivery state. The time axis is when
+//! the events were accepted or, for dead letters, when the deliveries became dead letters.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! `pushrail deliveries`: lists deliveries and sends them again.
+//! `pushrail deliveries`: lists, retries and replays deliveries.
 
 mod replay;
 mod retry;

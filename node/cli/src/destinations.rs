@@ -1,5 +1,5 @@
-//! `pushrail destinations`. Credentials come from a file or stdin, never from the command line. A generated one is
-//! shown only once.
+//! `pushrail destinations`: manages destinations. Credentials are read from a file or stdin, never from the command
+//! line. A generated credential is shown only once.
 
 use clap::{Args, Subcommand};
 use pushrail_api::v1::{

@@ -1,4 +1,5 @@
-//! `pushrail dlq`: lists, replays and discards dead letters; chosen ones at once, all of a destination by a job.
+//! `pushrail dlq`: lists, replays and discards dead letters. Dead letters given by id are handled immediately. `--all`
+//! starts a job for all dead letters of a destination.
 
 pub(crate) mod chosen;
 pub(crate) mod jobs;

@@ -1,4 +1,4 @@
-//! Errors of the command line: what was tried, what went wrong, which command helps, and the exit code.
+//! Command-line errors. Each has the operation that failed, the cause, advice on what to do, and an exit code.
 
 use std::io::{self, Write as _};
 use std::process::ExitCode;

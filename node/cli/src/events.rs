@@ -1,4 +1,4 @@
-//! `pushrail events`.
+//! `pushrail events`: lists, shows, explains, replays and erases events.
 
 mod replay;
 

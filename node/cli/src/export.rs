@@ -1,8 +1,8 @@
-//! Exports a list as NDJSON or CSV, page by page, to stdout or a file. An export to a file can be interrupted at any point: a
-//! second file beside it says how many bytes of it are certain, and where the list goes on behind them.
+//! Exports a list as NDJSON or CSV, page by page, to stdout or a file. An export to a file can be interrupted and
+//! resumed. A position file next to it records how many bytes are complete and where the list continues.
 //!
-//! Invariant: the position is written only after the rows in front of it are on disk. Whatever the file has beyond it, half a line
-//! or many, is cut off and fetched again.
+//! Invariant: the position is written only after the rows before it are on disk. On resuming, the file is truncated to
+//! that position and the remaining rows are fetched again.
 
 use std::io;
 use std::path::PathBuf;

@@ -1,5 +1,5 @@
-//! Shared by commands that follow what happens: they run until Ctrl-C, print a line for each thing at once, and go on at another
-//! node where one falls silent.
+//! Shared by commands that follow new events or attempts. They run until Ctrl-C, print each item immediately, and
+//! switch to another node if the current one stops responding.
 
 use std::io::{self, Write as _};
 use std::time::{Duration, Instant};

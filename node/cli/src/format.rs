@@ -1,4 +1,5 @@
-//! Prints values of the API: `CAUSE_TOO_LARGE` becomes "too large" for people and `too_large` for scripts.
+//! Formats API values for output. For example, `CAUSE_TOO_LARGE` becomes "too large" for people and `too_large` for
+//! scripts.
 
 use pushrail_api::v1::{
     Cause, ChangeFact, DeadLetterJobKind, DeadLetterJobState, DeathReason, DeliveryState, DestinationState,

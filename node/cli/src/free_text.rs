@@ -1,4 +1,4 @@
-//! Options with free text, which may begin with a dash, such as `- item` or `-5`.
+//! Parses options that accept free text, which may begin with a dash, such as `- item` or `-5`.
 
 use std::ffi::OsStr;
 

@@ -1,4 +1,4 @@
-//! Opens private events on this machine, with the customer's age identities. These are sent nowhere.
+//! Decrypts private events locally with the customer's age identities. The identities never leave this machine.
 
 use std::path::PathBuf;
 

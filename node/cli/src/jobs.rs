@@ -1,4 +1,4 @@
-//! `pushrail jobs`: the commands are those of `pushrail dlq jobs`.
+//! `pushrail jobs`: provides the same subcommands as `pushrail dlq jobs`.
 
 use clap::Args;
 

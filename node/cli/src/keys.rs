@@ -1,4 +1,4 @@
-//! `pushrail keys`: API keys, by which callers prove who they are.
+//! `pushrail keys`: manages the API keys that authenticate callers, and creates portal links.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! `pushrail kinds`: shows the settings of each kind of destination and the rules for its responses.
+//! `pushrail kinds`: shows the settings of each destination type and the rules that classify its responses.
 
 use clap::{Args, Subcommand};
 use pushrail_api::json::of;

@@ -1,6 +1,8 @@
-//! `pushrail listen`: shows a tenant's events as they come, and forwards them to a program on this machine. Nothing on the
-//! cluster changes. Invariant: the position only moves behind an event that was dealt with, so whoever goes on from there
-//! misses none.
+//! `pushrail listen`: prints a tenant's events as they arrive and forwards them to a local program. It changes nothing
+//! on the cluster.
+//!
+//! Invariant: the position advances past an event only after that event has been handled, so a run that resumes from
+//! the position misses no event.
 
 use std::path::PathBuf;
 use std::time::SystemTime;

@@ -1,5 +1,5 @@
-//! Tracks requests that are pending when a command ends early, by Ctrl-C or because its output is closed. The error
-//! then says how to repeat or check them.
+//! Tracks requests that are still pending when a command exits early, because of Ctrl-C or a closed output. The error
+//! message then explains how to repeat or check them.
 
 use crate::error::CliError;
 

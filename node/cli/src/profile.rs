@@ -1,5 +1,6 @@
-//! Profiles: named sets of the variables that client commands read, such as server and API key, in one file. The program starts
-//! itself again with those that are not set otherwise, so each means exactly what its variable means.
+//! Profiles: named sets of client settings, such as the server and the API key, stored in one file. The program
+//! re-executes itself with the profile's values in the environment variables that are not already set, so each setting
+//! behaves exactly like its variable.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;

@@ -1,5 +1,6 @@
-//! `pushrail publish`: publishes one event or a file of events. Events without an idempotency key get one, so that
-//! the client can repeat the call on another node, and errors name the key for a harmless repeat.
+//! `pushrail publish`: publishes one event or a file of events. It generates an idempotency key for events that have
+//! none, so that the client can retry on another node. Error messages include the key, so that the user can retry
+//! safely.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! The flags for a tenant's quota, and how it is printed.
+//! The flags that set a tenant's quota, and the formatting of a quota.
 
 use clap::Args;
 use pushrail_api::v1::Quota;

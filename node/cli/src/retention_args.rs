@@ -1,4 +1,4 @@
-//! The flags for a tenant's retention, and how it is printed.
+//! The flags that set a tenant's retention periods, and the formatting of those periods.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! `pushrail routes`.
+//! `pushrail routes`: manages the routes from event types to destinations.
 
 use clap::{Args, Subcommand};
 use pushrail_api::json::of;

@@ -1,4 +1,4 @@
-//! A list that takes more than one call: shows on a terminal how far it has come, and ends it when its time is over.
+//! Tracks a search that needs several calls: shows its progress on a terminal and stops it at the timeout.
 
 use std::future::Future;
 use std::io::{self, IsTerminal as _, Write as _};

@@ -1,4 +1,4 @@
-//! `pushrail stats`: how many deliveries arrived, and how quickly.
+//! `pushrail stats`: shows how many deliveries succeeded and how long they took.
 
 use std::time::Duration;
 

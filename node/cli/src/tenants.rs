@@ -1,4 +1,4 @@
-//! `pushrail tenants`.
+//! `pushrail tenants`: manages tenants.
 
 use clap::builder::StringValueParser;
 use clap::{Args, Subcommand};

@@ -1,4 +1,4 @@
-//! `pushrail attempts export`.
+//! `pushrail attempts export`: exports attempts as NDJSON or CSV.
 
 use clap::Args;
 use pushrail_api::private::SEALED;

@@ -1,5 +1,6 @@
-//! `pushrail attempts tail`: shows a tenant's attempts as they are recorded, each once, whichever nodes answer. The place to go on
-//! from is the token of the answer before, which stands in the order of the log.
+//! `pushrail attempts tail`: prints a tenant's attempts as they are recorded. Each request continues from the page
+//! token of the previous response. The token follows log order, so every attempt is printed once even if the command
+//! switches nodes.
 
 use clap::Args;
 use pushrail_api::v1::{Attempt, Consistency, ListAttemptsRequest, consistency};

@@ -1,4 +1,4 @@
-//! Publishes numbered events: as fast as they are acknowledged, or at a steady rate.
+//! Publishes numbered events, either as fast as they are acknowledged or at a fixed rate.
 
 use std::cell::{Cell, RefCell};
 use std::time::{Duration, Instant};

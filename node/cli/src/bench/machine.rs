@@ -1,4 +1,5 @@
-//! Measures what this machine does without Pushrail, so that results from different machines can be compared.
+//! Measures this machine's baseline performance without Pushrail, so that results from different machines can be
+//! compared.
 
 use std::error::Error;
 use std::io::{self, Write as _};

@@ -1,4 +1,4 @@
-//! What each mode does, and which part of it is timed.
+//! The benchmark modes: the load that each one generates, and which part of it is timed.
 
 use std::iter;
 use std::time::Instant;

@@ -1,4 +1,4 @@
-//! Fresh nodes on this machine, each a process of its own, and what they use of it.
+//! Starts a temporary cluster on this machine, one process per node, and measures its CPU time and memory.
 
 use std::fs::{self, File};
 use std::path::Path;

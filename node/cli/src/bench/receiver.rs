@@ -1,4 +1,4 @@
-//! Answers webhooks with 200, and notes when each event arrives first.
+//! A webhook receiver that responds with 200 and records when each event first arrives.
 
 use std::convert::Infallible;
 use std::net::SocketAddr;

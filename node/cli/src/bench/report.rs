@@ -1,4 +1,4 @@
-//! The results, as a table and as JSON.
+//! Formats the benchmark results as a table and as JSON.
 
 use std::time::Duration;
 

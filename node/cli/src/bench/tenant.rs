@@ -1,4 +1,4 @@
-//! The tenant of one measurement, with its webhooks and routes.
+//! Creates and removes the tenant of one measurement, with its webhooks and routes.
 
 use std::net::SocketAddr;
 use std::time::Duration;

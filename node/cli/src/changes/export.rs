@@ -1,4 +1,5 @@
-//! `pushrail changes export`. A line is the text that the change's hash is made of, with the hash at its end.
+//! `pushrail changes export`: exports the change log. Each JSON line is the record from which the change's hash was
+//! computed, with the hash added as the last field.
 
 use clap::Args;
 use pushrail_api::v1::{Change, ListChangesRequest, Order};

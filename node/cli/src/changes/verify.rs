@@ -1,5 +1,5 @@
-//! `pushrail changes verify`: checks an export of changes without a cluster. Each tenant's changes are a chain: a change has the
-//! hash of the one before it, and its own over all that its line says.
+//! `pushrail changes verify`: verifies an exported change log without contacting a cluster. Each tenant's changes form
+//! a hash chain: a change contains the hash of the previous change, and its own hash covers the rest of its line.
 
 use std::collections::BTreeMap;
 use std::fs::File;

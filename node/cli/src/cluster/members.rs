@@ -1,5 +1,5 @@
-//! `pushrail cluster add|remove|replace|update`: requests a change of the members and waits for it. The cluster
-//! completes the change even if the command ends early.
+//! `pushrail cluster add|remove|replace|update`: requests a membership change and waits for it. The cluster completes
+//! the change even if the command exits early.
 
 use std::time::Duration;
 

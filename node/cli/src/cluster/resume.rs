@@ -1,4 +1,4 @@
-//! `pushrail cluster resume`: shows what a restored cluster would send, and lets it begin.
+//! `pushrail cluster resume`: shows what a restored cluster would send and, once confirmed, lets it start delivering.
 
 use clap::Args;
 use pushrail_api::v1::{

@@ -1,4 +1,4 @@
-//! `pushrail cluster verify`: has the nodes compare their states, and waits for the result.
+//! `pushrail cluster verify`: starts a comparison of the nodes' states and waits for the result.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! `pushrail deliveries replay`: sends the events of a time span again, or counts them.
+//! `pushrail deliveries replay`: replays the events of a time range, or only counts them.
 
 use clap::Args;
 use pushrail_api::v1::{CountReplayRequest, ReplayDeliveriesRequest, StartDeadLetterJobResponse};

@@ -1,4 +1,4 @@
-//! `pushrail deliveries retry`: sends at once what waits for a retry.
+//! `pushrail deliveries retry`: immediately sends deliveries that are waiting for a retry.
 
 use clap::{ArgGroup, Args};
 use pushrail_api::v1::{RetryAllDeliveriesRequest, StartDeadLetterJobResponse};

@@ -1,4 +1,4 @@
-//! `pushrail destinations create`: reads settings and credential.
+//! `pushrail destinations create`: builds the request from the settings and the credential.
 
 use std::path::{Path, PathBuf};
 

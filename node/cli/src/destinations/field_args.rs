@@ -1,4 +1,4 @@
-//! The flags for a destination's other fields, shared by `create` and `update`, and the list of destinations.
+//! The flags that `create` and `update` share for a destination's general fields, and `pushrail destinations list`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Prints how deliveries to destinations go, the reason beside the word.
+//! Prints the health status of destinations, together with the reason for it.
 
 use pushrail_api::json::of;
 use pushrail_api::v1::{Destination, HealthStatus, ListDestinationsResponse};

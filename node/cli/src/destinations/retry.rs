@@ -1,5 +1,5 @@
-//! The retry flags of a destination. The cluster fills in omitted ones: defaults for a new destination, present
-//! values for an existing one.
+//! The retry flags of a destination. For omitted flags, the cluster uses the defaults for a new destination and the
+//! current values for an existing one.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Replays or discards chosen dead letters, or retries chosen deliveries, with a result for each.
+//! Replays or discards dead letters, or retries waiting deliveries, by id. Prints a result for each id.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! Waits for the end of a job, for `dlq … --wait`. The job continues even if the command ends.
+//! Waits for a job to finish, for commands run with `--wait`. The job continues even if the command exits.
 
 use std::cell::RefCell;
 use std::time::Duration;

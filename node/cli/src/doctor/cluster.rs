@@ -1,4 +1,4 @@
-//! Examines a running cluster by its status and its last comparison of the states.
+//! Diagnoses a running cluster from its status and the latest comparison of the nodes' states.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What the doctor found: facts, and problems with their remedies.
+//! The report of `pushrail doctor`: facts, and problems with their remedies.
 
 use serde::Serialize;
 use serde_json::{Map, Value, json};

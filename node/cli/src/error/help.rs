@@ -1,4 +1,4 @@
-//! Advice for errors, printed after their text: a command as `try:`, a text as `help:`.
+//! Advice that is printed after an error message: `try:` suggests a command, and `help:` gives an explanation.
 
 use pushrail_api::reasons::Reason;
 use pushrail_api::{TlsProblem, Try, Violation};

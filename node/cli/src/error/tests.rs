@@ -1,4 +1,4 @@
-//! Errors as people read them.
+//! Tests of the error messages that users see.
 
 use std::collections::HashMap;
 

@@ -1,4 +1,4 @@
-//! Prints one attempt of an explanation: what was sent, what came back, and what followed.
+//! Prints one attempt of an event's explanation: what was sent, the response, and what happened next.
 
 use pushrail_api::private;
 use pushrail_api::v1::{Attempt, Refusal, verdict};

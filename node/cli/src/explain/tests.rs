@@ -1,4 +1,4 @@
-//! What a story looks like to a reader, for every way a delivery can stand.
+//! Tests of the printed explanation for every state of a delivery.
 
 use pushrail_api::v1::{Attempt, verdict};
 use pushrail_api::v1::{

@@ -1,4 +1,4 @@
-//! Writes CSV as RFC 4180 has it, for people who open it in a spreadsheet.
+//! Writes CSV according to RFC 4180, for use in spreadsheets.
 
 /// Appends a line.
 pub(super) fn line<'a>(into: &mut String, cells: impl Iterator<Item = &'a str>) {

@@ -1,4 +1,4 @@
-//! Where an export goes: stdout, or a file with its position beside it.
+//! The output of an export: stdout, or a file together with its position file.
 
 use std::ffi::OsString;
 use std::fs::{self, File, OpenOptions, TryLockError};

@@ -1,4 +1,5 @@
-//! Sends events to a program on this machine through the adapter of webhooks, so that they are what a destination gets.
+//! Forwards events to a local program through the webhook adapter, so that the program receives the same requests as a
+//! real destination.
 
 use std::path::Path;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};

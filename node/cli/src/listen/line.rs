@@ -1,4 +1,5 @@
-//! What `pushrail listen` prints of an event: time, id and type, and what the program on this machine answered.
+//! Formats the line that `pushrail listen` prints for an event: its time, id and type, and the local program's
+//! response.
 
 use pushrail_api::json::of;
 use pushrail_api::v1::{Event, TestDestinationResponse};

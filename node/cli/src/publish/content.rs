@@ -1,5 +1,5 @@
-//! Checks that a payload with a JSON content type is JSON. Nodes accept any bytes, and the receiver would fail much
-//! later.
+//! Checks that a payload with a JSON content type is valid JSON. Nodes accept any bytes, so the mistake would otherwise
+//! appear only later, at the receiver.
 
 use pushrail_api::v1::NewEvent;
 use serde::de::IgnoredAny;
