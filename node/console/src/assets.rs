@@ -1,4 +1,4 @@
-//! The style sheet, fonts and scripts, which are part of the binary.
+//! Serves the style sheet, fonts and scripts, which are embedded in the binary.
 
 use axum::extract::Path;
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, ETAG, IF_NONE_MATCH, X_CONTENT_TYPE_OPTIONS};

@@ -1,6 +1,6 @@
-//! Writes a request as a command for a POSIX shell. Pure.
+//! Formats a request as a curl command for a POSIX shell. Pure.
 //!
-//! Invariant: whatever the request contains, the shell and curl take it as data.
+//! Invariant: the shell and curl treat everything in the request as data.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

@@ -1,4 +1,4 @@
-//! What surrounds every page: navigation, the note on what was just done, and errors.
+//! The layout around every page: navigation, the confirmation of the last action, and errors.
 
 use askama::Template;
 use axum::http::StatusCode;

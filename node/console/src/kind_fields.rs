@@ -1,4 +1,5 @@
-//! Draws form fields from a kind's typed fields, and converts between their values and the API's JSON. Pure.
+//! Builds form fields from the fields that a destination type declares, and converts between form values and the API's
+//! JSON. Pure.
 
 use pushrail_api::v1::{FieldType, KindField, Presence};
 use serde_json::{Map, Value};

@@ -1,7 +1,7 @@
-//! The console and the customers' portal: pages under `/console`, rendered from answers of the public API.
+//! The console and the customer portal: pages under `/console`, rendered from responses of the public API.
 //!
-//! Invariant: a page learns and changes nothing except by calls that pass the guard with the visitor's session.
-//! Invariant: only a POST changes data, and only the console's own pages can send one.
+//! Invariant: a page reads and changes data only through API calls that are authorized with the visitor's session.
+//! Invariant: only a POST request changes data, and only the console's own pages can send one.
 
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test may fail loudly"))]
 

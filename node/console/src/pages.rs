@@ -1,4 +1,4 @@
-//! Finds the page or the action that an address names.
+//! Maps a URL path to its page or action.
 
 mod catalogue;
 mod changes;

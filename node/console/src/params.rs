@@ -1,4 +1,4 @@
-//! The fields of a query or a form, and addresses that carry such fields. Pure.
+//! Parses the fields of a query string or a form, and builds URLs with query parameters. Pure.
 
 use std::collections::BTreeMap;
 use std::str::FromStr;

@@ -1,4 +1,5 @@
-//! What browsers may do with the console: who may send it a form, what its pages load, and who may embed them. Pure.
+//! The console's browser security policy: which origins may submit forms, what pages may load, and which sites may
+//! embed them. Pure.
 
 use axum::http::header::{
     CACHE_CONTROL, CONTENT_SECURITY_POLICY, ORIGIN, REFERRER_POLICY, X_CONTENT_TYPE_OPTIONS,

@@ -1,6 +1,7 @@
-//! Signs in and out, opens portal links, and keeps sessions in cookies that no script can read.
+//! Handles sign-in, sign-out and portal links. Sessions are stored in cookies that scripts cannot read.
 //!
-//! Invariant: a portal's cookie counts under its tenant's path alone, so no link changes who the visitor is elsewhere.
+//! Invariant: a portal cookie is valid only under its tenant's path, so opening a link never changes the visitor's
+//! identity on other pages.
 
 use axum::http::HeaderValue;
 use axum::http::header::{COOKIE, SET_COOKIE};

@@ -1,6 +1,6 @@
-//! The parts that pages are made of. Pure.
+//! The components from which pages are built. Pure.
 //!
-//! Invariant: only templates write HTML, and they escape every text. So only templates are marked `HtmlSafe`.
+//! Invariant: only templates write HTML, and they escape all strings. Therefore only templates are marked `HtmlSafe`.
 
 pub(super) mod chart;
 pub(super) mod form;

@@ -1,4 +1,4 @@
-//! One request to the console: who asks, about which tenant, and the calls that are made in that name.
+//! The context of one console request: the visitor, the tenant, and the API calls made on the visitor's behalf.
 
 use axum::http::header::AUTHORIZATION;
 use axum::http::request::Parts;

@@ -1,4 +1,4 @@
-//! The types of destinations, and the form that adds a destination with its first route.
+//! The list of destination types, and the form that adds a destination with its first route.
 
 use askama::Template;
 use pushrail_api::v1::{

@@ -1,4 +1,4 @@
-//! The cluster: its nodes, who leads, and who lags.
+//! The cluster page, which lists the nodes and shows the leader and any nodes that lag behind.
 
 use pushrail_api::v1::{ClusterStatusRequest, ClusterStatusResponse, Member};
 

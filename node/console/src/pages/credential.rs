@@ -1,4 +1,4 @@
-//! Rotates a destination's credential, and shows a secret that Pushrail made, once.
+//! Rotates a destination's credential. A secret that Pushrail generated is shown only once.
 
 use askama::Template;
 use pushrail_api::v1::{Kind, Presence, RotateCredentialRequest};

@@ -1,4 +1,4 @@
-//! Dead letters by cause, and the jobs that replay or discard those of a destination.
+//! Lists dead letters by cause, and starts jobs that replay or discard a destination's dead letters.
 
 use std::collections::BTreeMap;
 

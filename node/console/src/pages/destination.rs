@@ -1,4 +1,5 @@
-//! One destination: its health, its figures over time, its routes and settings; the test call and the pause.
+//! The page of one destination: its health, statistics over time, routes and settings. It can also test and pause the
+//! destination.
 
 use askama::Template;
 use pushrail_api::v1::{

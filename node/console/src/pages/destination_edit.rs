@@ -1,4 +1,4 @@
-//! Changes or removes a destination, and tries its transform.
+//! Edits or deletes a destination, and previews its transform.
 
 use pushrail_api::v1::{
     DeleteDestinationRequest, Destination, Kind, PreviewTransformRequest, RetryPolicy,

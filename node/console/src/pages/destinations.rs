@@ -1,4 +1,4 @@
-//! The list of destinations. It begins with those in trouble, and says why.
+//! The list of destinations. Unhealthy destinations come first, with the reason.
 
 use std::collections::BTreeMap;
 

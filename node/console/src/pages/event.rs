@@ -1,4 +1,4 @@
-//! One event: its story and its payload, and how it is sent again.
+//! The page of one event: its timeline, its payload, and the actions that send it again.
 
 use askama::Template;
 use axum::response::IntoResponse as _;

@@ -1,4 +1,4 @@
-//! The search for events, and the list of deliveries that wait.
+//! The event search, and the list of waiting deliveries.
 
 use pushrail_api::v1::{DeliveryState, ListDeliveriesRequest, ListEventsRequest};
 use pushrail_model::ids::{DeliveryId, EventId};

@@ -1,4 +1,4 @@
-//! Jobs over many deliveries: their list, the progress of one, and how it is paused or cancelled.
+//! Lists bulk jobs, shows the progress of a job, and pauses or cancels it.
 
 use askama::Template;
 use pushrail_api::v1::{

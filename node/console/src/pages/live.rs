@@ -1,4 +1,4 @@
-//! Live deliveries: the newest attempts, under the last hour's figures. `live.js` asks for both again and again.
+//! The live view: statistics for the last hour and the latest attempts. `live.js` polls for both.
 
 use std::collections::BTreeMap;
 

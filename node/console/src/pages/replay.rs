@@ -1,4 +1,5 @@
-//! Replays a span of time. `replay.js` adds up the counts call by call, so the page opens at once however many there are.
+//! The page that replays a time range. `replay.js` loads the counts incrementally, so the page opens immediately
+//! regardless of the number of events.
 
 use askama::Template;
 use axum::http::header::CONTENT_TYPE;

@@ -1,4 +1,4 @@
-//! A destination's routes, and the form that adds, tries, changes or removes one.
+//! Lists a destination's routes, and provides the form that adds, tests, edits or deletes a route.
 
 use pushrail_api::v1::{
     CreateRouteRequest, DeleteRouteRequest, GetRouteRequest, ListRoutesRequest, RecentEvents, Route,

@@ -1,6 +1,7 @@
-//! Puts together what an attempt sent, from the event, the transform's result and the destination. Pure.
+//! Reconstructs the request that an attempt sent from the event, the transform's result and the destination. Pure.
 //!
-//! Signatures and secret headers are not on record; address and other headers are the destination's present ones.
+//! Signatures and secret headers are not recorded. The URL and other headers come from the destination's current
+//! settings.
 
 use std::collections::BTreeMap;
 

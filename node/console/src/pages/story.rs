@@ -1,4 +1,4 @@
-//! Turns an event's explanation into the stops of a timeline: what happened in order, then what lies ahead. Pure.
+//! Converts an event's explanation into a timeline: past steps in order, followed by upcoming ones. Pure.
 
 use prost_types::Timestamp;
 use pushrail_api::v1::next_step::Step;

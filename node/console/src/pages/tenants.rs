@@ -1,4 +1,4 @@
-//! Where a visitor begins, and the list of tenants.
+//! The start page, which redirects the visitor, and the list of tenants.
 
 use pushrail_api::v1::ListTenantsRequest;
 use pushrail_model::ids::TenantId;

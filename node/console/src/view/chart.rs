@@ -1,4 +1,4 @@
-//! Bars over time, drawn as SVG from the API's counters.
+//! Draws bar charts over time as SVG from the API's counters.
 
 use askama::Template;
 use askama::filters::HtmlSafe;

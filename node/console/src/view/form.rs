@@ -1,4 +1,4 @@
-//! A page with one form. A refused form comes back as it was filled in, with each error at its field.
+//! A page with one form. A rejected form is shown again with the submitted values, and each error next to its field.
 
 use askama::Template;
 use askama::filters::HtmlSafe;

@@ -1,4 +1,5 @@
-//! Small parts: a time, a state, the track of attempts, headline figures, and a request beside its answer.
+//! Small components: a timestamp, a status badge, a row of attempts, headline statistics, and a request next to its
+//! response.
 
 use askama::Template;
 use askama::filters::HtmlSafe;

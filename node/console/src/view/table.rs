@@ -1,4 +1,4 @@
-//! Lists as tables, the filters above them, and a page that is nothing else.
+//! Tables, the filters above them, and a page that consists of a single table.
 
 use askama::Template;
 use askama::filters::HtmlSafe;

@@ -1,4 +1,4 @@
-//! Numbers, lengths of time and the API's values, in words.
+//! Formats numbers, durations and API values as readable text.
 
 use std::time::Duration;
 
