@@ -1,4 +1,6 @@
-//! A child process as the node sees it. Invariant: the node limits the size of every reply and the wait for it.
+//! The node's handle to a child process.
+//!
+//! Invariant: the node limits the size of every reply and the time that it waits for one.
 
 use std::io;
 use std::os::unix::process::ExitStatusExt;

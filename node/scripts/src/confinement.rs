@@ -1,5 +1,6 @@
-//! Confines the child, in case a script takes over the engine.
-//! Invariant: afterwards the process can only compute, read requests and write replies.
+//! Confines the child process, in case a script takes control of the engine.
+//!
+//! Invariant: once confined, the process can only compute, read requests and write replies.
 
 use std::collections::BTreeMap;
 use std::error::Error;

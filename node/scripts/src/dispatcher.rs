@@ -1,6 +1,7 @@
-//! Queues jobs by tenant and sends them to one child in batches. Tenants take turns.
-//! A job that hits a limit or loses its child is tried once more, alone and in a fresh runtime.
-//! The callers bound the queues: each waits for its jobs, and the jobs of a cancelled call are dropped.
+//! Queues jobs by tenant and sends them to one child process in batches. Tenants take turns.
+//!
+//! A job that hits a limit or whose child dies is retried once, alone and in a fresh runtime. The callers bound the
+//! queues: each caller waits for its jobs, and the jobs of a cancelled call are dropped.
 
 use std::collections::{HashMap, VecDeque};
 use std::path::PathBuf;

@@ -1,5 +1,6 @@
-//! Runs one tenant's scripts. Expressions are compiled once, and share a context that is kept.
-//! Invariant: all that an expression can reach is either frozen (`freeze.js`) or made for this run alone.
+//! Runs one tenant's scripts. Expressions are compiled once and share a long-lived context.
+//!
+//! Invariant: everything that an expression can reach is either frozen (`freeze.js`) or created for that run only.
 
 use std::collections::HashMap;
 use std::time::Duration;

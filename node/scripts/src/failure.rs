@@ -1,4 +1,6 @@
-//! Why a script gave no result. Invariant: only `message` may hold data of a payload, never `what`.
+//! The errors of running a script.
+//!
+//! Invariant: only the field `message` may contain payload data. The field `what` never does.
 
 use std::time::Duration;
 

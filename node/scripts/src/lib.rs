@@ -1,7 +1,8 @@
-//! Runs customers' filters and transforms, which are JavaScript, in confined child processes.
+//! Runs customers' JavaScript filters and transforms in confined child processes.
 //!
-//! In the node, `dispatcher` sends batches to a `child`. In the child, `worker` runs them in an `engine` per tenant.
-//! Invariant: a script harms neither the node nor another tenant, and sees nothing that another event left behind.
+//! In the node, `dispatcher` sends batches to a `child`. In the child, `worker` runs them in one `engine` per tenant.
+//!
+//! Invariant: a script cannot harm the node or another tenant, and cannot see state left by another event.
 
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test may fail loudly"))]
 

@@ -1,5 +1,5 @@
-//! What the node and a child exchange: protobuf messages, each after its length in four bytes.
-//! Both run the same binary, so the format may change freely.
+//! The protobuf messages between the node and a child process. Each has a four-byte length prefix. Both sides run the
+//! same binary, so the format may change freely.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,5 @@
-//! What expressions and handlers share: a limited QuickJS runtime, and the conversion of its values and exceptions.
+//! The code that expressions and handlers share: a QuickJS runtime with limits, and conversions of its values and
+//! exceptions.
 
 use rquickjs::context::EvalOptions;
 use rquickjs::{Coerced, Context, Ctx, FromJs, Function, Runtime, Value};

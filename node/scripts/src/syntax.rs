@@ -1,5 +1,7 @@
-//! Tells an expression from a program, without running either.
-//! Invariant: an accepted expression cannot close the function that wraps it, and so cannot keep state outside it.
+//! Determines whether a script is an expression or a program, without running it.
+//!
+//! Invariant: an accepted expression cannot close the function that wraps it, so it cannot keep state outside that
+//! function.
 
 use rquickjs::{Ctx, Value};
 

@@ -1,5 +1,5 @@
-//! Limits the CPU time of the script that runs in this child. Waiting for a busy machine does not count.
-//! The engine polls the deadline between instructions; a thread catches the native loops that never poll.
+//! Limits the CPU time of the script that is running in this child. Time spent waiting for a CPU is not counted. The
+//! engine polls the deadline between instructions, and a separate thread catches native loops that never poll.
 
 use std::cell::Cell;
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -1,5 +1,7 @@
-//! The child's main loop. Order: it confines itself before it reads the first request.
-//! It ends when its standard input closes, which the kernel sees to however the node ends.
+//! The main loop of the child process. It exits when its standard input closes, which the kernel guarantees regardless
+//! of how the node exits.
+//!
+//! Order: the child confines itself before it reads the first request.
 
 use std::collections::VecDeque;
 use std::fs::File;
