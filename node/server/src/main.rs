@@ -1,4 +1,5 @@
-//! The `pushrail` binary: `serve` runs a node, every other verb is a client of the public API.
+//! The entry point of the `pushrail` binary. It runs the command line or, when a node starts it as a child process, the
+//! script worker.
 
 use std::process::ExitCode;
 

@@ -1,4 +1,4 @@
-//! `pushrail cluster backup`.
+//! `pushrail cluster backup`: copies the state of a running cluster into a local directory and verifies the copy.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

@@ -1,5 +1,6 @@
-//! `pushrail certs`: makes certificates for a start. Invariant: it never overwrites a file, and only their owner can
-//! read files with keys.
+//! `pushrail certs`: generates a certificate authority and node certificates to get started with TLS.
+//!
+//! Invariant: it never overwrites a file, and key files are readable only by their owner.
 
 use std::fs::{self, OpenOptions};
 use std::io::{self, ErrorKind, Write as _};

@@ -1,4 +1,5 @@
-//! Examines the directory of a stopped node, or a backup: reads every file of the log and every row of the state.
+//! `pushrail doctor --data-dir`: checks a stopped node's directory or a backup by reading every log file and every row
+//! of the state.
 
 use std::io::ErrorKind;
 use std::path::Path;

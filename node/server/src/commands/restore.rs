@@ -1,4 +1,5 @@
-//! `pushrail cluster restore`: works on directories of this machine, and contacts no node.
+//! `pushrail cluster restore`: creates the first node of a new cluster from a backup or a stopped node's directory. It
+//! works on local directories and contacts no node.
 
 use std::path::PathBuf;
 

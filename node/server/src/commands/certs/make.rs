@@ -1,4 +1,4 @@
-//! Makes an authority, and certificates of nodes that it signs, as PEM texts.
+//! Generates a certificate authority and the node certificates that it signs, in PEM format.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
