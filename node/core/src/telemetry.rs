@@ -2,6 +2,7 @@
 //! writes to stderr only through this log, because a direct write could block or fail.
 
 mod queue;
+mod targets;
 
 use std::error::Error;
 use std::io::{self, IsTerminal as _, Write};
@@ -33,7 +34,8 @@ pub fn start(config: &LogConfig) {
         LogFormat::Human => false,
         LogFormat::Auto => !terminal,
     };
-    let filter = EnvFilter::try_new(&config.level).unwrap_or_else(|_| EnvFilter::new("info"));
+    let filter = EnvFilter::try_new(targets::with_current_paths(&config.level));
+    let filter = filter.unwrap_or_else(|_| EnvFilter::new("info"));
     let lines = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_writer(|| Line)
