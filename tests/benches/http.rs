@@ -12,15 +12,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
-use bytes::Bytes;
 use harness::api_client::{ApiClient, event};
 use harness::cluster::Cluster;
-use http_body_util::{BodyExt as _, Full};
-use hyper::header::CONTENT_TYPE;
-use hyper::{Request, StatusCode};
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::TokioExecutor;
+use reqwest::{Client, StatusCode};
 
 const ROUNDS: usize = 8;
 const PAYLOAD_BYTES: usize = 300;
@@ -28,7 +22,7 @@ const PAYLOAD_BYTES: usize = 300;
 /// A way to publish.
 #[derive(Clone)]
 enum Way {
-    Http(Box<Client<HttpConnector, Full<Bytes>>>, Vec<SocketAddr>),
+    Http(Client, Vec<SocketAddr>),
     Grpc(Vec<ApiClient>),
 }
 
@@ -48,10 +42,7 @@ async fn measure() {
     cluster.api(1).create_tenant("acme").await.unwrap();
     let ids = cluster.ids();
     let addresses = ids.into_iter().map(|id| cluster.node(id).http_address());
-    let mut connector = HttpConnector::new();
-    connector.set_nodelay(true);
-    let client = Client::builder(TokioExecutor::new()).build(connector);
-    let http = Way::Http(Box::new(client), addresses.collect());
+    let http = Way::Http(harness::http::client().build().unwrap(), addresses.collect());
     let grpc = Way::Grpc(cluster.apis());
 
     println!("{:>6} {:>12} {:>12} {:>6}", "round", "http/s", "grpc/s", "ratio");
@@ -104,13 +95,14 @@ impl Way {
         match self {
             Self::Http(client, nodes) => {
                 let node = nodes[number % nodes.len()];
-                let request = Request::post(format!("http://{node}/v1/tenants/acme/events?type=order.made"))
-                    .header(CONTENT_TYPE, "application/json")
+                let request = client
+                    .post(format!("http://{node}/v1/tenants/acme/events?type=order.made"))
+                    .header("content-type", "application/json")
                     .header("idempotency-key", format!("http-{key}"))
-                    .body(Full::from(payload));
-                let answer = client.request(request.unwrap()).await.unwrap();
+                    .body(payload);
+                let answer = request.send().await.unwrap();
                 assert_eq!(answer.status(), StatusCode::OK);
-                let receipt = answer.into_body().collect().await.unwrap().to_bytes();
+                let receipt = answer.bytes().await.unwrap();
                 let receipt: serde_json::Value = serde_json::from_slice(&receipt).unwrap();
                 assert_eq!(receipt["duplicate"], false);
             }

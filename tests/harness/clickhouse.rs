@@ -96,12 +96,8 @@ impl ClickHouse {
     }
 
     async fn try_ask(&self, statement: &str) -> Result<String, String> {
-        let address = self.http.address();
-        let request = format!(
-            "POST / HTTP/1.0\r\nhost: {address}\r\ncontent-length: {}\r\n\r\n{statement}",
-            statement.len()
-        );
-        let (status, body) = http::ask(address, &request).await?;
+        let request = http::request(http::Method::POST, self.http.address(), "/");
+        let (status, body) = http::send(request.body(statement.to_owned())).await?;
         if status == 200 {
             Ok(body.trim().to_owned())
         } else {

@@ -1,51 +1,42 @@
-//! A minimal HTTP client: one connection for each request.
+//! HTTP requests of tests. Each has its own connection, because nodes restart between requests.
 
 use std::net::SocketAddr;
 
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
-use tokio::net::TcpStream;
+pub use reqwest::Method;
+use reqwest::redirect::Policy;
+use reqwest::{Client, ClientBuilder, RequestBuilder};
 
-/// Sends a GET; returns status and body.
+/// Sends a GET request; returns status and body.
 pub async fn get(address: SocketAddr, path: &str) -> Result<(u16, String), String> {
-    ask(
-        address,
-        &format!("GET {path} HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\n\r\n"),
-    )
-    .await
+    send(request(Method::GET, address, path)).await
 }
 
 /// Posts JSON; returns status and body.
 pub async fn post_json(address: SocketAddr, path: &str, json: &str) -> Result<(u16, String), String> {
-    let length = json.len();
-    ask(
-        address,
-        &format!(
-            "POST {path} HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\ncontent-type: application/json\r\n\
-             content-length: {length}\r\n\r\n{json}"
-        ),
-    )
-    .await
+    let request = request(Method::POST, address, path).header("content-type", "application/json");
+    send(request.body(json.to_owned())).await
 }
 
-/// Sends a raw request; returns status and body.
-pub async fn ask(address: SocketAddr, request: &str) -> Result<(u16, String), String> {
-    let stream = TcpStream::connect(address).await;
-    exchange(stream.map_err(|error| error.to_string())?, request).await
+/// Begins a request without TLS.
+pub fn request(method: Method, address: SocketAddr, path: &str) -> RequestBuilder {
+    let client = client().build().expect("an HTTP client");
+    client.request(method, format!("http://{address}{path}"))
 }
 
-/// Sends a raw request over this connection; returns status and body.
-pub async fn exchange(
-    mut stream: impl AsyncRead + AsyncWrite + Unpin,
-    request: &str,
-) -> Result<(u16, String), String> {
-    let answer = async {
-        stream.write_all(request.as_bytes()).await?;
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).await?;
-        Ok::<String, std::io::Error>(answer)
-    };
-    let answer = answer.await.map_err(|error| error.to_string())?;
-    let status = answer.split(' ').nth(1).and_then(|status| status.parse().ok());
-    let body = answer.split_once("\r\n\r\n").map(|(_, body)| body.to_owned());
-    status.zip(body).ok_or(answer)
+/// Sends a request; returns status and body.
+pub async fn send(request: RequestBuilder) -> Result<(u16, String), String> {
+    let response = request.send().await.map_err(|error| format!("{error:?}"))?;
+    let status = response.status().as_u16();
+    let body = response.text().await.map_err(|error| format!("{error:?}"))?;
+    Ok((status, body))
+}
+
+/// Begins a client that uses no proxy, follows no redirect and trusts no certificate authority.
+pub fn client() -> ClientBuilder {
+    // This fails only if the provider is already installed.
+    rustls::crypto::ring::default_provider().install_default().ok();
+    Client::builder()
+        .no_proxy()
+        .redirect(Policy::none())
+        .tls_certs_only([])
 }

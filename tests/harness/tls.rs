@@ -95,9 +95,13 @@ impl Certificates {
 
     /// Sends a GET over HTTPS; returns status and body.
     pub async fn get(&self, address: SocketAddr, path: &str) -> Result<(u16, String), String> {
-        let stream = self.connect(address, None).await?;
-        let request = format!("GET {path} HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\n\r\n");
-        http::exchange(stream, &request).await
+        let authority = fs::read(self.authority()).expect("the authority's file");
+        let authority = reqwest::Certificate::from_pem(&authority).expect("a certificate");
+        let client = http::client()
+            .tls_certs_only([authority])
+            .build()
+            .expect("an HTTP client");
+        http::send(client.get(format!("https://{address}{path}"))).await
     }
 
     /// Speaks HTTP/2 to a port for other nodes, with the certificate of this node of another or the same authority.

@@ -16,13 +16,11 @@ use crate::world::{SOON, World};
 const BOOTSTRAP: &str = "the-first-administrators-key";
 
 async fn call(address: SocketAddr, key: &str, method: &str, path: &str, body: &Value) -> (u16, Value) {
-    let body = body.to_string();
-    let request = format!(
-        "{method} {path} HTTP/1.1\r\nhost: pushrail.example\r\nauthorization: Bearer {key}\r\n\
-         content-type: application/json\r\ncontent-length: {}\r\nconnection: close\r\n\r\n{body}",
-        body.len()
-    );
-    let (status, text) = http::ask(address, &request).await.unwrap();
+    let request = http::request(method.parse().unwrap(), address, path)
+        .header("host", "pushrail.example")
+        .header("content-type", "application/json")
+        .bearer_auth(key);
+    let (status, text) = http::send(request.body(body.to_string())).await.unwrap();
     (status, serde_json::from_str(&text).unwrap_or(Value::String(text)))
 }
 

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use harness::eventually::eventually;
-use harness::http::{ask, get, post_json};
+use harness::http::{Method, get, post_json, request, send};
 use harness::process::{Outlives, Process, Signal, pushrail, tail};
 use serde_json::Value;
 use tempfile::TempDir;
@@ -146,23 +146,10 @@ async fn the_page_chooses_how_the_receiver_answers_and_nobody_elses_page_does() 
         .unwrap();
     let refused = sandbox.publish("2");
     sandbox.arrives(&refused, 401).await;
-    let body = "{\"answer\":\"200\"}";
-    let length = body.len();
-    let of_a_form = ask(
-        page,
-        &format!(
-            "POST /api/answer HTTP/1.1\r\nhost: {page}\r\nconnection: close\r\ncontent-type: text/plain\r\n\
-             content-length: {length}\r\n\r\n{body}"
-        ),
-    )
-    .await
-    .unwrap();
-    let rebound = ask(
-        page,
-        "GET /api/requests HTTP/1.1\r\nhost: evil.example\r\nconnection: close\r\n\r\n",
-    )
-    .await
-    .unwrap();
+    let form = request(Method::POST, page, "/api/answer").header("content-type", "text/plain");
+    let of_a_form = send(form.body(r#"{"answer":"200"}"#)).await.unwrap();
+    let rebound = request(Method::GET, page, "/api/requests").header("host", "evil.example");
+    let rebound = send(rebound).await.unwrap();
 
     assert_eq!(chosen.0, 204);
     assert_eq!(of_a_form.0, 415);

@@ -2,24 +2,16 @@
 
 use std::time::Duration;
 
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 use super::*;
+use crate::http;
 
-/// Posts without a signature; returns the first bytes of the answer, or `None` if the connection broke.
+/// Posts without a signature; returns the status, or `None` if the connection broke.
 async fn post(receiver: &Receiver, path: &str, id: &str) -> Option<String> {
-    let mut stream = TcpStream::connect(receiver.address()).await.ok()?;
-    let request =
-        format!("POST {path} HTTP/1.1\r\nhost: h\r\nwebhook-id: {id}\r\ncontent-length: 2\r\n\r\n{{}}");
-    stream.write_all(request.as_bytes()).await.ok()?;
-    let mut buffer = vec![0; 1024];
-    let count = stream.read(&mut buffer).await.ok()?;
-    let line = String::from_utf8_lossy(&buffer[..count])
-        .lines()
-        .next()
-        .map(str::to_owned);
-    line.map(|line| line.split(' ').nth(1).unwrap_or_default().to_owned())
+    let request = http::request(Method::POST, receiver.address(), path).header("webhook-id", id);
+    let response = request.body("{}").send().await.ok()?;
+    Some(response.status().as_str().to_owned())
 }
 
 #[tokio::test]
