@@ -55,6 +55,7 @@ pub(crate) fn golden_requests(kind: &str, requests: &[Request]) {
         if GzDecoder::new(&body[..]).read_to_string(&mut text).is_err() {
             text = String::from_utf8_lossy(body).into_owned();
         }
+        let text = text.replace(concat!('"', env!("CARGO_PKG_VERSION"), '"'), "\"<version>\"");
         made.push_str(&format!("\n{text}\n=====\n"));
     }
     golden(kind, &made);

@@ -1,4 +1,4 @@
-# From the project's folder: docker build --file deploy/docker/Dockerfile --tag pushrail:0.1.0 .
+# From the project's folder: docker build --file deploy/docker/Dockerfile --tag pushrail:0.2.0 .
 FROM rust:1.95-bookworm AS build
 SHELL ["/bin/bash", "-euo", "pipefail", "-c"]
 WORKDIR /source

@@ -17,7 +17,7 @@ spec:
     seccompProfile: {type: RuntimeDefault}
   containers:
     - name: pushrail
-      image: registry.example.com/pushrail:0.1.0
+      image: registry.example.com/pushrail:0.2.0
       securityContext:
         allowPrivilegeEscalation: false
         readOnlyRootFilesystem: true

@@ -45,7 +45,7 @@ spec:
             matchLabels: {app.kubernetes.io/name: pushrail}
       containers:
         - name: pushrail
-          image: registry.example.com/pushrail:0.1.0
+          image: registry.example.com/pushrail:0.2.0
           args: [serve]
           env:
             - name: PUSHRAIL_NODE_ID

@@ -10,6 +10,7 @@ use openraft::SnapshotPolicy;
 use pushrail_model::ids::NodeId;
 
 use crate::error::StartError;
+use crate::status::Build;
 use crate::tls::PeerTls;
 
 /// How long a lease runs from when it was asked for.
@@ -60,6 +61,8 @@ pub struct ReplicaConfig {
     pub tls: Option<PeerTls>,
     /// Which peers may be spoken to: all, but in tests of faults.
     pub filter: Arc<dyn PeerFilter>,
+    /// The binary that this node runs, which it reports to the leader.
+    pub build: Option<Build>,
 }
 
 impl ReplicaConfig {
@@ -78,6 +81,7 @@ impl ReplicaConfig {
             disk_reserve_bytes: 0,
             tls: None,
             filter: Arc::new(OpenFilter),
+            build: None,
         }
     }
 }

@@ -1,10 +1,8 @@
-//! Bugs that the program `pushrail-faulty` can be told to have, so that the failure suite can show that it finds them.
-//! Every other program is compiled without the feature `faulty`, and there no bug can be present.
+//! Deliberate bugs that `pushrail-faulty` can switch on, so that the failure suite can show that it finds them. Test
+//! builds have the feature `faulty`. Release builds do not, and cannot have these bugs.
 
-#[cfg(feature = "faulty")]
 mod boast;
 
-#[cfg(feature = "faulty")]
 pub(crate) use boast::boast;
 
 /// A bug.
@@ -33,7 +31,6 @@ impl Bug {
     ];
 }
 
-#[cfg(feature = "faulty")]
 static PRESENT: std::sync::OnceLock<Bug> = std::sync::OnceLock::new();
 
 /// Gives this process a bug, for good. The first one counts.
@@ -42,14 +39,8 @@ pub fn give(bug: Bug) {
     PRESENT.set(bug).ok();
 }
 
-/// Whether this process has the bug.
-#[cfg(feature = "faulty")]
+/// Whether this process has the bug. Without the feature, the compiler removes the code that depends on it.
+#[inline]
 pub fn has(bug: Bug) -> bool {
-    PRESENT.get() == Some(&bug)
-}
-
-/// Whether this process has the bug: it cannot.
-#[cfg(not(feature = "faulty"))]
-pub const fn has(_bug: Bug) -> bool {
-    false
+    cfg!(feature = "faulty") && PRESENT.get() == Some(&bug)
 }

@@ -29,7 +29,7 @@ use crate::lease::catchup::CatchUp;
 use crate::lease::leader_client::LeaderClient;
 use crate::propose::transport::LeaderSeen;
 use crate::state::own::OwnState;
-use crate::status::{MemberReport, Work};
+use crate::status::{Build, MemberReport, Work};
 use crate::time::clock::Clock;
 
 /// Answers remembered, to tell how old a state is: some ten seconds.
@@ -305,7 +305,7 @@ pub(crate) async fn keep_asking(
     questions: Arc<LeaderClient>,
     keeper: Arc<LeaseKeeper>,
     state: OwnState,
-    boot: BootId,
+    (boot, build): (BootId, Option<Build>),
     clock: Arc<dyn Clock>,
     mut leader: watch::Receiver<Option<LeaderSeen>>,
     stop: CancellationToken,
@@ -341,11 +341,12 @@ pub(crate) async fn keep_asking(
             behind: keeper.is_behind(applied),
             drained: reported.drained,
             disk: reported.disk,
+            build: build.clone(),
         };
         // Order: the time is taken before the question leaves.
         let sent = clock.monotonic();
         let answer = tokio::select! {
-            answer = questions.lease(report) => answer,
+            answer = questions.lease(&report) => answer,
             // Whoever was asked leads no more.
             Ok(()) = leader.changed() => {
                 tick.reset_immediately();
@@ -366,7 +367,7 @@ pub(crate) async fn keep_asking(
                 let since = *unanswered_since.get_or_insert(sent);
                 if sent.saturating_duration_since(since) >= UNANSWERED {
                     unanswered_since = None;
-                    if questions.is_removed(report).await {
+                    if questions.is_removed(&report).await {
                         questions.be_removed();
                     }
                 }

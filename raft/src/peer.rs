@@ -273,7 +273,6 @@ impl NetStreamAppend<TypeConfig> for Peer {
             });
         }
         Box::pin(async move {
-            #[cfg(feature = "faulty")]
             if crate::faulty::has(crate::faulty::Bug::AckBeforeCommit) {
                 let (input, merge) = crate::faulty::boast(input);
                 return self.append(input).await.map(merge);

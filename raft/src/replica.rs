@@ -5,6 +5,7 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
 use pushrail_machine::command::{Command, InitCluster};
@@ -29,7 +30,7 @@ use crate::propose::announcements::Announcement;
 use crate::start::Parts;
 use crate::state::verification::Comparison;
 use crate::state::view::{Answered, Freshness, View};
-use crate::status::{ClusterStatus, Leadership, MemberView, Role, Status, Work};
+use crate::status::{Build, ClusterStatus, Leadership, MemberView, Role, Status, Work};
 use crate::time::clock::Clock;
 use crate::types::NodeAddresses;
 
@@ -58,10 +59,16 @@ pub struct Replica {
 
 impl Replica {
     /// Opens log and state, listens for peers, and takes its place in the cluster where it has one.
-    pub async fn start(config: ReplicaConfig, clock: Arc<dyn Clock>) -> Result<Self, StartError> {
-        let parts = Parts::start(config, clock).await?;
-        Ok(Self {
-            parts: Arc::new(parts),
+    pub fn start(
+        config: ReplicaConfig,
+        clock: Arc<dyn Clock>,
+    ) -> BoxFuture<'static, Result<Self, StartError>> {
+        // The body of an `async fn` is compiled in each crate that awaits it. Here that would be all of openraft.
+        Box::pin(async move {
+            let parts = Parts::start(config, clock).await?;
+            Ok(Self {
+                parts: Arc::new(parts),
+            })
         })
     }
 
@@ -242,6 +249,11 @@ impl Replica {
         self.parts.node
     }
 
+    /// Returns the binary that this node runs.
+    pub fn build(&self) -> Option<&Build> {
+        self.parts.build.as_ref()
+    }
+
     /// Its present start.
     pub fn boot(&self) -> BootId {
         self.parts.boot
@@ -304,7 +316,7 @@ impl Replica {
                 voter: voters.contains(&id),
                 last_seen: granted.map(|granted| granted.at),
                 lease_over: self.parts.lease_table.is_over(node, now),
-                report: granted.map(|granted| granted.report),
+                report: granted.map(|granted| granted.report.clone()),
             }
         });
         Some(Leadership {

@@ -45,6 +45,7 @@ use crate::snapshot::transfer::receive::Receiver;
 use crate::state::eraser::Eraser;
 use crate::state::own::OwnState;
 use crate::state::verifier::Verifier;
+use crate::status::Build;
 use crate::supervisor::Supervisor;
 use crate::time::clock::Clock;
 use crate::time::clockwatch::ClockWatch;
@@ -61,6 +62,7 @@ const CORE_THREADS: usize = 2;
 pub(crate) struct Parts {
     pub(crate) node: NodeId,
     pub(crate) boot: BootId,
+    pub(crate) build: Option<Build>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) state: OwnState,
     pub(crate) peers: Arc<Peers>,
@@ -312,7 +314,7 @@ impl Parts {
             Arc::clone(&questions),
             Arc::clone(&lease),
             state.clone(),
-            boot,
+            (boot, config.build.clone()),
             Arc::clone(&clock),
             leader_seen,
             stop.clone(),
@@ -322,6 +324,7 @@ impl Parts {
         Ok(Self {
             node: config.node,
             boot,
+            build: config.build.clone(),
             clock,
             state,
             peers,

@@ -112,7 +112,7 @@ pub struct Copying {
 }
 
 /// What a member says of itself each time it asks for its lease.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MemberReport {
     /// Its present start.
     pub boot: BootId,
@@ -136,6 +136,17 @@ pub struct MemberReport {
     pub drained: bool,
     /// The space on its disk, once it is measured.
     pub disk: Option<DiskSpace>,
+    /// The binary that it runs. Versions before 0.2.0 do not report it.
+    pub build: Option<Build>,
+}
+
+/// Identifies the binary that a node runs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Build {
+    /// The version, such as `0.2.0`.
+    pub version: String,
+    /// The abbreviated Git commit, or `unknown`.
+    pub commit: String,
 }
 
 /// What the delivery loops of a node have before them.
@@ -164,7 +175,7 @@ pub struct Leadership {
 }
 
 /// A member as the balancer needs it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberView {
     /// Who.
     pub node: NodeId,

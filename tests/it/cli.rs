@@ -121,6 +121,16 @@ async fn everything_can_be_done_and_asked_from_a_shell() {
     assert!(attempts.to_string().contains(&event), "{attempts}");
     let status = shell.json("cluster status -o json");
     assert_eq!(status["members"].as_array().map(Vec::len), Some(3), "{status}");
+    let version = String::from_utf8(shell.exits("--version", 0).stdout).unwrap();
+    for member in status["members"].as_array().unwrap() {
+        let [number, commit] = ["version", "commit"].map(|field| member[field].as_str().unwrap());
+        assert_eq!(version, format!("pushrail {number} ({commit})\n"));
+        assert_eq!(number, env!("CARGO_PKG_VERSION"));
+        assert!(
+            commit == "unknown" || u64::from_str_radix(commit, 16).is_ok(),
+            "{commit}"
+        );
+    }
     let got = shell.json(&format!("events get {event} -o json"));
     assert!(got.to_string().contains(&event), "{got}");
     let kind = String::from_utf8(shell.exits("kinds show webhook", 0).stdout).unwrap();

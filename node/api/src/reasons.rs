@@ -242,7 +242,7 @@ In the answer to `PublishBatch` each refused event has a `google.rpc.Status` of 
 
 ## Reasons
 
-<!-- Printed from node/server/src/services/reasons.rs: UPDATE=1 and its test write this page. -->
+<!-- Printed from node/api/src/reasons.rs: UPDATE=1 and its test write this page. -->
 
 | reason | code | means | what helps |
 | --- | --- | --- | --- |

@@ -15,6 +15,6 @@ fn the_descriptor_set_is_the_committed_one() {
 
     assert!(
         found == pushrail_api::FILE_DESCRIPTOR_SET,
-        "the contract has changed: if it only grew, run UPDATE=1 cargo test -p pushrail-api"
+        "the contract has changed: if it only grew, run UPDATE=1 tests/run the_descriptor_set"
     );
 }

@@ -192,6 +192,7 @@ fn details(status: &ClusterStatusResponse) -> String {
     }
     text.push('\n');
     let length = |length| times::length_of(length).map_or_else(|| "-".to_owned(), times::length);
+    let known_text = |text: &str| if text.is_empty() { "-" } else { text }.to_owned();
     let rows = status.members.iter().map(|member| {
         let addresses = member.addresses.clone().unwrap_or_default();
         let role = match member {
@@ -232,6 +233,8 @@ fn details(status: &ClusterStatusResponse) -> String {
             member
                 .disk_free_bytes
                 .map_or_else(|| "-".to_owned(), format::disk_bytes),
+            known_text(&member.version),
+            known_text(&member.commit),
         ]
     });
     let heads = [
@@ -250,6 +253,8 @@ fn details(status: &ClusterStatusResponse) -> String {
         "peer",
         "http",
         "disk free",
+        "version",
+        "commit",
     ];
     text.push_str(&table(&heads, rows));
     text

@@ -130,6 +130,8 @@ fn member(member: &v1::Member, answering_node: u64) -> Value {
         "disk_reserve_bytes": member.disk_reserve_bytes,
         "clock_ahead": length(member.clock_ahead),
         "format": (member.format > 0).then_some(member.format),
+        "version": or_null(&member.version),
+        "commit": or_null(&member.commit),
     })
 }
 

@@ -7,12 +7,14 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use metrics_exporter_prometheus::PrometheusHandle;
 use pushrail_adapters::net::{Names, Net, NetConfig, NetError};
 use pushrail_console::{self, Console};
 use pushrail_raft::config::{LogLimits, OpenFilter, PeerFilter, ReplicaConfig, ScrubPolicy, Timings};
 use pushrail_raft::error::{Cause, Failure, StartError};
 use pushrail_raft::replica::Replica;
+use pushrail_raft::status::Build;
 use pushrail_raft::supervisor::Supervisor;
 use pushrail_raft::time::clock::{Clock, SystemClock};
 use pushrail_raft::tls::PeerTls;
@@ -97,6 +99,8 @@ pub struct Environment {
     pub names: Names,
     /// The page of the sandbox's receiver, to which the console links.
     pub receiver_page: Option<String>,
+    /// The binary that runs the node.
+    pub build: Option<Build>,
 }
 
 impl Default for Environment {
@@ -106,6 +110,7 @@ impl Default for Environment {
             peers: Arc::new(OpenFilter),
             names: Names::System,
             receiver_page: None,
+            build: None,
         }
     }
 }
@@ -127,7 +132,12 @@ pub struct Running {
 }
 
 /// Starts a node; returns once it answers.
-pub async fn start(config: Config, environment: Environment) -> Result<Running, ServeError> {
+pub fn start(config: Config, environment: Environment) -> BoxFuture<'static, Result<Running, ServeError>> {
+    // Boxed, so that the node is compiled in this crate only and not again by each caller.
+    Box::pin(start_parts(config, environment))
+}
+
+async fn start_parts(config: Config, environment: Environment) -> Result<Running, ServeError> {
     let metrics_handle = metrics::start();
     // Order: the node binds its addresses first, so that it does not open its store if they are taken.
     let api_listener = listen("listen", config.listen).await?;
@@ -150,7 +160,10 @@ pub async fn start(config: Config, environment: Environment) -> Result<Running, 
         extra_roots: config.egress.roots()?,
     })?;
     let replica = Replica::start(
-        replica_config(&config, environment.peers, certificates.peers()),
+        ReplicaConfig {
+            build: environment.build,
+            ..replica_config(&config, environment.peers, certificates.peers())
+        },
         Arc::clone(&environment.clock),
     )
     .await?;
@@ -337,7 +350,7 @@ impl Running {
 }
 
 /// Runs `pushrail serve`: a node until SIGTERM, Ctrl-C or a failure. Ends the process.
-pub fn main(flags: &Flags) -> ! {
+pub fn main(flags: &Flags, build: Build) -> ! {
     let config = match load::load(flags, std::env::vars_os()) {
         Ok(config) => config,
         Err(error) => {
@@ -361,13 +374,14 @@ pub fn main(flags: &Flags) -> ! {
         }
     };
     // A panic has been logged where it happened.
-    let code = catch_unwind(AssertUnwindSafe(|| runtime.block_on(run(config)))).unwrap_or(exit::INTERNAL);
+    let code =
+        catch_unwind(AssertUnwindSafe(|| runtime.block_on(run(config, build)))).unwrap_or(exit::INTERNAL);
     // Does not wait for abandoned tasks.
     runtime.shutdown_background();
     exit::end(code)
 }
 
-async fn run(config: Config) -> u8 {
+async fn run(config: Config, build: Build) -> u8 {
     let signals = (signal(SignalKind::terminate()), signal(SignalKind::interrupt()));
     let (Ok(mut terminate), Ok(mut interrupt)) = signals else {
         error!("signals cannot be listened for");
@@ -379,8 +393,12 @@ async fn run(config: Config) -> u8 {
             _ = interrupt.recv() => {}
         }
     };
+    let environment = Environment {
+        build: Some(build),
+        ..Environment::default()
+    };
     let started = tokio::select! {
-        started = start(config, Environment::default()) => started,
+        started = start(config, environment) => started,
         () = asked() => return exit::STOPPED,
     };
     let running = match started {

@@ -21,10 +21,11 @@ use pushrail_core::config::load::Flags;
 use pushrail_core::serve;
 
 use crate::sandbox;
+use crate::version;
 
 /// Pushrail: events in once, delivered to every destination at least once.
 #[derive(Debug, Parser)]
-#[command(name = "pushrail", version, propagate_version = true)]
+#[command(name = "pushrail", version = version::TEXT, propagate_version = true)]
 #[command(after_help = "\
 Exit codes: 0 ok, 1 failed, 2 usage, 3 not found, 4 not allowed, 5 conflict, 6 unavailable, 7 partly done,
 124 time-out, 130 interrupted; of `serve` also 65: data on the disk are damaged, 70: a defect of Pushrail,
@@ -90,7 +91,7 @@ pub fn main() -> ExitCode {
         return error.report();
     }
     let outcome = match Cli::parse().verb {
-        Verb::Serve(flags) => serve::main(&flags),
+        Verb::Serve(flags) => serve::main(&flags, version::build()),
         Verb::Sandbox(flags) => sandbox::main(&flags),
         Verb::Cluster(noun) => run_client(noun.connection, |session| {
             Box::pin(run_cluster(session, noun.verb))

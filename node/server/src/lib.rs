@@ -7,3 +7,4 @@ pub mod commands;
 pub mod sandbox;
 
 mod backup;
+mod version;

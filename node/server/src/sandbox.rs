@@ -27,6 +27,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::sandbox::directory::{Directory, NODES, NodePorts};
 use crate::sandbox::receiver::Receiver;
+use crate::version;
 
 /// Time for the last threads before the files are removed.
 const THREADS_LIMIT: Duration = Duration::from_secs(5);
@@ -206,6 +207,7 @@ impl Sandbox {
             let config = config(directory, at + 1, ports)?;
             let environment = Environment {
                 receiver_page: Some(receiver.page()),
+                build: Some(version::build()),
                 ..Environment::default()
             };
             nodes.push(Box::pin(serve::start(config, environment)).await?);

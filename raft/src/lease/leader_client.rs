@@ -19,7 +19,7 @@ use crate::lease::leader_service::{Fenced, LeaderService};
 use crate::peer::connections::{Peers, Purpose};
 use crate::peer::wire::{self, proto};
 use crate::propose::transport::LeaderSeen;
-use crate::status::{ClusterStatus, Copying, MemberReport, MemberStatus, Work};
+use crate::status::{Build, ClusterStatus, Copying, MemberReport, MemberStatus, Work};
 
 /// How long one attempt to get an answer may take, beside what the question itself waits for.
 const ANSWER: Duration = Duration::from_millis(1_500);
@@ -51,12 +51,12 @@ impl LeaderClient {
     }
 
     /// One attempt to get a lease; the next one follows soon anyway.
-    pub(crate) async fn lease(&self, report: MemberReport) -> Result<Grant, ReadError> {
+    pub(crate) async fn lease(&self, report: &MemberReport) -> Result<Grant, ReadError> {
         let leader = self.present()?;
         if leader.node == self.me {
             return self
                 .leader_service
-                .lease(self.me, report)
+                .lease(self.me, report.clone())
                 .await
                 .map_err(|error| error.into_read_error());
         }
@@ -69,7 +69,7 @@ impl LeaderClient {
     }
 
     /// Whether any other member says that this node was removed: whoever was away meanwhile knows no leader that could.
-    pub(crate) async fn is_removed(&self, report: MemberReport) -> bool {
+    pub(crate) async fn is_removed(&self, report: &MemberReport) -> bool {
         let others = self
             .peers
             .places()
@@ -80,10 +80,10 @@ impl LeaderClient {
         answers.contains(&Err(ReadError::Removed))
     }
 
-    async fn lease_of(&self, node: NodeId, place: &str, report: MemberReport) -> Result<Grant, ReadError> {
+    async fn lease_of(&self, node: NodeId, place: &str, report: &MemberReport) -> Result<Grant, ReadError> {
         let client = self.peers.client(node, place, Purpose::Batcher);
         let mut client = client.map_err(|status| unanswered(&status))?;
-        let question = self.peers.request(node, question_to(self.me, &report));
+        let question = self.peers.request(node, question_to(self.me, report));
         let asking = async {
             let answer = client.lease(question).await;
             // Of all questions this one is asked without end: it learns that this process must not go on.
@@ -263,6 +263,7 @@ fn question_to(node: NodeId, report: &MemberReport) -> proto::LeaseQuestion {
         behind: report.behind,
         drained: report.drained,
         disk: report.disk.map(Into::into),
+        build: report.build.clone().map(build_to),
     }
 }
 
@@ -284,7 +285,16 @@ pub(crate) fn question_from(question: &proto::LeaseQuestion) -> MemberReport {
         behind: question.behind,
         drained: question.drained,
         disk: question.disk.map(Into::into),
+        build: question.build.clone().map(build_from),
     }
+}
+
+fn build_to(Build { version, commit }: Build) -> proto::Build {
+    proto::Build { version, commit }
+}
+
+fn build_from(proto::Build { version, commit }: proto::Build) -> Build {
+    Build { version, commit }
 }
 
 /// The leader's view of all members, as a message.
@@ -314,6 +324,7 @@ pub(crate) fn status_to(status: ClusterStatus) -> proto::ClusterStatusResponse {
             behind: report.behind,
             drained: report.drained,
             disk: report.disk.map(Into::into),
+            build: report.build.map(build_to),
             copying: member.copying.map(|copying| proto::Copying {
                 sent: copying.sent,
                 bytes: copying.bytes,
@@ -351,6 +362,7 @@ fn status_from(status: proto::ClusterStatusResponse) -> ClusterStatus {
             behind: member.behind,
             drained: member.drained,
             disk: member.disk.map(Into::into),
+            build: member.build.map(build_from),
         };
         MemberStatus {
             node: NodeId(node),

@@ -133,7 +133,8 @@ impl LeaderService {
         let taken = self.lease_table.take_up();
         let (term, commit) = self.confirm().await?;
         // Order: known whatever becomes of the question. Who could lead in this node's place is found among these.
-        self.lease_table.note(term, node, report, self.clock.monotonic());
+        self.lease_table
+            .note(term, node, report.clone(), self.clock.monotonic());
         self.begin_time(term, commit).await?;
         let stamp = self
             .time
@@ -308,7 +309,7 @@ impl LeaderService {
                 node,
                 addresses: addresses.clone(),
                 voter: voters.contains(&id),
-                report: known.map(|known| (known.report, age(now, known.at))),
+                report: known.map(|known| (known.report.clone(), age(now, known.at))),
                 lease_over: led == Some(term) && self.lease_table.is_over(node, now),
                 matched,
                 clock_ahead: clocks

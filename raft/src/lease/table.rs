@@ -38,7 +38,7 @@ struct Leading {
 pub(crate) struct Taken(u64);
 
 /// What is known of one member.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Granted {
     /// What it said.
     pub report: MemberReport,

@@ -171,10 +171,12 @@ async fn of_a_node_and_its_copy_one_alone_goes_on_and_the_other_ends_with_the_re
     let leader = world.replica(world.leader().await);
     eventually("the leader hears the copy", || {
         leader.leadership().is_some_and(|leadership| {
-            leadership
-                .members
-                .iter()
-                .any(|member| member.report.is_some_and(|report| report.boot == copy.boot()))
+            leadership.members.iter().any(|member| {
+                member
+                    .report
+                    .as_ref()
+                    .is_some_and(|report| report.boot == copy.boot())
+            })
         })
     })
     .await;

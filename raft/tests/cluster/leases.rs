@@ -88,6 +88,7 @@ async fn the_leader_sees_what_the_members_report() {
                     !member.lease_over
                         && member
                             .report
+                            .as_ref()
                             .is_some_and(|report| report.work == work && report.fence == LogIndex(2))
                 })
         })
@@ -100,7 +101,7 @@ async fn the_leader_sees_what_the_members_report() {
         status
             .members
             .iter()
-            .all(|member| member.report.unwrap().0.work == work)
+            .all(|member| member.report.as_ref().unwrap().0.work == work)
     );
 }
 

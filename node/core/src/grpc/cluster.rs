@@ -18,7 +18,7 @@ use pushrail_model::shard::SHARDS;
 use pushrail_raft::config::LEASE;
 use pushrail_raft::error::InitError;
 use pushrail_raft::state::view::Freshness;
-use pushrail_raft::status::{MemberStatus, Status as Replication};
+use pushrail_raft::status::{Build, MemberStatus, Status as Replication};
 use pushrail_raft::types::NodeAddresses;
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
@@ -223,6 +223,9 @@ impl Cluster {
         for member in &mut response.members {
             let node = member.addresses.as_ref().map_or(0, |addresses| addresses.node);
             member.removing = wishes.get(&NodeId(node)).is_some_and(MemberWish::is_retired);
+            if NodeId(node) == here.node {
+                show_build(member, replica.build());
+            }
         }
         Ok(response)
     }
@@ -273,6 +276,7 @@ fn reported(
         shown.queue_depth = report.work.depth;
         shown.format = report.format;
         shown.drained = report.drained;
+        show_build(&mut shown, report.build.as_ref());
         shown.disk_free_bytes = report.disk.map(|disk| disk.free_bytes);
         shown.disk_reserve_bytes = report.disk.map(|disk| disk.reserve_bytes);
         let age = report.work.oldest_due_age;
@@ -283,6 +287,13 @@ fn reported(
         shown.lease_remaining = convert::length(lease).filter(|_| holds);
     }
     shown
+}
+
+fn show_build(member: &mut Member, build: Option<&Build>) {
+    if let Some(build) = build {
+        member.version.clone_from(&build.version);
+        member.commit.clone_from(&build.commit);
+    }
 }
 
 /// Returns the members as this node knows them without a leader.

@@ -258,7 +258,10 @@ impl Members {
     ) -> Result<(), ApiError> {
         let silent = |member: &&MemberStatus| {
             // A new leader does not know every member yet.
-            let silent = member.report.map_or(member.lease_over, |(_, ago)| ago >= LEASE);
+            let silent = member
+                .report
+                .as_ref()
+                .map_or(member.lease_over, |(_, ago)| *ago >= LEASE);
             silent && Some(member.node) != newcomer
         };
         let silent: Vec<Unfit> = self

@@ -62,7 +62,7 @@ async fn await_other_nodes(replica: &Replica, limit: Duration) {
         // Without a leader there is no majority.
         while let Ok(status) = replica.cluster_status().await {
             let records = |member: &MemberStatus| {
-                let report = member.report.filter(|(_, ago)| *ago < LEASE);
+                let report = member.report.as_ref().filter(|(_, ago)| *ago < LEASE);
                 report.is_some_and(|(report, _)| report.leaving && !report.recorded)
             };
             let me = replica.node();

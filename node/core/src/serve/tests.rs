@@ -335,7 +335,7 @@ async fn a_paused_destination_starts_nothing_over_a_restart_too_until_it_is_resu
     world.running = node(dir.path(), &world.clock).await;
     let replica = world.running.replica().clone();
     eventually("it leads again and owns its shards", || {
-        let report = replica.leadership()?.members.first()?.report?;
+        let report = replica.leadership()?.members.first()?.report.clone()?;
         (report.work.shards == 1024 && report.work.depth == 1).then_some(())
     })
     .await;

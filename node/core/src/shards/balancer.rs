@@ -139,7 +139,7 @@ fn live(leadership: &Leadership) -> BTreeSet<NodeId> {
 
 /// Whether a member must still catch up; until then it delivers nothing.
 fn is_behind(member: &MemberView) -> bool {
-    member.report.is_some_and(|report| report.behind)
+    member.report.as_ref().is_some_and(|report| report.behind)
 }
 
 /// Returns the live members that can own shards: not drained, stopping or leaving the cluster. If there are none,
@@ -149,7 +149,7 @@ fn eligible(live: &BTreeSet<NodeId>, members: &[MemberView]) -> BTreeSet<NodeId>
         let members = members
             .iter()
             .filter(|member| live.contains(&member.node) && !member.retiring);
-        let wanted = members.filter(|member| wanted(&member.report.unwrap_or_default()));
+        let wanted = members.filter(|member| wanted(&member.report.clone().unwrap_or_default()));
         wanted.map(|member| member.node).collect()
     };
     let eligible = those(|report| !report.leaving);

@@ -20,6 +20,10 @@ fn the_leaders_view_comes_back_as_it_went() {
         recorded: true,
         behind: true,
         drained: true,
+        build: Some(Build {
+            version: "0.2.0".to_owned(),
+            commit: "1234abc".to_owned(),
+        }),
         disk: Some(crate::directory::disk::DiskSpace {
             free_bytes: 7,
             reserve_bytes: 8,
@@ -67,6 +71,10 @@ fn a_question_comes_back_as_it_went() {
         leaving: true,
         behind: true,
         drained: true,
+        build: Some(Build {
+            version: "0.2.0".to_owned(),
+            commit: "1234abc".to_owned(),
+        }),
         ..MemberReport::default()
     };
 

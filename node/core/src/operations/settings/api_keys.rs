@@ -115,7 +115,10 @@ impl Operations {
                     .members
                     .into_iter()
                     .find(|member| {
-                        let knows = member.report.is_some_and(|(report, _)| report.fence >= index);
+                        let knows = member
+                            .report
+                            .as_ref()
+                            .is_some_and(|(report, _)| report.fence >= index);
                         !member.lease_over && !knows
                     })
                     .map(|member| format!("node {} has not confirmed it yet", member.node)),

@@ -266,7 +266,7 @@ fn a_drained_node_serves_only_where_no_other_lives() {
         member(2, true, false),
         member(3, true, false),
     ];
-    members[0].report = Some(drained);
+    members[0].report = Some(drained.clone());
     let all = BTreeSet::from([NodeId(1), NodeId(2), NodeId(3)]);
 
     assert_eq!(eligible(&all, &members), BTreeSet::from([NodeId(2), NodeId(3)]));

@@ -1,0 +1,14 @@
+//! The version and commit of this binary.
+
+use pushrail_raft::status::Build;
+
+/// What `--version` prints after the program's name.
+pub(crate) const TEXT: &str = concat!(env!("CARGO_PKG_VERSION"), " (", env!("GIT_COMMIT"), ")");
+
+/// Returns what a node reports to its cluster.
+pub(crate) fn build() -> Build {
+    Build {
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        commit: env!("GIT_COMMIT").to_owned(),
+    }
+}
