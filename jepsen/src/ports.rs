@@ -13,6 +13,8 @@ const FIRST: u16 = 18_000;
 const LAST: u16 = 32_000;
 /// The addresses that stand in the data of released versions: nobody else is given them.
 const FIXED: RangeInclusive<u16> = 24_010..=24_032;
+/// The port of the destinations in that data. It is not given to anyone else either.
+pub const RELEASED_RECEIVER: u16 = 21_080;
 
 /// A port of 127.0.0.1 that nobody else in any harness uses while this lives.
 #[derive(Debug)]
@@ -31,7 +33,7 @@ impl Port {
         let start = rand::random_range(0..width);
         for step in 0..width {
             let number = FIRST + (start + step) % width;
-            if FIXED.contains(&number) {
+            if is_fixed(number) {
                 continue;
             }
             // Order: the name before the look, so that two who look at once do not both find it free.
@@ -51,7 +53,7 @@ impl Port {
     /// # Panics
     /// If somebody else has it.
     pub fn exactly(number: u16) -> Self {
-        assert!(FIXED.contains(&number), "port {number} may be given to anybody");
+        assert!(is_fixed(number), "port {number} may be given to anybody");
         let held =
             hold(number).unwrap_or_else(|error| panic!("port {number} is held by another harness: {error}"));
         Self {
@@ -69,6 +71,10 @@ impl Port {
     pub fn address(&self) -> SocketAddr {
         SocketAddr::from((Ipv4Addr::LOCALHOST, self.number))
     }
+}
+
+fn is_fixed(number: u16) -> bool {
+    FIXED.contains(&number) || number == RELEASED_RECEIVER
 }
 
 /// Takes the port's name, of which there is one on a machine.

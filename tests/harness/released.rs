@@ -4,9 +4,13 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+/// The commits of all releases, oldest first.
+pub const RELEASES: [&str; 2] = ["2d739e8", "9aaaee1"];
+
 /// Unpacks the files of a release: the data directories `1`, `2` and `3` of its nodes, the file `keys` for their
 /// credentials, the time of their stop (`at`), their answers (`expected.jsonl`), commands and flags (`cli.txt`),
-/// configuration (`node.toml`) and API (`descriptor.bin`).
+/// configuration (`node.toml`) and API (`descriptor.bin`). From 9aaaee1 on, there are also `openapi.json`
+/// and the names of the metrics (`metrics.txt`).
 ///
 /// # Panics
 /// If there is no such release.

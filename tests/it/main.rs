@@ -54,6 +54,7 @@ mod publish;
 mod quota;
 mod reads;
 mod released;
+mod released_data;
 mod replay;
 mod replicas;
 mod reserve;

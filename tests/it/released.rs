@@ -1,160 +1,15 @@
-//! Scripts, configuration, programs and data of a released version still work.
+//! Scripts, configuration and programs that were written against a released version still work.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 use std::process::Command;
-use std::time::SystemTime;
 
-use harness::cluster::Cluster;
-use harness::node::Node;
-use harness::ports::Port;
 use harness::process::pushrail;
-use harness::released::unpack;
-use jiff::Timestamp;
+use harness::released::{RELEASES, unpack};
 use prost::Message as _;
 use prost_types::{DescriptorProto, EnumDescriptorProto, FileDescriptorSet};
 use serde_json::Value;
-
-const RELEASES: [&str; 1] = ["2d739e8"];
-
-/// Fields that depend on the time or on the node.
-const OF_THE_MOMENT: [&str; 5] = ["age", "applied", "applied_index", "owner_node", "next_page_token"];
-
-#[tokio::test(flavor = "multi_thread")]
-async fn what_a_release_stored_opens_whole() {
-    for release in RELEASES {
-        let kept = tempfile::tempdir().unwrap();
-        unpack(release, kept.path());
-        let at = fs::read_to_string(kept.path().join("at")).unwrap();
-        let at: Timestamp = format!("{}Z", at.trim().replace(' ', "T")).parse().unwrap();
-        let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap();
-        let expected = fs::read_to_string(kept.path().join("expected.jsonl")).unwrap();
-        let mut cluster = opened(kept, at.as_second() - i64::try_from(now.as_secs()).unwrap());
-        cluster.ready().await;
-
-        let ids = cluster.ids().into_iter();
-        let servers: Vec<String> = ids
-            .map(|id| cluster.node(id).client_address().to_string())
-            .collect();
-        let found = tokio::task::spawn_blocking(move || told(&servers.join(",")))
-            .await
-            .unwrap();
-
-        let expected = read(&expected);
-        assert_eq!(
-            expected.keys().collect::<Vec<_>>(),
-            found.keys().collect::<Vec<_>>()
-        );
-        for (tenant, answers) in &expected {
-            let now = &found[tenant];
-            assert_eq!(answers.len(), now.len(), "answers about {tenant}");
-            for (then, now) in answers.iter().zip(now) {
-                if let Err(lost) = holds(then, now) {
-                    panic!("{release}, {tenant}{lost}");
-                }
-            }
-        }
-        cluster.check();
-    }
-}
-
-/// The nodes on their old addresses, with the clocks of that time.
-fn opened(kept: tempfile::TempDir, ahead: i64) -> Cluster {
-    let keys = kept.path().join("keys");
-    let settings = [
-        "delivery.allowed_networks=127.0.0.0/8".to_owned(),
-        format!("credentials.keys_file={}", keys.display()),
-    ];
-    let nodes = (1..=3_u16).map(|id| {
-        let ports = [0, 1, 2].map(|place| Port::exactly(24_000 + id * 10 + place));
-        let mut node = Node::at(id.into(), ports, kept.path(), &settings);
-        fs::rename(kept.path().join(id.to_string()), node.data_dir()).unwrap();
-        node.settable_wall();
-        node.wall().set(ahead);
-        node.start();
-        node
-    });
-    Cluster::of(nodes.collect(), kept)
-}
-
-/// Everything that the command line can list, by tenant.
-fn told(servers: &str) -> BTreeMap<String, Vec<Value>> {
-    let run = |line: &str| {
-        let mut command = Command::new(pushrail());
-        command
-            .args(line.split_whitespace())
-            .env("PUSHRAIL_SERVER", servers);
-        String::from_utf8(command.output().unwrap().stdout).unwrap()
-    };
-    let mut all = BTreeMap::new();
-    for tenant in run("tenants list -o name").lines() {
-        let mut answers = run(&format!("tenants get {tenant} -o json"));
-        for noun in ["destinations", "routes", "deliveries", "attempts", "changes"] {
-            answers += &run(&format!("{noun} list --tenant {tenant} --all -o json"));
-        }
-        for destination in run(&format!("destinations list --tenant {tenant} --all -o name")).lines() {
-            answers += &run(&format!(
-                "dlq list --tenant {tenant} --destination {destination} --all -o json"
-            ));
-        }
-        let mut events: Vec<String> = run(&format!("deliveries list --tenant {tenant} --all -o json"))
-            .split('"')
-            .filter(|word| word.starts_with("evt_"))
-            .map(str::to_owned)
-            .collect();
-        events.sort_unstable();
-        events.dedup();
-        for event in events {
-            answers += &run(&format!("events get {event} --tenant {tenant} -o json"));
-        }
-        all.insert(tenant.to_owned(), values(&answers));
-    }
-    all
-}
-
-/// What the release answered: a line with a tenant's name, then its answers.
-fn read(expected: &str) -> BTreeMap<String, Vec<Value>> {
-    let mut parts = expected.split("\ntenant ");
-    let first = parts.next().and_then(|first| first.strip_prefix("tenant "));
-    first
-        .into_iter()
-        .chain(parts)
-        .map(|part| {
-            let (tenant, answers) = part.split_once('\n').unwrap();
-            (tenant.to_owned(), values(answers))
-        })
-        .collect()
-}
-
-fn values(text: &str) -> Vec<Value> {
-    let values = serde_json::Deserializer::from_str(text).into_iter();
-    values.map(Result::unwrap).collect()
-}
-
-/// Whether all that was said then is said now; there may be more.
-fn holds(then: &Value, now: &Value) -> Result<(), String> {
-    match (then, now) {
-        (Value::Object(then), Value::Object(now)) => {
-            for (name, value) in then {
-                if OF_THE_MOMENT.contains(&name.as_str()) {
-                    continue;
-                }
-                let now = now.get(name).ok_or_else(|| format!(".{name} is gone"))?;
-                holds(value, now).map_err(|lost| format!(".{name}{lost}"))?;
-            }
-            Ok(())
-        }
-        (Value::Array(then), Value::Array(now)) if then.len() == now.len() => {
-            for (place, (then, now)) in then.iter().zip(now).enumerate() {
-                holds(then, now).map_err(|lost| format!("[{place}]{lost}"))?;
-            }
-            Ok(())
-        }
-        _ if then == now => Ok(()),
-        _ => Err(format!(": {then} became {now}")),
-    }
-}
 
 #[test]
 fn every_command_and_flag_of_a_release_is_known() {
@@ -275,4 +130,44 @@ fn what_is_kept_of_a_release_is_whole() {
         let there = |name: &str| Path::exists(&kept.path().join(name));
         assert!(["1", "2", "3", "keys"].into_iter().all(there), "{release}");
     }
+}
+
+#[test]
+fn every_released_http_operation_and_field_is_still_documented() {
+    let kept = tempfile::tempdir().unwrap();
+    unpack("9aaaee1", kept.path());
+
+    let then = http_parts(&fs::read_to_string(kept.path().join("openapi.json")).unwrap());
+    let now = http_parts(pushrail_api::openapi::text());
+
+    assert!(then.len() > 500, "{then:?}");
+    assert_eq!(then.difference(&now).collect::<Vec<_>>(), [""; 0]);
+}
+
+/// Lists the operations, parameters, fields and enum values of an OpenAPI document.
+fn http_parts(document: &str) -> BTreeSet<String> {
+    let document: Value = serde_json::from_str(document).unwrap();
+    let entries = |value: &Value| value.as_object().cloned().unwrap_or_default();
+    let items = |value: &Value| value.as_array().cloned().unwrap_or_default();
+    let mut parts = BTreeSet::new();
+    for (path, methods) in entries(&document["paths"]) {
+        for (method, operation) in entries(&methods) {
+            parts.insert(format!("{method} {path}"));
+            let parameters = items(&operation["parameters"]).into_iter();
+            parts.extend(parameters.map(|parameter| format!("{method} {path} {}", parameter["name"])));
+        }
+    }
+    for (name, schema) in entries(&document["components"]["schemas"]) {
+        parts.extend(
+            entries(&schema["properties"])
+                .keys()
+                .map(|field| format!("{name}.{field}")),
+        );
+        parts.extend(
+            items(&schema["enum"])
+                .iter()
+                .map(|value| format!("{name}={value}")),
+        );
+    }
+    parts
 }

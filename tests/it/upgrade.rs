@@ -8,10 +8,13 @@ use harness::eventually::eventually;
 use harness::load::{Load, Plan};
 use harness::process::pushrail;
 use harness::released::program;
+use pushrail_api::v1::ClusterStatusResponse;
 use tonic::Code;
 
 use crate::replicas::same_state_everywhere;
 use crate::world::{SOON, World};
+
+const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_of_the_first_release_is_upgraded_under_load_and_back_until_its_format_is_raised() {
@@ -92,6 +95,49 @@ async fn a_cluster_of_the_first_release_is_upgraded_under_load_and_back_until_it
     audit.assert_clean();
     assert_eq!(audit.delivered, acknowledged.len());
     same_state_everywhere(&mut world.cluster).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cluster_of_the_second_release_is_upgraded_under_load_and_back() {
+    let aside = tempfile::tempdir().unwrap();
+    let Some(old) = program("9aaaee1", aside.path()) else {
+        return;
+    };
+    let mut world = World::of(Shape::three().program(&old)).await;
+    world.webhook("acme", "orders", Behaviour::default()).await;
+    world.webhook("acme", "flaky", Behaviour::first(1, 503)).await;
+    let plan = Plan {
+        callers: 1,
+        ..World::plan("upgrade", &world.endpoints, usize::MAX)
+    };
+    let load = Load::start(world.cluster.apis(), plan);
+    load.reaches(200, SOON).await;
+
+    // The release does not report its version. An upgraded node knows its own, whichever node leads.
+    restart_with(&mut world, &load, &pushrail(), &[1]).await;
+    assert_eq!(
+        versions(&world.cluster.api(1).status().await.unwrap()),
+        [VERSION, "", ""]
+    );
+    restart_with(&mut world, &load, &pushrail(), &[2, 3]).await;
+    restart_with(&mut world, &load, &old, &[1, 2, 3]).await;
+    restart_with(&mut world, &load, &pushrail(), &[3, 2, 1]).await;
+
+    let status = world.api().status().await.unwrap();
+    assert_eq!((status.format, versions(&status)), (2, vec![VERSION; 3]));
+    let acknowledged = load.stop(SOON).await;
+    let audit = world.audit(&world.api(), &acknowledged).await;
+    audit.assert_clean();
+    assert_eq!(audit.delivered, acknowledged.len());
+    same_state_everywhere(&mut world.cluster).await;
+}
+
+fn versions(status: &ClusterStatusResponse) -> Vec<&str> {
+    status
+        .members
+        .iter()
+        .map(|member| member.version.as_str())
+        .collect()
 }
 
 /// One after the other, each in order, while callers publish.

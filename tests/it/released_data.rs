@@ -1,0 +1,250 @@
+//! Data that a released version stored opens whole, and the deliveries that it left waiting arrive.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::net::SocketAddr;
+use std::process::Command;
+use std::time::SystemTime;
+
+use harness::cluster::Cluster;
+use harness::eventually::eventually;
+use harness::http::get;
+use harness::node::Node;
+use harness::ports::{Port, RELEASED_RECEIVER};
+use harness::process::pushrail;
+use harness::receiver::Receiver;
+use harness::released::{RELEASES, unpack};
+use jiff::Timestamp;
+use serde_json::Value;
+
+use crate::world::SOON;
+
+/// Explanations, which may be reworded.
+const PROSE: [&str; 2] = ["why", "disabled_why"];
+/// Fields that depend on the time or on the node.
+const OF_THE_MOMENT: [&str; 5] = ["age", "applied", "applied_index", "owner_node", "next_page_token"];
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_a_release_stored_opens_whole() {
+    for release in RELEASES {
+        let kept = tempfile::tempdir().unwrap();
+        unpack(release, kept.path());
+        let at = fs::read_to_string(kept.path().join("at")).unwrap();
+        let at: Timestamp = format!("{}Z", at.trim().replace(' ', "T")).parse().unwrap();
+        let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap();
+        let expected = fs::read_to_string(kept.path().join("expected.jsonl")).unwrap();
+        let metrics = fs::read_to_string(kept.path().join("metrics.txt"));
+        let mut cluster = opened(kept, at.as_second() - i64::try_from(now.as_secs()).unwrap());
+        cluster.ready().await;
+
+        let ids = cluster.ids().into_iter();
+        let servers: Vec<String> = ids
+            .map(|id| cluster.node(id).client_address().to_string())
+            .collect();
+        let servers = servers.join(",");
+        let mut found = told(&servers);
+        let has_format_2 = release != "2d739e8";
+        if has_format_2 {
+            found.extend(told_of_format_2(&servers, cluster.node(2).http_address()).await);
+        }
+
+        let expected = read(&expected);
+        assert_eq!(
+            expected.keys().collect::<Vec<_>>(),
+            found.keys().collect::<Vec<_>>()
+        );
+        for (tenant, answers) in &expected {
+            let now = &found[tenant];
+            assert_eq!(answers.len(), now.len(), "answers about {tenant}");
+            for (then, now) in answers.iter().zip(now) {
+                if let Err(lost) = holds(then, now) {
+                    panic!("{release}, {tenant}{lost}");
+                }
+            }
+        }
+        if has_format_2 {
+            has_metrics(&mut cluster, &metrics.unwrap()).await;
+            sends_what_waited(&servers).await;
+        }
+        cluster.check();
+    }
+}
+
+/// The nodes on their old addresses, with the clocks of that time.
+fn opened(kept: tempfile::TempDir, ahead: i64) -> Cluster {
+    let keys = kept.path().join("keys");
+    let settings = [
+        "delivery.allowed_networks=127.0.0.0/8".to_owned(),
+        format!("credentials.keys_file={}", keys.display()),
+    ];
+    let nodes = (1..=3_u16).map(|id| {
+        let ports = [0, 1, 2].map(|place| Port::exactly(24_000 + id * 10 + place));
+        let mut node = Node::at(id.into(), ports, kept.path(), &settings);
+        fs::rename(kept.path().join(id.to_string()), node.data_dir()).unwrap();
+        node.settable_wall();
+        node.wall().set(ahead);
+        node.start();
+        node
+    });
+    Cluster::of(nodes.collect(), kept)
+}
+
+/// Runs a command and returns its stdout.
+fn run(servers: &str, line: &str) -> String {
+    let mut command = Command::new(pushrail());
+    command
+        .args(line.split_whitespace())
+        .env("PUSHRAIL_SERVER", servers);
+    String::from_utf8(command.output().unwrap().stdout).unwrap()
+}
+
+/// Everything that the command line can list, by tenant.
+fn told(servers: &str) -> BTreeMap<String, Vec<Value>> {
+    let run = |line: &str| run(servers, line);
+    let mut all = BTreeMap::new();
+    for tenant in run("tenants list -o name").lines() {
+        let mut answers = run(&format!("tenants get {tenant} -o json"));
+        for noun in ["destinations", "routes", "deliveries", "attempts", "changes"] {
+            answers += &run(&format!("{noun} list --tenant {tenant} --all -o json"));
+        }
+        for destination in run(&format!("destinations list --tenant {tenant} --all -o name")).lines() {
+            answers += &run(&format!(
+                "dlq list --tenant {tenant} --destination {destination} --all -o json"
+            ));
+        }
+        let mut events: Vec<String> = run(&format!("deliveries list --tenant {tenant} --all -o json"))
+            .split('"')
+            .filter(|word| word.starts_with("evt_"))
+            .map(str::to_owned)
+            .collect();
+        events.sort_unstable();
+        events.dedup();
+        for event in events {
+            answers += &run(&format!("events get {event} --tenant {tenant} -o json"));
+        }
+        all.insert(tenant.to_owned(), values(&answers));
+    }
+    all
+}
+
+/// The keys, events and jobs that format 2 added, and the same data over HTTP, under the headings of `expected.jsonl`.
+async fn told_of_format_2(servers: &str, http: SocketAddr) -> BTreeMap<String, Vec<Value>> {
+    let over_http = async |path: String| get(http, &format!("/v1/tenants/{path}")).await.unwrap().1;
+    let mut all = BTreeMap::from([("(all)".to_owned(), values(&run(servers, "keys list -o json")))]);
+    for tenant in ["Org_2.Live", "vault", "globex"] {
+        let mut responses = run(servers, &format!("events list --tenant {tenant} --all -o json"));
+        responses += &run(servers, &format!("jobs list --tenant {tenant} -o json"));
+        for list in [
+            "",
+            "/routes",
+            "/events",
+            "/deliveries",
+            "/attempts",
+            "/dead-letters",
+        ] {
+            responses += &over_http(format!("{tenant}{list}")).await;
+        }
+        all.insert(format!("{tenant} (more)"), values(&responses));
+    }
+    let by_attribute = over_http("Org_2.Live/events?attributes[step]=3".to_owned()).await;
+    all.insert("Org_2.Live (by attribute)".to_owned(), values(&by_attribute));
+    all
+}
+
+/// Checks that some node still has each metric, given as lines of name and type.
+async fn has_metrics(cluster: &mut Cluster, released: &str) {
+    let addresses = cluster.http_addresses();
+    eventually("every released metric is there", SOON, || async {
+        let mut pages = String::new();
+        for address in &addresses {
+            pages += &get(*address, "/metrics").await?.1;
+        }
+        let gone = released
+            .lines()
+            .find(|metric| !pages.contains(&format!("# TYPE {metric}\n")));
+        gone.map_or(Ok(()), |metric| Err(format!("{metric} is gone")))
+    })
+    .await;
+}
+
+/// Resumes the destinations that 9aaaee1 left paused. Their events arrive in order, transformed and decrypted.
+async fn sends_what_waited(servers: &str) {
+    let receiver = Receiver::on(Port::exactly(RELEASED_RECEIVER)).await;
+    for (tenant, destination, expected) in [
+        (
+            "Org_2.Live",
+            "inline",
+            r#"{"n":1}{"n":2}{"n":3}{"n":4}{"n":5}{"n":6}"#,
+        ),
+        (
+            "Org_2.Live",
+            "shaped",
+            r#"{"n":4,"twice":8}{"n":5,"twice":10}{"n":6,"twice":12}"#,
+        ),
+        ("vault", "sealed", r#"{"last4":"4242"}"#),
+    ] {
+        run(
+            servers,
+            &format!("destinations resume {destination} --tenant {tenant} --timeout 30s"),
+        );
+        eventually(destination, SOON, || async {
+            let requests = receiver.requests_to(&format!("/{destination}"));
+            let bodies: String = requests
+                .iter()
+                .map(|request| String::from_utf8_lossy(&request.body))
+                .collect();
+            (bodies == expected).then_some(()).ok_or(bodies)
+        })
+        .await;
+    }
+}
+
+/// What the release answered: a line with a tenant's name, then its answers.
+fn read(expected: &str) -> BTreeMap<String, Vec<Value>> {
+    let mut parts = expected.split("\ntenant ");
+    let first = parts.next().and_then(|first| first.strip_prefix("tenant "));
+    first
+        .into_iter()
+        .chain(parts)
+        .map(|part| {
+            let (tenant, answers) = part.split_once('\n').unwrap();
+            (tenant.to_owned(), values(answers))
+        })
+        .collect()
+}
+
+fn values(text: &str) -> Vec<Value> {
+    let values = serde_json::Deserializer::from_str(text).into_iter();
+    values.map(Result::unwrap).collect()
+}
+
+fn is_text(value: &Value) -> bool {
+    value.as_str().is_some_and(|text| !text.is_empty())
+}
+
+/// Whether all that was said then is said now; there may be more.
+fn holds(then: &Value, now: &Value) -> Result<(), String> {
+    match (then, now) {
+        (Value::Object(then), Value::Object(now)) => {
+            for (name, value) in then {
+                if OF_THE_MOMENT.contains(&name.as_str()) {
+                    continue;
+                }
+                let now = now.get(name).ok_or_else(|| format!(".{name} is gone"))?;
+                if PROSE.contains(&name.as_str()) && is_text(value) && is_text(now) {
+                    continue;
+                }
+                holds(value, now).map_err(|lost| format!(".{name}{lost}"))?;
+            }
+            Ok(())
+        }
+        (Value::Array(then), Value::Array(now)) if then.len() == now.len() => {
+            for (place, (then, now)) in then.iter().zip(now).enumerate() {
+                holds(then, now).map_err(|lost| format!("[{place}]{lost}"))?;
+            }
+            Ok(())
+        }
+        _ if then == now => Ok(()),
+        _ => Err(format!(": {then} became {now}")),
+    }
+}
