@@ -1,5 +1,5 @@
-# What building Pushrail needs beside Rust: sourced by deploy/demo and tests/run. RocksDB is C++, and its
-# bindings are generated through libclang.
+# Installs what building Pushrail needs besides Rust: RocksDB is C++, and its bindings are generated with libclang.
+# Sourced by the scripts that build.
 
 . "$(dirname "${BASH_SOURCE[0]}")/rocksdb.sh"
 
@@ -38,6 +38,10 @@ install_packages() {
 }
 
 need_build_tools() {
+  need_compilers && need_rocksdb
+}
+
+need_compilers() {
   local missing=()
   command -v c++ >/dev/null || missing+=(g++)
   command -v make >/dev/null || missing+=(make)
@@ -50,6 +54,4 @@ need_build_tools() {
     say 'Missing: a Rust toolchain (cargo). Please install it as https://rustup.rs says, and start again.'
     return 1
   fi
-
-  need_rocksdb
 }

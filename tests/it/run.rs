@@ -6,10 +6,16 @@ use std::path::Path;
 use std::process::{Command, Output};
 
 /// Runs a copy of the script with stand-ins for all tools; `cargo` and `rustup` do what is given.
-fn judged(cargo: &str, rustup: &str) -> Output {
+fn judged(args: &[&str], cargo: &str, rustup: &str) -> Output {
     let checkout = tempfile::tempdir().unwrap();
     let from = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
-    for file in ["tests/run", "deploy/build-tools.sh", "deploy/rocksdb.sh"] {
+    for file in [
+        "tests/run",
+        "tests/select.sh",
+        "tests/tools.sh",
+        "deploy/build-tools.sh",
+        "deploy/rocksdb.sh",
+    ] {
         let to = checkout.path().join(file);
         fs::create_dir_all(to.parent().unwrap()).unwrap();
         fs::copy(from.join(file), to).unwrap();
@@ -46,6 +52,7 @@ fn judged(cargo: &str, rustup: &str) -> Output {
     let path = std::env::var("PATH").unwrap();
     Command::new("bash")
         .arg(checkout.path().join("tests/run"))
+        .args(args)
         .env("PATH", format!("{}:{path}", tools.display()))
         .env("LIBCLANG_PATH", &tools)
         .env("ROCKSDB_LIB_DIR", &tools)
@@ -58,7 +65,7 @@ fn a_tool_that_cannot_be_installed_fails_the_step_that_installs_it() {
     // What is missing is not the last tool to be looked for: the one after it is there.
     let without_clippy = "case \"$1\" in clippy) exit 1 ;; esac";
 
-    let judged = judged(without_clippy, "exit 1");
+    let judged = judged(&[], without_clippy, "exit 1");
 
     let said = String::from_utf8_lossy(&judged.stdout);
     assert!(!judged.status.success(), "{said}");
@@ -67,12 +74,65 @@ fn a_tool_that_cannot_be_installed_fails_the_step_that_installs_it() {
 
 #[test]
 fn where_all_goes_well_every_step_is_said_to_have_gone_well() {
-    let judged = judged("", "");
+    let judged = judged(&["--all"], "", "");
 
     let said = String::from_utf8_lossy(&judged.stdout);
     assert!(judged.status.success(), "{said}");
     assert!(
-        said.contains("✓ tools") && said.contains("✓ all") && !said.contains('✗'),
+        said.contains("✓ destinations") && said.contains("✓ all") && !said.contains('✗'),
         "{said}"
     );
+}
+
+#[test]
+fn a_failing_cargo_command_fails_its_step() {
+    for (command, step) in [
+        ("build", "build"),
+        ("clippy", "lint"),
+        ("nextest", "test"),
+        ("doc", "docs"),
+    ] {
+        let cargo = format!("[ \"$1\" != {command} ] || [ \"$2\" = --version ]");
+
+        let judged = judged(&["--all"], &cargo, "");
+
+        let said = String::from_utf8_lossy(&judged.stdout);
+        assert!(
+            !judged.status.success() && said.contains(&format!("✗ {step}")),
+            "{said}"
+        );
+    }
+}
+
+#[test]
+fn a_name_selects_the_programs_that_contain_it() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
+    let script = r#". tests/select.sh; select_tests "$@"; echo "${packages[*]:2}: ${targets[*]}""#;
+    for (names, expected) in [
+        ("a_wrong_verb_is_met --no-capture", "-p pushrail-server: --lib"),
+        (
+            "a_policy_is_told_in a_wrong_verb_is_met",
+            "-p pushrail-core -p pushrail-server: --lib",
+        ),
+        (
+            "heavy::a_command_of_upkeep_moves",
+            "-p pushrail-machine: --test rules",
+        ),
+        (
+            "a_name_selects_the",
+            "-p pushrail-tests -p pushrail-server -p pushrail-jepsen: --test it",
+        ),
+        ("-E all()", ": --tests"),
+    ] {
+        let mut bash = Command::new("bash");
+        bash.args(["-euc", script, "-"]).args(names.split(' '));
+
+        let selected = bash.current_dir(root).output().unwrap();
+
+        assert_eq!(
+            String::from_utf8_lossy(&selected.stdout).trim_end(),
+            expected,
+            "{selected:?}"
+        );
+    }
 }

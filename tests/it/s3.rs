@@ -42,7 +42,7 @@ fn set_up() -> PathBuf {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("moto");
     let packages = Path::new(env!("CARGO_MANIFEST_DIR")).join("it/moto-packages.txt");
     let script = "test -x \"$0/bin/moto_server\" || { python3 -m venv \"$0\" && \"$0/bin/pip\" install --quiet \
-                  --disable-pip-version-check --only-binary :all: -r \"$1\"; }";
+                  --disable-pip-version-check --no-compile --only-binary :all: -r \"$1\"; }";
     let done = Command::new("sh")
         .args(["-ec", script])
         .arg(&folder)

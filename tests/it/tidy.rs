@@ -66,12 +66,30 @@ fn no_arrow_between_crates_points_up_or_sideways() {
         ("storage/rocks", (&["machine"], &[])),
         ("raft", (&["rocks", "machine", "model"], &[])),
         ("adapters", (&["model"], &[])),
-        ("node/api", (&[], &[])),
+        ("node/api", (&["model"], &[])),
+        ("node/scripts", (&[], &[])),
+        ("node/console", (&["api", "model"], &[])),
+        ("node/cli", (&["api", "adapters", "model"], &[])),
+        (
+            "node/core",
+            (
+                &[
+                    "console", "scripts", "raft", "adapters", "api", "machine", "model",
+                ],
+                &[],
+            ),
+        ),
         (
             "node/server",
-            (&["raft", "adapters", "api", "machine", "model"], &[]),
+            (
+                &[
+                    "core", "cli", "scripts", "raft", "adapters", "api", "machine", "model",
+                ],
+                &[],
+            ),
         ),
         ("jepsen", (&["api"], &[])),
+        ("tests/features", (&[], &["server", "tests"])),
         (
             "tests",
             (
@@ -122,6 +140,60 @@ fn no_arrow_between_crates_points_up_or_sideways() {
         }
     }
     none("arrows", broken);
+}
+
+#[test]
+fn a_module_of_the_node_uses_only_modules_below_it() {
+    // Lowest first, as in architecture.md.
+    let core = "text_file config telemetry metrics keyring readiness convert transform shards delivery housekeeping \
+                upkeep operations notices auth grpc http probes console_backend certificates serve";
+    let server = "version backup sandbox commands";
+    let mut broken = Vec::new();
+    for (folder, order) in [("node/core/src/", core), ("node/server/src/", server)] {
+        let rank = |module: &str| order.split(' ').position(|name| name == module);
+        for (path, text) in with_extension("rs") {
+            let module = path
+                .strip_prefix(folder)
+                .and_then(|file| file.split(['/', '.']).next());
+            let Some(module) = module.filter(|module| !["lib", "main", "bin"].contains(module)) else {
+                continue;
+            };
+            assert!(rank(module).is_some(), "{path}: add its module to the order");
+            let upwards =
+                modules_named(&text, path.matches('/').count() - 2).filter(|used| rank(used) > rank(module));
+            broken.extend(upwards.map(|used| format!("{path} → {used}")));
+        }
+    }
+    none("imports from a higher module", broken);
+}
+
+/// Returns the first segment of each path that starts at the crate's root, in a file `depth` modules below it.
+fn modules_named(text: &str, depth: usize) -> impl Iterator<Item = &str> {
+    let parents = "super::".repeat(depth);
+    let paths = text.split("crate::").skip(1);
+    let paths: Vec<&str> = paths.chain(text.split(&parents).skip(1)).collect();
+    let segments = paths.into_iter().flat_map(|path| match path.strip_prefix('{') {
+        Some(group) => group.split(';').next().unwrap().split(',').collect(),
+        None => vec![path],
+    });
+    segments.filter_map(|path| {
+        path.trim()
+            .split(|c: char| !c.is_alphanumeric() && c != '_')
+            .next()
+    })
+}
+
+#[test]
+fn ring_is_the_only_crypto_provider() {
+    let lock = fs::read_to_string(root().join("Cargo.lock")).unwrap();
+    let is_locked = |name: &&str| lock.contains(&format!("name = \"{name}\""));
+
+    let found: Vec<&str> = ["ring", "aws-lc-rs", "openssl-sys", "native-tls"]
+        .into_iter()
+        .filter(is_locked)
+        .collect();
+
+    assert_eq!(found, ["ring"]);
 }
 
 #[test]
@@ -211,6 +283,10 @@ fn every_crate_has_its_docs() {
         "raft/README.md",
         "adapters/README.md",
         "node/api/README.md",
+        "node/cli/README.md",
+        "node/console/README.md",
+        "node/core/README.md",
+        "node/scripts/README.md",
         "node/server/README.md",
         "tests/README.md",
         "jepsen/README.md",

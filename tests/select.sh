@@ -1,0 +1,42 @@
+# Finds the test programs that can contain a named test, so that only those are built. Sourced by tests/run.
+
+# select_tests NAME… [OPTION…]: sets the arrays `packages`, `targets` and `programs` to arguments for cargo.
+# `programs` selects the binaries that the tests start.
+select_tests() {
+  local name file crate files=()
+  for name; do
+    [[ $name != -* ]] || break
+    # The last part of a path is in the name of a function, or of a module's file.
+    name=${name%::} && name=${name##*::}
+    mapfile -t -O ${#files[@]} files < <(
+      sources -exec grep -lE "(fn|mod) \w*$name" {} + && :
+      sources -path "*$name*"
+    )
+  done
+  packages=(-p pushrail-features) targets=() programs=()
+  for file in "${files[@]}"; do
+    crate=${file%%/src/*} && crate=${crate%%/tests/*}
+    case $file in
+      tests/it/*)
+        packages+=(-p pushrail-tests -p pushrail-server -p pushrail-jepsen) targets+=(--test it) programs=(--bins) ;;
+      tests/harness/*) packages+=(-p pushrail-tests) targets+=(--lib) ;;
+      deploy/*) packages+=(-p pushrail-tests) targets+=(--bin pushrail-demo) ;;
+      */src/*) packages+=(-p "pushrail-${crate##*/}") targets+=(--lib) ;;
+      */tests/*)
+        name=${file#*/tests/} && name=${name%%/*}
+        packages+=(-p "pushrail-${crate##*/}") targets+=(--test "${name%.rs}")
+        ;;
+    esac
+  done
+  if [ ${#targets[@]} -eq 0 ]; then
+    packages=(--workspace) targets=(--tests) programs=(--bins)
+  fi
+  # Cargo accepts --lib only once.
+  if [[ " ${targets[*]} " == *' --lib '* ]]; then
+    read -ra targets <<<"--lib ${targets[*]/#--lib/}"
+  fi
+}
+
+sources() {
+  find adapters deploy jepsen node raft storage tests -name '*.rs' "$@"
+}
