@@ -198,9 +198,8 @@ async fn a_proxy_that_gives_no_tunnel_is_a_transient_failure_that_says_so() {
 
 #[tokio::test]
 async fn a_proxy_that_is_not_there_is_a_transient_failure_that_names_it() {
-    let listener = crate::support::listen().await;
-    let address = listener.local_addr().unwrap();
-    drop(listener);
+    let closed = crate::support::closed_port();
+    let address = closed.local_addr().unwrap();
     let proxy = Proxy::parse(&format!("http://{address}")).unwrap();
 
     let reply = send(&*webhook(

@@ -228,6 +228,13 @@ pub(crate) async fn listen() -> TcpListener {
     }
 }
 
+/// Reserves a port that refuses connections. While the socket is bound, no other test can listen on it.
+pub(crate) fn closed_port() -> tokio::net::TcpSocket {
+    let socket = tokio::net::TcpSocket::new_v4().unwrap();
+    socket.bind((Ipv4Addr::LOCALHOST, 0).into()).unwrap();
+    socket
+}
+
 /// The way out with loopback allowed and time limits that a test can wait for.
 pub(crate) fn net() -> Net {
     net_with(|_| ())

@@ -269,9 +269,8 @@ async fn broken_connections_and_strange_protocols_are_transient() {
 
 #[tokio::test]
 async fn a_refused_connection_is_transient_and_names_host_and_port() {
-    let listener = crate::support::listen().await;
-    let address = listener.local_addr().unwrap();
-    drop(listener);
+    let closed = crate::support::closed_port();
+    let address = closed.local_addr().unwrap();
 
     let reply = send(&*webhook(&format!("http://{address}/secret-path"), &net())).await;
 
