@@ -321,6 +321,8 @@ mod tests {
                     oldest_due_age: seconds(63),
                     clock_ahead: seconds(0),
                     format: 2,
+                    version: "0.2.0".to_owned(),
+                    commit: "1a2b3c4".to_owned(),
                     ..Member::default()
                 },
                 Member {
@@ -355,9 +357,9 @@ snapshot     none: its log is short
 
 nothing is accepted: the clocks of the nodes differ
 
-NODE  ROLE      STATE   SEEN   CLOCK  APPLIED  LAG  LEASE  SHARDS  QUEUED  OLDEST DUE  CLIENT  PEER  HTTP  DISK FREE
-1     leader    live    0 ms   0 ms   120      0    2.0 s  1024    7       1 m 3 s     h:2     h:1   h:3   -
-2     follower  silent  9.0 s  -1 h   100      20   -      0       0       -           i:2     i:1   i:3   -
+NODE  ROLE      STATE   SEEN   CLOCK  APPLIED  LAG  LEASE  SHARDS  QUEUED  OLDEST DUE  CLIENT  PEER  HTTP  DISK FREE  VERSION  COMMIT
+1     leader    live    0 ms   0 ms   120      0    2.0 s  1024    7       1 m 3 s     h:2     h:1   h:3   -          0.2.0    1a2b3c4
+2     follower  silent  9.0 s  -1 h   100      20   -      0       0       -           i:2     i:1   i:3   -          -        -
 "
         );
     }
