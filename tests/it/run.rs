@@ -1,5 +1,6 @@
-//! `tests/run` fails if any of its steps fails.
+//! `tests/run` fails if any of its steps fails, and builds only what a named test needs.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
@@ -135,4 +136,31 @@ fn a_name_selects_the_programs_that_contain_it() {
             "{selected:?}"
         );
     }
+}
+
+#[test]
+fn a_single_test_uses_the_dependencies_of_the_whole_workspace() {
+    let features = |selection: &[&str]| -> BTreeSet<String> {
+        let mut cargo = Command::new(env!("CARGO"));
+        cargo.args([
+            "tree",
+            "--locked",
+            "--offline",
+            "--prefix=none",
+            "--format={p} {f}",
+        ]);
+        let tree = crate::over_http::run(cargo.args(selection));
+        let lines = tree.lines().filter(|line| !line.is_empty());
+        lines
+            .map(|line| line.trim_end_matches(" (*)").to_owned())
+            .collect()
+    };
+
+    let (whole, single) = (features(&["--workspace"]), features(&["-p", "pushrail-features"]));
+
+    let missing: Vec<_> = whole.difference(&single).collect();
+    assert!(
+        missing.is_empty(),
+        "add them to tests/features/Cargo.toml: {missing:#?}"
+    );
 }

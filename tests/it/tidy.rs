@@ -89,7 +89,7 @@ fn no_arrow_between_crates_points_up_or_sideways() {
             ),
         ),
         ("jepsen", (&["api"], &[])),
-        ("tests/features", (&[], &["server", "tests"])),
+        ("tests/features", (&[], &["adapters", "server", "tests"])),
         (
             "tests",
             (
