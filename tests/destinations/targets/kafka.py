@@ -123,7 +123,8 @@ class Front:
         for stream in [self.listener, *self.open]:
             with suppress(OSError):
                 stream.shutdown(socket.SHUT_RDWR)
-            stream.close()
+        # Each connection's thread closes it. If it were closed here, TLS could write to a reused file descriptor.
+        self.listener.close()
         self.open.clear()
 
     def serve(self, listener: socket.socket) -> None:
