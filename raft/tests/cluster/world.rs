@@ -4,6 +4,8 @@ use pushrail_machine::command::{Command, PutTenant};
 
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpListener};
+use std::os::linux::net::SocketAddrExt as _;
+use std::os::unix::net;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU16, Ordering};
 use std::time::{Duration, Instant};
@@ -238,7 +240,12 @@ fn free_port() -> u16 {
     let own = u16::try_from(std::process::id() % 400).unwrap() * 30;
     for _ in 0..PORTS {
         let port = FIRST + (own + NEXT.fetch_add(1, Ordering::Relaxed)) % PORTS;
-        if TcpListener::bind(("127.0.0.1", port)).is_ok() {
+        // Reserves the port against other tests until the process ends, by the name that `jepsen/src/ports.rs` uses.
+        let name = net::SocketAddr::from_abstract_name(format!("pushrail-port-{port}")).unwrap();
+        if let Ok(reservation) = net::UnixDatagram::bind_addr(&name)
+            && TcpListener::bind(("127.0.0.1", port)).is_ok()
+        {
+            std::mem::forget(reservation);
             return port;
         }
     }
