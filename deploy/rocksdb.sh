@@ -16,6 +16,8 @@ rocksdb_cold_sources=(
   '^memtable/(hash_|vectorrep|wbwi_)'
   '^table/(adaptive/|cuckoo/|plain/|external_table|sst_file_)'
 )
+# The exception: compaction calls it for every key.
+rocksdb_hot_utility=utilities/transactions/snapshot_checker.cc
 
 need_rocksdb() {
   [ -z "${ROCKSDB_LIB_DIR:-}" ] && [ "$(uname -s)" = Linux ] || return 0
@@ -32,8 +34,8 @@ need_rocksdb() {
   cold=$(IFS='|' && echo "${rocksdb_cold_sources[*]}")
   # The crate replaces RocksDB's generated version file with its own.
   sources=$(grep -v build_version "$rocksdb/rocksdb_lib_sources.txt" && echo ../build_version.cc)
-  grep -vE "$cold" <<<"$sources" | write_units "$units/hot-" 16 || return 1
-  grep -E "$cold" <<<"$sources" | write_units "$units/cold-" 24 || return 1
+  { grep -vE "$cold" <<<"$sources" && echo "$rocksdb_hot_utility"; } | write_units "$units/hot-" 16 || return 1
+  grep -E "$cold" <<<"$sources" | grep -vxF "$rocksdb_hot_utility" | write_units "$units/cold-" 24 || return 1
 
   # The crate's own flags. -O2 is the level of RocksDB's makefile.
   local compile=(
