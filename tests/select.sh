@@ -1,18 +1,25 @@
 # Finds the test programs that can contain a named test, so that only those are built. Sourced by tests/run.
 
 # select_tests NAME… [OPTION…]: sets the arrays `packages`, `targets` and `programs` to arguments for cargo.
-# `programs` selects the binaries that the tests start.
+# `programs` selects the binaries that the tests start. Sets `needs_databases=no` if no test starts a database server.
 select_tests() {
-  local name file crate files=()
+  local name file crate found files=()
+  packages=(--workspace) targets=(--tests) programs=(--bins)
   for name; do
-    [[ $name != -* ]] || break
+    [[ $name != -* ]] || continue
     # The last part of a path is in the name of a function, or of a module's file.
     name=${name%::} && name=${name##*::}
-    mapfile -t -O ${#files[@]} files < <(
-      sources -exec grep -lE "(fn|mod) \w*$name" {} + && :
+    [[ $name =~ ^[a-z0-9_]+$ ]] || return 0
+    mapfile -t found < <(
+      sources -exec grep -lE "(fn|mod) \w*$name" {} + || true
       sources -path "*$name*"
     )
+    # A word that is in no file, such as the value of an option, could select anything.
+    [ ${#found[@]} -gt 0 ] || return 0
+    files+=("${found[@]}")
   done
+  [ ${#files[@]} -gt 0 ] || return 0
+  [[ ${files[*]} =~ tests/it/(clickhouse|postgres) ]] || needs_databases=no
   packages=(-p pushrail-features) targets=() programs=()
   for file in "${files[@]}"; do
     crate=${file%%/src/*} && crate=${crate%%/tests/*}

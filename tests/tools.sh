@@ -9,7 +9,7 @@ need_cargo_tools() {
       cargo install cargo-nextest --locked --version 0.9.143 --debug --no-default-features
 }
 
-# need_test_packages SUITE: installs the missing Debian packages, all in one call.
+# Installs the missing Debian packages that `suite` and `needs_databases` call for, all in one call.
 need_test_packages() {
   local missing=() PATH=$PATH:/usr/sbin
   have() { command -v "$1" >/dev/null; }
@@ -27,11 +27,11 @@ need_test_packages() {
   have curl || missing+=(curl)
   # Unpacks the binaries of released versions.
   [ -z "${TESTS_RELEASED:-}" ] || have zstd || missing+=(zstd)
-  if [ "$1" != quick ]; then
+  if [ "$needs_databases" = yes ]; then
     have clickhouse-server || missing+=(clickhouse-server)
     compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null || missing+=(postgresql openssl)
   fi
-  if [ "$1" = all ]; then
+  if [ "$suite" = all ]; then
     # Counts the instructions of `apply`.
     have valgrind || missing+=(valgrind)
     have nats-server || missing+=(nats-server)

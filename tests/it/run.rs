@@ -112,7 +112,7 @@ fn a_name_selects_the_programs_that_contain_it() {
     for (names, expected) in [
         ("a_wrong_verb_is_met --no-capture", "-p pushrail-server: --lib"),
         (
-            "a_policy_is_told_in a_wrong_verb_is_met",
+            "a_policy_is_told_in --no-capture a_wrong_verb_is_met",
             "-p pushrail-core -p pushrail-server: --lib",
         ),
         (
