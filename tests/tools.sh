@@ -6,7 +6,7 @@ need_cargo_tools() {
   # The newest version that Rust 1.95 builds. It only starts processes, so it needs no optimisation.
   cargo nextest --version >/dev/null 2>&1 ||
     env -u CARGO_TARGET_DIR CARGO_PROFILE_DEV_DEBUG=false \
-      cargo install cargo-nextest --locked --version 0.9.143 --debug --no-default-features
+      cargo install cargo-nextest --locked --version 0.9.143 --debug
 }
 
 # Installs the missing Debian packages that `suite` and `needs_databases` call for, all in one call.
