@@ -99,6 +99,8 @@ pub(crate) type Answer = Result<Proposed, ProposeError>;
 pub(crate) struct Waiter {
     /// Encoded by whoever brought it, as it will stand in a batch.
     pub command: Bytes,
+    /// The number of further commands in `command`. Nobody waits for their responses.
+    pub followers: usize,
     /// How much work it is.
     pub weight: usize,
     /// Only in this term, or not at all.
@@ -129,8 +131,19 @@ impl BatcherHandle {
 
     /// Has a command carried out, in term `pinned` alone if one is given. An answer comes by `deadline`.
     pub(crate) async fn propose(&self, command: Command, pinned: Option<u64>, deadline: Instant) -> Answer {
+        self.propose_together(command, Vec::new(), pinned, deadline).await
+    }
+
+    /// Proposes `followers` directly after `command` in the same batch, and returns the result of `command`.
+    pub(crate) async fn propose_together(
+        &self,
+        command: Command,
+        followers: Vec<Command>,
+        pinned: Option<u64>,
+        deadline: Instant,
+    ) -> Answer {
         let begun = Instant::now();
-        let result = self.answer_by(command, pinned, deadline).await;
+        let result = self.answer_by(command, followers, pinned, deadline).await;
         ::metrics::histogram!(metrics::PROPOSE_DURATION_SECONDS).record(begun.elapsed().as_secs_f64());
         if let Err(error) = &result {
             let outcome = if error.is_certain() {
@@ -143,14 +156,22 @@ impl BatcherHandle {
         result
     }
 
-    async fn answer_by(&self, command: Command, pinned: Option<u64>, deadline: Instant) -> Answer {
+    async fn answer_by(
+        &self,
+        command: Command,
+        mut commands: Vec<Command>,
+        pinned: Option<u64>,
+        deadline: Instant,
+    ) -> Answer {
         let queue = if let Command::AcceptEvents(_) = &command {
             &self.events
         } else {
             &self.others
         };
-        let weight = command.weight();
-        let command = encode_command(command);
+        let followers = commands.len();
+        commands.insert(0, command);
+        let weight = commands.iter().map(Command::weight).sum();
+        let command = encode_commands(commands);
         if command.len() + BATCH_HEAD_BYTES > limits::ENTRY_BYTES_MAX {
             return Err(not_accepted("the command is larger than an entry may be"));
         }
@@ -162,6 +183,7 @@ impl BatcherHandle {
         let (reply, answer) = oneshot::channel();
         let waiter = Waiter {
             command,
+            followers,
             weight,
             pinned,
             deadline,
@@ -186,15 +208,15 @@ impl BatcherHandle {
 /// What a batch needs beside its commands, at most.
 const BATCH_HEAD_BYTES: usize = 64;
 
-/// A command as it stands inside a batch: protobuf messages that are put together are one message, so a batch is
+/// Commands as they stand inside a batch: protobuf messages that are put together are one message, so a batch is
 /// its head and its commands, each encoded by whoever brought it.
-fn encode_command(command: Command) -> Bytes {
+fn encode_commands(commands: Vec<Command>) -> Bytes {
     codec::encode_batch(&Batch {
         node: NodeId(0),
         boot: BootId(0),
         number: BatchNumber(0),
         lowest_open: BatchNumber(0),
-        commands: vec![command],
+        commands,
     })
 }
 

@@ -131,6 +131,21 @@ impl Replica {
         self.parts.batcher.propose(command, None, deadline).await
     }
 
+    /// As [`Replica::propose_by`], with further commands in the same entry, so that no reader sees a state between
+    /// them. They are applied even if `command` is rejected, and their responses are dropped.
+    pub async fn propose_together(
+        &self,
+        command: Command,
+        followers: Vec<Command>,
+        deadline: Instant,
+    ) -> Result<Proposed, ProposeError> {
+        let deadline = deadline.min(Instant::now() + PROPOSE_DEADLINE);
+        self.parts
+            .batcher
+            .propose_together(command, followers, None, deadline)
+            .await
+    }
+
     /// As [`Replica::propose`], but only while this node leads in `term`: a leader's decision dies with its term.
     pub async fn propose_leading(&self, term: u64, command: Command) -> Result<Proposed, ProposeError> {
         let deadline = Instant::now() + PROPOSE_DEADLINE;

@@ -126,6 +126,25 @@ async fn a_lone_command_leaves_at_once_and_gets_its_answer() {
 }
 
 #[tokio::test]
+async fn commands_that_are_proposed_together_share_a_batch() {
+    let mut world = World::new();
+    let mut leader = world.elect(2, 1).await;
+
+    let together = world
+        .batcher
+        .propose_together(command(), vec![command()], None, Instant::now() + LONG);
+    let answering = async {
+        let copy = leader.copy().await;
+        leader.answer(&copy, 9);
+        copy
+    };
+    let (proposed, copy) = tokio::join!(together, answering);
+
+    assert_eq!(copy.batch.commands, [command(), command()]);
+    assert_eq!(proposed.unwrap().index, LogIndex(9));
+}
+
+#[tokio::test]
 async fn a_crowd_of_events_keeps_nothing_else_waiting() {
     let world = World::new();
     let crowd = Arc::clone(&world.batcher.events.room).acquire_many_owned(u32::try_from(EVENTS_KIB).unwrap());
@@ -370,7 +389,7 @@ fn a_batch_put_together_from_parts_is_the_batch_encoded_at_once() {
 
     let mut parts = BytesMut::from(head.as_ref());
     for command in &batch.commands {
-        parts.extend_from_slice(&encode_command(command.clone()));
+        parts.extend_from_slice(&encode_commands(vec![command.clone()]));
     }
 
     assert!(head.len() <= BATCH_HEAD_BYTES);

@@ -37,7 +37,7 @@ pub(super) struct Open {
     pub(super) sent_before: bool,
     /// What happened last.
     pub(super) last_why: String,
-    // One for each command, in their order; `None`: its wait is over.
+    // One for each command, in their order; `None`: its wait is over, or it follows another command.
     waiters: Vec<Option<Waiter>>,
 }
 
@@ -55,7 +55,9 @@ impl Open {
                 break;
             }
             load = with_next;
+            let followers = next.followers;
             waiters.push(waiting.pop_front());
+            waiters.extend((0..followers).map(|_| None));
         }
         Some(Self {
             bytes: Bytes::new(),
