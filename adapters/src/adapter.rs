@@ -13,7 +13,7 @@ use pushrail_model::time::{Span, Timestamp};
 
 use crate::http::shown::{Head, ShownRequest};
 use crate::net::Net;
-use crate::settings::values::Given;
+use crate::settings::values::{Given, Values};
 use crate::settings::{Credential, Invalid};
 use crate::spec::{Batch, Spec};
 use crate::webhooks::overrides::Overrides;
@@ -30,6 +30,11 @@ pub trait Adapter: Send + Sync {
     /// Makes what a caller may leave out of a credential, such as a signing secret. What is there stays.
     fn fill_credential(&self, credential: Credential) -> Credential {
         credential
+    }
+
+    /// Returns the parts of a secret field that are sent on their own, so that replies mask them too.
+    fn secret_parts(&self, _credential: &Values) -> Vec<String> {
+        Vec::new()
     }
 }
 

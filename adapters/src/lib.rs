@@ -24,6 +24,7 @@ pub mod net;
 pub mod payload;
 #[cfg(feature = "queues")]
 pub mod queues;
+pub mod redirect;
 pub mod registry;
 pub mod rules;
 pub mod send;
@@ -36,5 +37,6 @@ pub mod warehouses;
 pub mod webhooks;
 
 mod envelope;
+mod masked;
 #[cfg(test)]
 mod samples;

@@ -8,6 +8,7 @@ use serde_json::{Map, Value};
 
 use crate::adapter::{Adapter, Link};
 use crate::auth::overlap::Overlap;
+use crate::masked::{self, Masked};
 use crate::net::Net;
 use crate::net::trust;
 use crate::settings::form::Form;
@@ -100,18 +101,21 @@ pub fn open_with(
                 };
                 adapter.open(&given, &net)
             };
-            if previous.is_empty() || declared.family == Family::Webhooks {
-                return open(credential, previous);
-            }
-            let newest = open(credential, Vec::new())?;
-            let previous = previous
-                .into_iter()
-                .map(|credential| open(credential, Vec::new()));
-            Ok(Arc::new(Overlap {
-                spec: declared,
-                newest,
-                previous: previous.collect::<Result<_, _>>()?,
-            }))
+            let secrets = std::iter::once(&credential).chain(&previous);
+            let secrets: Vec<String> = secrets.flat_map(|one| masked::secrets(adapter, one)).collect();
+            let link = if previous.is_empty() || declared.family == Family::Webhooks {
+                open(credential, previous)?
+            } else {
+                let previous = previous
+                    .into_iter()
+                    .map(|credential| open(credential, Vec::new()));
+                Arc::new(Overlap {
+                    spec: declared,
+                    newest: open(credential, Vec::new())?,
+                    previous: previous.collect::<Result<_, _>>()?,
+                })
+            };
+            Ok(Arc::new(Masked::new(link, declared, &secrets)))
         }
         (settings, credential, previous) => {
             let wrong = [settings.err(), credential.err(), previous.err()];
@@ -172,6 +176,22 @@ pub fn separate(kind: &str, settings: &str, credential: &str) -> Option<(String,
     }
     settings = settings.with("url", url);
     Some((settings.to_json(), credential.to_json()))
+}
+
+/// Rejects a password that [`separate`] left among the options of a URL, where everybody could read it.
+pub fn check_separated(kind: &str, settings: &str) -> Result<(), Vec<Invalid>> {
+    let fields = adapter(kind).map_or(&[][..], |adapter| adapter.spec().credential);
+    let settings = Settings::parse(settings.as_bytes()).unwrap_or_default();
+    let url = settings.object().get("url").and_then(Value::as_str);
+    let (_, query) = url.and_then(|url| url.split_once('?')).unwrap_or_default();
+    let mut options = url::form_urlencoded::parse(query.as_bytes());
+    if fields.iter().any(|field| field.name == "password")
+        && options.any(|(name, value)| name.eq_ignore_ascii_case("password") && !value.is_empty())
+    {
+        let why = "must not have the option `password`; give the password once, in the credential";
+        return Err(vec![Invalid::new("settings.url", why)]);
+    }
+    Ok(())
 }
 
 /// Of a credential, the fields that Pushrail makes for such a destination: the others its caller knows.

@@ -18,6 +18,9 @@ pub struct Spec {
     pub summary: &'static str,
     /// What a caller may set.
     pub settings: &'static [Field],
+    /// The settings that affect neither where a secret is sent nor how it is protected. A change of any other setting
+    /// can be a [redirect](crate::redirect).
+    pub neutral: &'static [&'static str],
     /// What a caller proves itself with; kept apart, never shown.
     pub credential: &'static [Field],
     /// How many events one request takes.

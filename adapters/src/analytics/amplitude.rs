@@ -94,6 +94,7 @@ static SPEC: Spec = Spec {
         },
         batch::field(r#"{"events":"1000","bytes":"640KiB","wait":"1s"}"#),
     ],
+    neutral: &["use_batch", "user", "device", "groups", "batch"],
     credential: &[Field {
         name: "api_key",
         form: Form::Secret(Form::WORD),
@@ -150,7 +151,7 @@ impl Adapter for Amplitude {
     fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {
         let settings = &given.settings;
         let base = match (settings.url("endpoint"), settings.text("region")) {
-            (Some(endpoint), _) => endpoint.as_str().trim_end_matches('/'),
+            (Some(endpoint), _) => endpoint.as_str(),
             (None, "eu") => "https://api.eu.amplitude.com",
             (None, _) => "https://api2.amplitude.com",
         };
@@ -159,7 +160,7 @@ impl Adapter for Amplitude {
         } else {
             "2/httpapi"
         };
-        let url = endpoint::parse(&format!("{base}/{path}"));
+        let url = endpoint::below(base, path);
         let key = HeaderValue::from_str(given.credential.text("api_key"));
         let mut key = key.map_err(|_| vec![Invalid::new("credential.api_key", "must be visible ASCII")])?;
         key.set_sensitive(true);

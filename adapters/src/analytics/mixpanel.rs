@@ -82,10 +82,11 @@ static SPEC: Spec = Spec {
         DEVICE,
         batch::field(r#"{"events":"2000","bytes":"1536KiB","wait":"1s"}"#),
     ],
+    neutral: &["project_id", "user", "device", "batch"],
     credential: &[
         Field {
             name: "username",
-            form: Form::Text(Form::WORD),
+            form: Form::Secret(Form::WORD),
             presence: Presence::Required,
             docs: "Of a service account that is an admin or owner; or, without `secret`, the project's token.",
             example: "pushrail.3f0a.mp-service-account",
@@ -125,12 +126,12 @@ impl Adapter for Mixpanel {
     fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {
         let settings = &given.settings;
         let base = match (settings.url("endpoint"), settings.text("region")) {
-            (Some(endpoint), _) => endpoint.as_str().trim_end_matches('/'),
+            (Some(endpoint), _) => endpoint.as_str(),
             (None, "eu") => "https://api-eu.mixpanel.com",
             (None, "in") => "https://api-in.mixpanel.com",
             (None, _) => "https://api.mixpanel.com",
         };
-        let url = endpoint::parse(&format!("{base}/import"));
+        let url = endpoint::below(base, "import");
         let mut url = url.map_err(|why| vec![Invalid::new("settings.endpoint", why)])?;
         url.query_pairs_mut().append_pair("strict", "1");
         let credential = &given.credential;

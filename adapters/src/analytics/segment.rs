@@ -74,6 +74,7 @@ static SPEC: Spec = Spec {
         },
         batch::field(r#"{"events":"100","bytes":"400KiB","wait":"1s"}"#),
     ],
+    neutral: &["user", "device", "group", "batch"],
     credential: &[Field {
         name: "write_key",
         form: Form::Secret(Form::WORD),
@@ -102,11 +103,11 @@ impl Adapter for Segment {
     fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {
         let settings = &given.settings;
         let base = match (settings.url("endpoint"), settings.text("region")) {
-            (Some(endpoint), _) => endpoint.as_str().trim_end_matches('/'),
+            (Some(endpoint), _) => endpoint.as_str(),
             (None, "eu") => "https://events.eu1.segmentapis.com",
             (None, _) => "https://api.segment.io",
         };
-        let url = endpoint::parse(&format!("{base}/v1/batch"));
+        let url = endpoint::below(base, "v1/batch");
         let key = STANDARD.encode(format!("{}:", given.credential.text("write_key")));
         let authorization = HeaderValue::from_str(&format!("Basic {key}"));
         let mut authorization =

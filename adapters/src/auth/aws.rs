@@ -26,6 +26,17 @@ const ROLE_TIME: Duration = Duration::from_secs(3600);
 /// Bytes of the answer that brings them.
 const ANSWER_BYTES: usize = 16 * 1024;
 
+/// A region as it is signed. Compatible services use names such as `default:eu`.
+pub(crate) const REGION: Text = Text {
+    words: "a region of up to 256 letters, digits, `-`, `_`, `.` and `:`",
+    check: |text| {
+        let known = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.:".contains(&byte);
+        let fits = text.len() <= 256 && text.bytes().all(known);
+        let wrong = || "must be up to 256 letters, digits, -, _, . and :, such as eu-central-1".to_owned();
+        fits.then_some(()).ok_or_else(wrong)
+    },
+};
+
 /// The setting of the role.
 pub(crate) const ROLE: Field = Field {
     name: "role",
@@ -79,6 +90,17 @@ pub(crate) const fn access_key_id(docs: &'static str) -> Field {
     }
 }
 
+/// Returns the domain of Amazon's services in a region. The region must be a single label of that name.
+pub(crate) fn domain(region: &str) -> Result<String, Vec<Invalid>> {
+    let known = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
+    if region.is_empty() || !region.bytes().all(known) {
+        let why = "must be one of Amazon's regions, such as eu-central-1";
+        return Err(vec![Invalid::new("settings.region", why)]);
+    }
+    let china = if region.starts_with("cn-") { ".cn" } else { "" };
+    Ok(format!("{region}.amazonaws.com{china}"))
+}
+
 /// Who signs a destination's requests.
 pub(crate) struct Identity {
     keys: Credentials,
@@ -126,11 +148,9 @@ impl Identity {
         let role = match given.settings.text("role") {
             "" => None,
             arn => {
-                let china = if region.starts_with("cn-") { ".cn" } else { "" };
-                let own = format!("https://sts.{region}.amazonaws.com{china}/");
                 let sts = match endpoint {
                     Some(endpoint) => Ok(endpoint.clone()),
-                    None => endpoint::parse(&own),
+                    None => endpoint::parse(&format!("https://sts.{}/", domain(region)?)),
                 };
                 Some(Role {
                     arn: arn.to_owned(),

@@ -16,6 +16,7 @@ use url::form_urlencoded::{Serializer, byte_serialize};
 use crate::adapter::Fault;
 use crate::auth::tokens::{self, Tokens};
 use crate::http::AGENT;
+use crate::http::echo::Echo;
 use crate::net::{Connections, Failed, Net, Request};
 use crate::settings::Invalid;
 use crate::settings::form::Form;
@@ -97,6 +98,7 @@ pub(crate) async fn token(
         HeaderValue::from_static("application/x-www-form-urlencoded"),
     );
     headers.extend(proof.map(|proof| (AUTHORIZATION, proof)));
+    let echo = Echo::of(&headers);
     let request = Request {
         method: Method::POST,
         url: url.clone(),
@@ -109,7 +111,8 @@ pub(crate) async fn token(
             Ok((bearer(&token.access_token)?, life(&token.expires_in)))
         }
         Ok(_) | Err(_) => {
-            let said: Refusal = serde_json::from_slice(&answer.excerpt).unwrap_or_default();
+            let body = echo.without(&answer.excerpt, answer.excerpt_cut);
+            let said: Refusal = serde_json::from_slice(&body).unwrap_or_default();
             let said = format!("{} {}", said.error, said.error_description);
             Err(tokens::refused(answer.status, said.trim()))
         }

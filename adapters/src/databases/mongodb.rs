@@ -86,6 +86,7 @@ static SPEC: Spec = Spec {
         trust::CA_CERTIFICATE,
         batch::field(r#"{"events":"500","bytes":"4MiB","wait":"0s"}"#),
     ],
+    neutral: &["collection", "payload", "batch"],
     credential: &[
         Field {
             name: "user",

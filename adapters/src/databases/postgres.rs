@@ -72,6 +72,7 @@ static SPEC: Spec = Spec {
         trust::CA_CERTIFICATE,
         batch::field(r#"{"events":"500","bytes":"4MiB","wait":"0s"}"#),
     ],
+    neutral: &["table", "columns", "batch"],
     credential: &[
         Field {
             name: "user",

@@ -1,32 +1,38 @@
 //! Redacts credentials from a response before any of it is stored or shown. Some receivers, such as debugging pages,
 //! echo the request in their response.
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
+use std::iter::successors;
 use std::ops::Range;
 
 use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 use bytes::Bytes;
 use http::HeaderMap;
 use http::header::ACCEPT;
-use memchr::memmem;
+use memchr::{memchr3, memmem};
 
 use crate::net::Answer;
 
-/// Stands where it was. No longer than anything that is looked for, so that an answer never grows.
+/// Replaces a secret. It is no longer than any secret, so a response never grows.
 const HIDDEN: &[u8] = b"***";
-/// Bytes from which on something is looked for: shorter ones would be found everywhere.
+/// Shorter secrets are not masked, because they would be found everywhere.
 const LENGTH_MIN: usize = 6;
+/// Layers of escapes that are decoded, such as a percent-encoded URL within JSON.
+const LAYERS_MAX: usize = 3;
+/// Bytes of the longest escape, `&#x10FFFF;`.
+const ESCAPE_BYTES_MAX: usize = 10;
 
-/// What of a request nobody may read in its answer.
+/// The secrets to mask, in all forms in which they are searched for.
 pub(crate) struct Echo {
     hidden: BTreeSet<Vec<u8>>,
 }
 
 impl Echo {
-    /// Of the headers that are marked as sensitive.
+    /// Masks the headers that are marked as sensitive.
     pub(crate) fn of(headers: &HeaderMap) -> Self {
-        // What somebody accepts is the type of half of all answers.
+        // The accepted content type appears in many responses.
         let sensitive = headers
             .iter()
             .filter(|(name, value)| value.is_sensitive() && *name != ACCEPT);
@@ -34,35 +40,57 @@ impl Echo {
             let text = String::from_utf8_lossy(value.as_bytes()).into_owned();
             [basic(&text), Some(text)]
         });
+        let texts: Vec<String> = texts.flatten().collect();
+        Self::of_secrets(texts.iter().flat_map(|text| secrets(text)))
+    }
+
+    /// Masks these secrets.
+    pub(crate) fn of_secrets<'a>(secrets: impl Iterator<Item = &'a str>) -> Self {
         let mut hidden = BTreeSet::new();
-        for text in texts.flatten() {
-            let long = secrets(&text).filter(|secret| secret.len() >= LENGTH_MIN);
-            hidden.extend(long.map(|secret| secret.as_bytes().to_vec()));
+        for secret in secrets.filter(|secret| secret.len() >= LENGTH_MIN) {
+            hidden.extend(in_base64(secret.as_bytes()));
+            // A secret may be encoded itself, such as the signature in a URL.
+            for text in Text::layers(secret.as_bytes(), false) {
+                // Forms and queries write a space as a plus sign.
+                for (from, to) in [(b' ', b'+'), (b'+', b' ')] {
+                    let bytes = text.bytes.iter();
+                    hidden.insert(bytes.map(|byte| if *byte == from { to } else { *byte }).collect());
+                }
+                hidden.insert(text.bytes.to_vec());
+            }
         }
+        hidden.retain(|secret| secret.len() >= LENGTH_MIN);
         Self { hidden }
     }
 
-    /// Takes it out of body and headers.
+    /// Masks the secrets in a response's body and headers.
     pub(crate) fn hide(&self, answer: &mut Answer) {
-        if self.hidden.is_empty() {
-            return;
-        }
-        for value in answer.headers.values_mut() {
+        self.mark(&mut answer.headers);
+        answer.excerpt = self.without(&answer.excerpt, answer.excerpt_cut);
+    }
+
+    /// Marks the headers that contain a secret as sensitive.
+    pub(crate) fn mark(&self, headers: &mut HeaderMap) {
+        for value in headers.values_mut() {
             if !self.found(value.as_bytes(), false).is_empty() {
                 value.set_sensitive(true);
             }
         }
-        answer.excerpt = self.without(&answer.excerpt, answer.excerpt_cut);
     }
 
-    fn without(&self, body: &Bytes, cut: bool) -> Bytes {
+    /// Masks the secrets in a text. If it was `cut`, the beginning of a secret at its end is masked too.
+    pub(crate) fn without(&self, body: &Bytes, cut: bool) -> Bytes {
+        let found = self.found(body, cut);
+        if found.is_empty() {
+            return body.clone();
+        }
         let mut out = Vec::with_capacity(body.len());
         let mut from = 0;
-        for place in self.found(body, cut) {
+        for place in found {
             if place.end <= from {
                 continue;
             }
-            // Where one goes on from within another, the two are hidden as one.
+            // Overlapping secrets are masked as one.
             if place.start > from || from == 0 {
                 out.extend_from_slice(body.get(from..place.start).unwrap_or_default());
                 out.extend_from_slice(HIDDEN);
@@ -73,20 +101,20 @@ impl Echo {
         out.into()
     }
 
-    /// Where any of it stands, in order of the beginnings: as it is, and as it is written in JSON, where every letter may be
-    /// an escape.
+    /// Returns the positions of all secrets, ordered by their start.
     fn found(&self, body: &[u8], cut: bool) -> Vec<Range<usize>> {
         let mut found = Vec::new();
-        for text in [Text::plain(body), Text::unescaped(body)] {
+        if self.hidden.is_empty() || body.is_empty() {
+            return found;
+        }
+        for text in Text::layers(body, cut) {
             for secret in &self.hidden {
                 let places = memmem::find_iter(&text.bytes, secret);
-                found.extend(places.filter_map(|at| text.place(at, at + secret.len())));
+                found.extend(places.map(|at| text.start(at)..text.start(at + secret.len())));
                 let begun = if cut { text.begun(secret) } else { 0 };
-                found.extend(
-                    (begun > 0)
-                        .then(|| text.place(text.bytes.len() - begun, text.bytes.len()))
-                        .flatten(),
-                );
+                if begun > 0 {
+                    found.push(text.start(text.bytes.len() - begun)..body.len());
+                }
             }
         }
         found.sort_by_key(|place| (place.start, place.end));
@@ -94,51 +122,63 @@ impl Echo {
     }
 }
 
-/// A body as it reads, and where each of its bytes stands in what was sent.
-struct Text {
-    bytes: Vec<u8>,
-    // One more than there are bytes: the last is the end.
+/// Returns the base64 characters that depend only on the secret, for each of its three alignments in a longer text.
+fn in_base64(secret: &[u8]) -> impl Iterator<Item = Vec<u8>> {
+    (0..3_usize).map(move |offset| {
+        let padded = [&vec![0; offset], secret].concat();
+        let encoded = STANDARD_NO_PAD.encode(&padded);
+        let own = (offset * 4).div_ceil(3)..padded.len() * 4 / 3;
+        encoded.as_bytes().get(own).unwrap_or_default().to_vec()
+    })
+}
+
+/// A decoded text, with the position of each of its bytes in the original.
+struct Text<'a> {
+    bytes: Cow<'a, [u8]>,
+    /// Has one more entry for the end. It is empty for the original itself.
     starts: Vec<usize>,
 }
 
-impl Text {
-    fn plain(body: &[u8]) -> Self {
-        Self {
-            bytes: body.to_vec(),
-            starts: (0..=body.len()).collect(),
-        }
+impl<'a> Text<'a> {
+    /// Returns the original, and then the result of decoding each layer of escapes.
+    fn layers(original: &'a [u8], cut: bool) -> impl Iterator<Item = Self> {
+        let first = Self {
+            bytes: original.into(),
+            starts: Vec::new(),
+        };
+        successors(Some(first), move |text| text.decoded(cut)).take(1 + LAYERS_MAX)
     }
 
-    /// Without the escapes of JSON's strings (RFC 8259, section 7). One that is cut off at the end is none of the text.
-    fn unescaped(body: &[u8]) -> Self {
-        let (mut bytes, mut starts) = (Vec::with_capacity(body.len()), Vec::with_capacity(body.len() + 1));
+    /// Decodes one layer of JSON, URL and HTML escapes. Returns `None` if there are none.
+    fn decoded(&self, cut: bool) -> Option<Self> {
+        memchr3(b'\\', b'%', b'&', &self.bytes)?;
+        let (mut bytes, mut starts) = (Vec::new(), Vec::new());
         let mut at = 0;
-        while let Some(rest) = body.get(at..).filter(|rest| !rest.is_empty()) {
-            let mut buffer = [0; 4];
-            let (letters, length) = match rest {
-                [b'\\'] => break,
-                [b'\\', b'u', digits @ ..] if digits.len() < 4 => break,
-                [b'\\', b'u', digits @ ..] => match numbered(digits) {
-                    Some(letter) => (letter.encode_utf8(&mut buffer).as_bytes(), 6),
-                    None => (&rest[..1], 1),
-                },
-                [b'\\', b'"' | b'\\' | b'/', ..] => (&rest[1..2], 2),
-                _ => (&rest[..1], 1),
+        while let Some(rest @ [first, ..]) = self.bytes.get(at..) {
+            let length = match unescape(rest, &mut bytes) {
+                Some(length) => length,
+                None if cut && is_incomplete_escape(rest) => break,
+                None => {
+                    bytes.push(*first);
+                    1
+                }
             };
-            bytes.extend_from_slice(letters);
-            starts.extend(letters.iter().map(|_| at));
+            starts.resize(bytes.len(), self.start(at));
             at += length;
         }
-        starts.push(body.len());
-        Self { bytes, starts }
+        starts.push(self.start(self.bytes.len()));
+        (bytes.len() < self.bytes.len()).then(|| Self {
+            bytes: bytes.into(),
+            starts,
+        })
     }
 
-    /// Where these bytes of it stand in what was sent.
-    fn place(&self, from: usize, to: usize) -> Option<Range<usize>> {
-        Some(*self.starts.get(from)?..*self.starts.get(to)?)
+    /// Returns the position of a byte in the original.
+    fn start(&self, at: usize) -> usize {
+        self.starts.get(at).copied().unwrap_or(at)
     }
 
-    /// Bytes at its end that `secret` begins with: the rest was cut off.
+    /// Returns the length of the longest beginning of `secret` that this text ends with.
     fn begun(&self, secret: &[u8]) -> usize {
         let most = secret.len().saturating_sub(1).min(self.bytes.len());
         let mut lengths = (HIDDEN.len()..=most).rev();
@@ -151,10 +191,48 @@ impl Text {
     }
 }
 
-/// The letter of an escape by number; `None` for the halves of pairs, which write what no header has and few passwords.
-fn numbered(digits: &[u8]) -> Option<char> {
-    let digits = str::from_utf8(digits.get(..4)?).ok()?;
-    char::from_u32(u32::from_str_radix(digits, 16).ok()?)
+/// If `text` begins with an escape, appends what it stands for and returns its length.
+fn unescape(text: &[u8], decoded: &mut Vec<u8>) -> Option<usize> {
+    let number = |digits: &[u8], radix| u32::from_str_radix(str::from_utf8(digits).ok()?, radix).ok();
+    let (code, length) = match text {
+        [b'%', digits @ ..] => {
+            decoded.push(u8::try_from(number(digits.get(..2)?, 16)?).ok()?);
+            return Some(3);
+        }
+        [b'\\', b'u', digits @ ..] => (number(digits.get(..4)?, 16)?, 6),
+        [b'\\', byte @ (b'"' | b'\'' | b'\\' | b'/'), ..] => (u32::from(*byte), 2),
+        [b'&', ..] => {
+            let end = text
+                .iter()
+                .take(ESCAPE_BYTES_MAX)
+                .position(|byte| *byte == b';')?;
+            let code = match text.get(1..end)? {
+                b"amp" => '&'.into(),
+                b"lt" => '<'.into(),
+                b"gt" => '>'.into(),
+                b"quot" => '"'.into(),
+                b"apos" => '\''.into(),
+                [b'#', b'x' | b'X', digits @ ..] => number(digits, 16)?,
+                [b'#', digits @ ..] => number(digits, 10)?,
+                _ => return None,
+            };
+            (code, end + 1)
+        }
+        _ => return None,
+    };
+    decoded.extend_from_slice(char::from_u32(code)?.encode_utf8(&mut [0; 4]).as_bytes());
+    Some(length)
+}
+
+/// Returns whether the end of a text can be an escape that was cut off.
+fn is_incomplete_escape(end: &[u8]) -> bool {
+    let [b'\\' | b'%' | b'&', rest @ ..] = end else {
+        return false;
+    };
+    end.len() < ESCAPE_BYTES_MAX
+        && rest
+            .iter()
+            .all(|byte| byte.is_ascii_alphanumeric() || *byte == b'#')
 }
 
 /// The user name and password that basic authentication sends in base64 (RFC 7617): receivers answer with them as they are.
@@ -231,6 +309,9 @@ mod tests {
                 r#"{"user":"svc","pass":"hunter2"}"#,
                 r#"{"user":"svc","pass":"***"}"#,
             ),
+            ("/?t=3f%2F0a9c1be7&u=3f%252f0a9c1be7", "/?t=***&u=***"),
+            ("<p>q&#x2B;8&quot;dk&amp;2</p>", "<p>***</p>"),
+            ("100% & \\u12 &#xFFFFFFF; %zz", "100% & \\u12 &#xFFFFFFF; %zz"),
             ("seen by all, abc", "seen by all, abc"),
             (
                 "a Bearer token, a session and a pin",

@@ -45,6 +45,14 @@ pub(crate) fn parse(text: &str) -> Result<Url, String> {
     Err(why.to_owned())
 }
 
+/// Appends a path to a base URL. A base with a query is rejected, because the path would become part of the query.
+pub(crate) fn below(base: &str, path: &str) -> Result<Url, String> {
+    if base.contains('?') {
+        return Err("must not have a query (?…), because a path is appended to it".to_owned());
+    }
+    parse(&format!("{}/{path}", base.trim_end_matches('/')))
+}
+
 /// Reads where a server is that does not speak HTTP, or says why it cannot work.
 pub(crate) fn server(text: &str, schemes: &[&str], port: u16) -> Result<Url, String> {
     if text.len() > URL_BYTES_MAX {

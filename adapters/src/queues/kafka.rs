@@ -111,6 +111,7 @@ static SPEC: Spec = Spec {
         trust::CA_CERTIFICATE,
         batch::field(r#"{"events":"500","bytes":"768KiB","wait":"50ms"}"#),
     ],
+    neutral: &["topic", "key", "content", "batch"],
     credential: &[
         Field {
             name: "user",
@@ -135,6 +136,10 @@ static SPEC: Spec = Spec {
 
 /// Hosts and ports.
 fn brokers(text: &str) -> Result<Vec<Broker>, String> {
+    // The errors below repeat the text.
+    if text.contains(['@', '=']) {
+        return Err("must be hosts and ports only; give user and password in the credential".to_owned());
+    }
     let brokers = text.split(',').map(str::trim).filter(|broker| !broker.is_empty());
     let brokers = brokers.map(|broker| {
         let (host, port) = match broker.rsplit_once(':') {

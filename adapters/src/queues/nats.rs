@@ -73,6 +73,7 @@ static SPEC: Spec = Spec {
         trust::CA_CERTIFICATE,
         batch::field(r#"{"events":"500","bytes":"2MiB","wait":"0s"}"#),
     ],
+    neutral: &["subject", "content", "batch"],
     credential: &[
         Field {
             name: "creds",

@@ -80,6 +80,7 @@ static SPEC: Spec = Spec {
         trust::CA_CERTIFICATE,
         batch::field(r#"{"events":"200","bytes":"2MiB","wait":"0s"}"#),
     ],
+    neutral: &["exchange", "routing_key", "content", "batch"],
     credential: &[
         Field {
             name: "user",

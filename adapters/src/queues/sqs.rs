@@ -68,7 +68,7 @@ static SPEC: Spec = Spec {
         },
         Field {
             name: "region",
-            form: Form::Text(Form::PHRASE),
+            form: Form::Text(aws::REGION),
             presence: Presence::Default(""),
             docs: "Where the queue is, where its URL does not say so.",
             example: "eu-central-1",
@@ -78,6 +78,7 @@ static SPEC: Spec = Spec {
         CONTENT,
         batch::field(r#"{"events":"10","bytes":"192KiB","wait":"100ms"}"#),
     ],
+    neutral: &["content", "batch"],
     credential: &[
         aws::access_key_id(
             "Of a user who may send messages to the queue (`sqs:SendMessage`), and nothing else.",

@@ -23,7 +23,7 @@ use crate::net::{Answer, Failed, Net, Request};
 use crate::rules::{Class, Effects, On, Rule, rule};
 use crate::settings::Invalid;
 use crate::settings::form::{Form, Text};
-use crate::settings::values::Given;
+use crate::settings::values::{Given, Values};
 use crate::spec::{Batch, Family, Field, Presence, Spec};
 use crate::storage::objects::{self, Objects};
 
@@ -62,6 +62,7 @@ static SPEC: Spec = Spec {
         objects::KEY,
         objects::BATCHES,
     ],
+    neutral: &["container", "objects", "key", "batch"],
     credential: &[Field {
         name: "connection_string",
         form: Form::Secret(Text {
@@ -136,16 +137,34 @@ impl Adapter for AzureBlob {
         let wrong = |why| vec![Invalid::new("credential.connection_string", why)];
         let account = Account::parse(given.credential.text("connection_string")).map_err(wrong)?;
         let container = given.settings.text("container");
-        let base = account.endpoint.as_str().trim_end_matches('/');
+        let container = endpoint::below(account.endpoint.as_str(), &format!("{container}/"));
         Ok(Arc::new(HttpLink {
             kind: Configured {
-                container: endpoint::parse(&format!("{base}/{container}/")).map_err(wrong)?,
+                container: container.map_err(|why| wrong(format!("BlobEndpoint: {why}")))?,
                 objects: Objects::of(&given.settings)?,
                 account,
             },
             connections: net.connections(),
         }))
     }
+
+    fn secret_parts(&self, credential: &Values) -> Vec<String> {
+        let parts = parts(credential.text("connection_string"));
+        let part = |name: &str| parts.get(name).copied().unwrap_or_default();
+        let options = part("sharedaccesssignature").trim_start_matches('?').split('&');
+        let signatures = options.filter_map(|option| option.split_once('='));
+        let signatures = signatures.filter(|(name, _)| name.eq_ignore_ascii_case("sig"));
+        let secrets = signatures.map(|(_, value)| value).chain([part("accountkey")]);
+        secrets.map(str::to_owned).collect()
+    }
+}
+
+/// Splits a connection string into its values, by their names in lower case.
+fn parts(text: &str) -> BTreeMap<String, &str> {
+    let parts = text.split(';').filter_map(|part| part.trim().split_once('='));
+    parts
+        .map(|(name, value)| (name.to_ascii_lowercase(), value))
+        .collect()
 }
 
 /// What a connection string says.
@@ -165,10 +184,7 @@ enum Proof {
 impl Account {
     /// Reads it; the error repeats none of its values.
     fn parse(text: &str) -> Result<Self, String> {
-        let parts = text.split(';').filter_map(|part| part.trim().split_once('='));
-        let parts: BTreeMap<String, &str> = parts
-            .map(|(name, value)| (name.to_ascii_lowercase(), value))
-            .collect();
+        let parts = parts(text);
         let part = |name: &str| parts.get(name).copied().filter(|value| !value.is_empty());
         let name = part("accountname").unwrap_or_default();
         let endpoint = match part("blobendpoint") {
@@ -177,6 +193,15 @@ impl Account {
             None => {
                 let protocol = part("defaultendpointsprotocol").unwrap_or("https");
                 let suffix = part("endpointsuffix").unwrap_or("core.windows.net");
+                if !matches!(protocol.to_ascii_lowercase().as_str(), "http" | "https") {
+                    return Err("DefaultEndpointsProtocol must be https or http".to_owned());
+                }
+                // An emulator's suffix may have a port.
+                let (domain, port) = suffix.split_once(':').unwrap_or((suffix, "443"));
+                if endpoint::check_name(&format!("{name}.{domain}")).is_err() || port.parse::<u16>().is_err()
+                {
+                    return Err("AccountName and EndpointSuffix must be parts of a host name".to_owned());
+                }
                 format!("{protocol}://{name}.blob.{suffix}")
             }
         };

@@ -64,6 +64,7 @@ static SPEC: Spec = Spec {
         objects::KEY,
         objects::BATCHES,
     ],
+    neutral: &["bucket", "objects", "key", "batch"],
     credential: google::KEY_FILE,
     batch: objects::BATCH,
     rate: 0,
@@ -105,18 +106,18 @@ impl Adapter for Gcs {
     fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {
         let settings = &given.settings;
         let endpoint = settings.url("endpoint");
-        let base = endpoint.map_or(HOST, |endpoint| endpoint.as_str().trim_end_matches('/'));
+        let base = endpoint.map_or(HOST, Url::as_str);
         let bucket = settings.text("bucket");
         let url = |path: &str| {
-            let url = endpoint::parse(&format!("{base}{path}"));
+            let url = endpoint::below(base, path);
             url.map_err(|why| vec![Invalid::new("settings.endpoint", why)])
         };
         Ok(Arc::new(HttpLink {
             kind: Configured {
                 upload: url(&format!(
-                    "/upload/storage/v1/b/{bucket}/o?uploadType=multipart&ifGenerationMatch=0"
+                    "upload/storage/v1/b/{bucket}/o?uploadType=multipart&ifGenerationMatch=0"
                 ))?,
-                bucket: url(&format!("/storage/v1/b/{bucket}"))?,
+                bucket: url(&format!("storage/v1/b/{bucket}"))?,
                 objects: Objects::of(settings)?,
                 account: Account::of(given, SCOPE, endpoint, net)?,
             },

@@ -47,7 +47,7 @@ static SPEC: Spec = Spec {
         },
         Field {
             name: "region",
-            form: Form::Text(Form::WORD),
+            form: Form::Text(aws::REGION),
             presence: Presence::Default("us-east-1"),
             docs: "Where the bucket is. Most compatible stores take any.",
             example: "eu-central-1",
@@ -81,6 +81,7 @@ static SPEC: Spec = Spec {
         },
         objects::BATCHES,
     ],
+    neutral: &["bucket", "objects", "key", "storage_class", "encryption", "batch"],
     credential: &[
         aws::access_key_id(
             "Of a user who may put objects into the bucket (`s3:PutObject`), and nothing else.",
@@ -174,10 +175,9 @@ impl Adapter for S3 {
     fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {
         let settings = &given.settings;
         let (region, endpoint) = (settings.text("region"), settings.url("endpoint"));
-        let base = base(settings.text("bucket"), region, endpoint);
         Ok(Arc::new(HttpLink {
             kind: Configured {
-                base: base.map_err(|why| vec![Invalid::new("settings.endpoint", why)])?,
+                base: base(settings.text("bucket"), region, endpoint)?,
                 objects: Objects::of(settings)?,
                 class: settings.text("storage_class").to_owned(),
                 encryption: settings.text("encryption").to_owned(),
@@ -210,15 +210,16 @@ const CLASS: Text = Text {
 };
 
 /// The bucket's own URL. Amazon has a host for each bucket; compatible stores all have the bucket in the path.
-fn base(bucket: &str, region: &str, endpoint: Option<&Url>) -> Result<Url, String> {
-    let china = if region.starts_with("cn-") { ".cn" } else { "" };
-    let text = match endpoint {
-        Some(endpoint) => format!("{}/{bucket}/", endpoint.as_str().trim_end_matches('/')),
+fn base(bucket: &str, region: &str, endpoint: Option<&Url>) -> Result<Url, Vec<Invalid>> {
+    let url = match endpoint {
+        Some(endpoint) => endpoint::below(endpoint.as_str(), &format!("{bucket}/")),
         // A certificate for *.s3 covers no further dot.
-        None if bucket.contains('.') => format!("https://s3.{region}.amazonaws.com{china}/{bucket}/"),
-        None => format!("https://{bucket}.s3.{region}.amazonaws.com{china}/"),
+        None if bucket.contains('.') => {
+            endpoint::parse(&format!("https://s3.{}/{bucket}/", aws::domain(region)?))
+        }
+        None => endpoint::parse(&format!("https://{bucket}.s3.{}/", aws::domain(region)?)),
     };
-    endpoint::parse(&text)
+    url.map_err(|why| vec![Invalid::new("settings.endpoint", why)])
 }
 
 /// Amazon wants a checksum where a bucket locks its objects. Other stores may not know this one, and refuse it.

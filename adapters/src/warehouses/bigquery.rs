@@ -60,6 +60,19 @@ const NAME: Text = Text {
     },
 };
 
+/// Older projects have their domain in front: `example.com:shop`.
+const PROJECT: Text = Text {
+    words: "a project ID of up to 256 letters, digits, `-`, `_`, `.` and `:`",
+    check: |text| {
+        let known = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.:".contains(&byte);
+        let fits = text.len() <= 256 && text.bytes().all(known) && !text.starts_with('.');
+        let wrong = || {
+            "must be a project ID of up to 256 letters, digits, -, _, . and :, such as acme-prod".to_owned()
+        };
+        fits.then_some(()).ok_or_else(wrong)
+    },
+};
+
 const TABLE: Text = Text {
     words: "a name of letters, digits, `_`, `-` and `$`, with `{type}` for the event's type, whose dots become `_`",
     check: |text| (NAME.check)(&text.replace("{type}", "type")),
@@ -72,7 +85,7 @@ static SPEC: Spec = Spec {
     settings: &[
         Field {
             name: "project",
-            form: Form::Text(Form::PHRASE),
+            form: Form::Text(PROJECT),
             presence: Presence::Default(""),
             docs: "Whose the dataset is. Left out, it is the key file's.",
             example: "acme-prod",
@@ -101,6 +114,7 @@ static SPEC: Spec = Spec {
         },
         batch::field(r#"{"events":"500","bytes":"4MiB","wait":"1s"}"#),
     ],
+    neutral: &["project", "dataset", "table", "columns", "batch"],
     credential: google::KEY_FILE,
     batch: BATCH,
     rate: 0,
@@ -163,19 +177,20 @@ impl Adapter for BigQuery {
 
     fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {
         let settings = &given.settings;
-        let project = match settings.text("project") {
-            "" => given.credential.text("project_id"),
-            project => project,
+        let (field, project) = match settings.text("project") {
+            "" => ("credential.project_id", given.credential.text("project_id")),
+            project => ("settings.project", project),
         };
         if project.is_empty() {
             let why = "required, as the key file names none";
             return Err(vec![Invalid::new("settings.project", why)]);
         }
+        (PROJECT.check)(project).map_err(|why| vec![Invalid::new(field, why)])?;
         let endpoint = settings.url("endpoint");
-        let base = endpoint.map_or(HOST, |endpoint| endpoint.as_str().trim_end_matches('/'));
         let dataset = settings.text("dataset");
-        let tables = format!("{base}/bigquery/v2/projects/{project}/datasets/{dataset}/tables/");
-        let tables = endpoint::parse(&tables).map_err(|why| vec![Invalid::new("settings.project", why)])?;
+        let tables = format!("bigquery/v2/projects/{project}/datasets/{dataset}/tables/");
+        let tables = endpoint::below(endpoint.map_or(HOST, Url::as_str), &tables);
+        let tables = tables.map_err(|why| vec![Invalid::new("settings.endpoint", why)])?;
         Ok(Arc::new(HttpLink {
             kind: Configured {
                 tables,

@@ -67,6 +67,7 @@ static SPEC: Spec = Spec {
         trust::CA_CERTIFICATE,
         batch::field(r#"{"events":"1000","bytes":"4MiB","wait":"1s"}"#),
     ],
+    neutral: &["database", "table", "columns", "batch"],
     credential: &[
         Field {
             name: "user",

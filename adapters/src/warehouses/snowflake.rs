@@ -112,6 +112,15 @@ static SPEC: Spec = Spec {
         },
         batch::field(r#"{"events":"500","bytes":"4MiB","wait":"10s"}"#),
     ],
+    neutral: &[
+        "database",
+        "schema",
+        "table",
+        "warehouse",
+        "role",
+        "columns",
+        "batch",
+    ],
     credential: &[
         Field {
             name: "user",
@@ -147,7 +156,11 @@ impl Adapter for Snowflake {
         let account = settings.text("account");
         let own = format!("https://{}.snowflakecomputing.com", account.replace('_', "-"));
         let endpoint = settings.url("endpoint").map_or(own.as_str(), Url::as_str);
-        let url = endpoint::parse(&format!("{}/api/v2/statements", endpoint.trim_end_matches('/')));
+        let url = endpoint::below(endpoint, "api/v2/statements");
+        let field = match settings.url("endpoint") {
+            Some(_) => "settings.endpoint",
+            None => "settings.account",
+        };
         let key = Key::parse(given.credential.text("private_key"));
         let key = key.map_err(|why| vec![Invalid::new("credential.private_key", why)])?;
         // Without its region, as Snowflake knows it in tokens.
@@ -156,7 +169,7 @@ impl Adapter for Snowflake {
         let columns = columns::read(&settings.map("columns"))?;
         Ok(Arc::new(HttpLink {
             kind: Configured {
-                url: url.map_err(|why| vec![Invalid::new("settings.account", why)])?,
+                url: url.map_err(|why| vec![Invalid::new(field, why)])?,
                 issuer: format!("{user}.{}", key.fingerprint()),
                 user,
                 key,

@@ -113,6 +113,7 @@ static SPEC: Spec = Spec {
         trust::CA_CERTIFICATE,
         batch::field(r#"{"events":"100","bytes":"1MiB","wait":"1s"}"#),
     ],
+    neutral: &["mode", "source", "type", "headers", "scope", "audience", "batch"],
     credential: &[
         Field {
             name: "headers",

@@ -77,6 +77,15 @@ static SPEC: Spec = Spec {
         oauth::AUDIENCE,
         trust::CA_CERTIFICATE,
     ],
+    neutral: &[
+        "method",
+        "headers",
+        "attribute_headers",
+        "header_prefix",
+        "signature_headers",
+        "scope",
+        "audience",
+    ],
     credential: &[
         Field {
             name: "secret",

@@ -198,12 +198,12 @@ async fn guarded(adapter: &dyn Adapter) {
 }
 
 /// Whether the receiver of these tests speaks its protocol; the others are tested against their own servers.
-fn speaks_http(adapter: &dyn Adapter) -> bool {
+pub(crate) fn speaks_http(adapter: &dyn Adapter) -> bool {
     !["kafka", "rabbitmq", "nats", "postgres", "mysql", "mongodb"].contains(&adapter.spec().kind)
 }
 
 /// The type, pointed at a receiver of ours.
-fn configured(
+pub(crate) fn configured(
     adapter: &dyn Adapter,
     receiver: &Receiver,
     net: pushrail_adapters::net::Net,
@@ -256,7 +256,7 @@ fn example(adapter: &dyn Adapter) -> pushrail_model::destination::DestinationSpe
 }
 
 /// All fields with their examples, or with one value for all.
-fn object(fields: &[Field], value: &str) -> String {
+pub(crate) fn object(fields: &[Field], value: &str) -> String {
     let pairs: Vec<String> = fields
         .iter()
         .map(|field| match value {

@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "a test may fail loudly")]
 
 mod connections;
+mod echoes;
 #[cfg(feature = "storage")]
 mod google;
 mod guard;
@@ -17,6 +18,7 @@ mod proxy;
 mod stale;
 mod support;
 mod tls;
+mod urls;
 mod webhook;
 
 /// Compares `made` with the file at `path` below the crate, or writes it there.
