@@ -20,6 +20,7 @@ mod doctor;
 mod drain;
 mod early;
 mod erasure;
+mod escapes;
 mod expiry;
 mod failures;
 mod fairness;

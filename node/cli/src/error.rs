@@ -74,6 +74,13 @@ impl CliError {
         Self::failed(tried, wrong).exiting(Exit::Usage)
     }
 
+    /// A local file is invalid, and the message has several lines. Other errors escape their line breaks.
+    pub fn usage_in_lines(tried: impl Into<String>, message: &str) -> Self {
+        let mut lines = message.lines();
+        let this = Self::usage(tried, lines.next().unwrap_or_default());
+        this.noting(lines.map(|line| line.strip_prefix("  ").unwrap_or(line).to_owned()))
+    }
+
     /// Interrupted by Ctrl-C.
     pub(crate) fn interrupted() -> Self {
         Self::failed("wait for an answer", "interrupted").exiting(Exit::Interrupted)
@@ -228,14 +235,15 @@ impl CliError {
 
     /// Returns the printed text.
     pub(crate) fn text(&self) -> String {
-        let mut text = format!("error: cannot {}: {}\n", self.tried, self.wrong);
-        for note in &self.notes {
-            text.push_str(&format!("  {note}\n"));
-        }
-        if let Some(help) = &self.help {
-            text.push_str(&format!("  {}\n", help.line()));
-        }
-        format::harmless(&text)
+        let first = format!("error: cannot {}: {}", self.tried, self.wrong);
+        let others = self
+            .notes
+            .iter()
+            .cloned()
+            .chain(self.help.as_ref().map(Help::line));
+        let lines = [first].into_iter().chain(others.map(|line| format!("  {line}")));
+        // Each part may repeat text from outside.
+        lines.map(|line| format::one_line(&line) + "\n").collect()
     }
 
     /// The exit code.

@@ -17,7 +17,7 @@ use crate::resource::{Resource, StateInfo};
 use crate::session::{Output, Session, Trying as _};
 use crate::table::pairs;
 use crate::times::Times;
-use crate::{explain, expunge, format, json};
+use crate::{explain, expunge, format, json, stdout};
 
 /// List, show, explain, replay and expunge events
 #[derive(Debug, Args)]
@@ -40,7 +40,7 @@ pub(crate) enum Verb {
         event: String,
         #[command(flatten)]
         tenant: TenantFlag,
-        /// Write only the payload, unchanged
+        /// Write only the payload: unchanged to a pipe or file, with control characters escaped to a terminal
         #[arg(long)]
         payload: bool,
         #[command(flatten)]
@@ -282,7 +282,9 @@ fn payload(payload: &[u8]) -> String {
     }
     let readable = |letter: char| !letter.is_control() || letter.is_whitespace();
     match std::str::from_utf8(payload) {
-        Ok(text) if text.chars().all(readable) => format!("\n{}\n", text.trim_end_matches('\n')),
+        Ok(text) if text.chars().all(readable) => {
+            format!("\n{}\n", stdout::quoted(text.trim_end_matches('\n')))
+        }
         Ok(_) | Err(_) => {
             "\nnot text: --payload writes its bytes as they are, -o json shows them in base64\n".to_owned()
         }

@@ -39,9 +39,12 @@ pub(crate) fn render(story: &ExplainEventResponse, routes: Routes, times: &Times
         event.door_node
     ));
     for (name, value) in details(event, times) {
-        text.push_str(&format!("{name:10} {value}\n"));
+        text.push_str(&format!("{name:10} {}\n", format::one_line(&value)));
     }
-    text.push_str(&format!("key        {}\n", key(&event.idempotency_key)));
+    text.push_str(&format!(
+        "key        {}\n",
+        format::one_line(&key(&event.idempotency_key))
+    ));
     routing(&mut text, &story.decisions, routes);
     for delivery in &story.deliveries {
         text.push('\n');
@@ -138,7 +141,7 @@ fn routing(text: &mut String, decisions: &[RoutingDecision], routes: Routes) {
             decision.route, decision.pattern, decision.destination
         ));
         if !decision.filter_error.is_empty() {
-            text.push_str(&format!("      {}\n", decision.filter_error));
+            text.push_str(&format!("      {}\n", format::one_line(&decision.filter_error)));
         }
     }
 }
@@ -149,7 +152,7 @@ pub(crate) fn one_delivery(text: &mut String, tenant: &str, one: &ExplainedDeliv
     let target = one
         .destination
         .as_ref()
-        .map(destinations::target)
+        .map(|destination| format::one_line(&destinations::target(destination)))
         .unwrap_or_default();
     let kind = one
         .destination
@@ -182,7 +185,7 @@ pub(crate) fn one_delivery(text: &mut String, tenant: &str, one: &ExplainedDeliv
             delivery.run
         ));
     }
-    text.push_str(&format!("  ⇒ {}\n", next(tenant, one, times)));
+    text.push_str(&format!("  ⇒ {}\n", format::one_line(&next(tenant, one, times))));
 }
 
 fn next(tenant: &str, one: &ExplainedDelivery, times: &Times) -> String {

@@ -20,6 +20,7 @@ use crate::filter_args::moment;
 use crate::follow::Nodes;
 use crate::format;
 use crate::session::Session;
+use crate::stdout::{self, Reader};
 
 mod csv;
 mod target;
@@ -107,6 +108,7 @@ pub(crate) async fn run<R: Exported>(
     }
     let mut nodes = Nodes::new(session, "export").giving_up_after(PATIENCE);
     let mut position = position;
+    let to_terminal = export.file.is_none() && stdout::is_terminal();
     let mut asked = Asked {
         since: time(&position.since)?,
         until: time(&position.until)?,
@@ -131,10 +133,15 @@ pub(crate) async fn run<R: Exported>(
                     text.push_str(&row.line());
                     text.push('\n');
                 }
+                // A line break within a cell would look like another row.
+                Form::Csv if to_terminal => {
+                    let cells: Vec<String> = row.cells().iter().map(|cell| format::one_line(cell)).collect();
+                    csv::line(&mut text, cells.iter().map(String::as_str));
+                }
                 Form::Csv => csv::line(&mut text, row.cells().iter().map(String::as_str)),
             }
         }
-        if target.write(&text)? == target::Reader::Gone {
+        if target.write(&text)? == Reader::Gone {
             return Ok(());
         }
         position.bytes += u64::try_from(text.len()).unwrap_or(u64::MAX);

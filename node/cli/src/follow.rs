@@ -1,7 +1,7 @@
 //! Shared by commands that follow new events or attempts. They run until Ctrl-C, print each item immediately, and
 //! switch to another node if the current one stops responding.
 
-use std::io::{self, Write as _};
+use std::io;
 use std::time::{Duration, Instant};
 
 use pushrail_api::{Client, ClientError};
@@ -9,6 +9,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::error::{CliError, Exit};
 use crate::session::Session;
+use crate::stdout::{self, Reader};
 
 /// How long a node may wait for something new before it answers that there is nothing.
 pub(crate) const WAIT: Duration = Duration::from_secs(20);
@@ -17,21 +18,9 @@ const ANSWER_TIME: Duration = Duration::from_secs(28);
 /// Time between two rounds over nodes that do not answer.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// Whether anybody still reads stdout.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Reader {
-    Reads,
-    Gone,
-}
-
 /// Prints a line at once.
 pub(crate) fn print(line: &str) -> Result<Reader, CliError> {
-    let mut out = io::stdout().lock();
-    match writeln!(out, "{line}").and_then(|()| out.flush()) {
-        Ok(()) => Ok(Reader::Reads),
-        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(Reader::Gone),
-        Err(error) => Err(CliError::failed("write to stdout", error.to_string())),
-    }
+    stdout::write(format!("{line}\n").as_bytes())
 }
 
 /// Does the work until it ends or somebody asks the command to.

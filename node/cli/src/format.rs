@@ -82,11 +82,16 @@ pub(crate) fn one_line(text: &str) -> String {
     spelt(text, |_| false)
 }
 
+/// Returns whether a character controls a terminal, separates lines or changes the direction of writing.
+pub(crate) fn is_control(character: char) -> bool {
+    character.is_control()
+        || matches!(character, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
 fn spelt(text: &str, allowed: impl Fn(char) -> bool) -> String {
-    let turns = |letter| matches!(letter, '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
     let mut safe = String::with_capacity(text.len());
     for letter in text.chars() {
-        if (letter.is_control() && !allowed(letter)) || turns(letter) {
+        if is_control(letter) && !allowed(letter) {
             safe.extend(letter.escape_default());
         } else {
             safe.push(letter);

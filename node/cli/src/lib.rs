@@ -45,6 +45,7 @@ mod retention_args;
 mod routes;
 mod search;
 mod stats;
+mod stdout;
 mod tenants;
 mod times;
 

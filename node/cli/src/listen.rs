@@ -17,9 +17,10 @@ use pushrail_model::shard::Partition;
 use crate::connection_args::{ConnectionArgs, Format, TenantFlag, text};
 use crate::error::CliError;
 use crate::filter_args::moment;
-use crate::follow::{self, Nodes, Reader};
+use crate::follow::{self, Nodes};
 use crate::listen::forward::Forwarder;
 use crate::session::{Session, Trying as _};
+use crate::stdout::Reader;
 use crate::times;
 
 mod forward;
@@ -94,7 +95,10 @@ pub(crate) async fn run(session: &Session, what: What) -> Result<(), CliError> {
             ..ListEventsRequest::default()
         },
     };
-    session.warn(&listener.introduction());
+    listener
+        .introduction()
+        .lines()
+        .for_each(|line| session.warn(line));
     let ended = follow::until_asked_to_end(listener.follow()).await;
     match ended {
         Ok(()) => {

@@ -12,8 +12,8 @@ use pushrail_model::text;
 
 use crate::connection_args::{TenantFlag, text};
 use crate::error::CliError;
-use crate::input;
 use crate::session::{Output, Session, Trying as _};
+use crate::{format, input, stdout};
 
 const NO_EVENT: &str = "no stored event to try: give one with --type and --data\n";
 
@@ -221,11 +221,13 @@ fn sent(result: &TransformResult) -> String {
         .into_iter()
         .filter(|(_, value)| !value.is_empty())
         .chain(headers);
-    let head: Vec<String> = head.map(|(name, value)| format!("  {name}: {value}\n")).collect();
+    let head: Vec<String> = head
+        .map(|(name, value)| format::one_line(&format!("  {name}: {value}")) + "\n")
+        .collect();
     format!(
         "{}\n{}\n",
         head.concat(),
-        String::from_utf8_lossy(&result.payload)
+        stdout::quoted(&String::from_utf8_lossy(&result.payload))
     )
 }
 
@@ -240,7 +242,9 @@ fn recent(recent: &RecentEvents, verb: &str) -> String {
     if recent.failed > 0 {
         text.push_str(&format!(
             "{} would be dead letters, such as {}:\n  {}\n",
-            recent.failed, recent.failed_event, recent.error
+            recent.failed,
+            recent.failed_event,
+            format::one_line(&recent.error)
         ));
     }
     if recent.unreadable > 0 {

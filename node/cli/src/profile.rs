@@ -30,7 +30,7 @@ pub fn apply(mut args: Vec<OsString>) -> Result<(), CliError> {
     let Some(name) = named.filter(|name| !name.is_empty()) else {
         return Ok(());
     };
-    let wrong = |why: String| CliError::usage(format!("use profile {name}"), why);
+    let wrong = |why: String| CliError::usage_in_lines(format!("use profile {name}"), &why);
     let path = file().ok_or_else(|| wrong("neither XDG_CONFIG_HOME nor HOME is set".to_owned()))?;
     let text = std::fs::read_to_string(&path)
         .map_err(|error| wrong(format!("cannot read {}: {error}", path.display())))?;

@@ -13,6 +13,7 @@ use crate::error::CliError;
 use crate::format;
 use crate::pending::Pending;
 use crate::resource::StateInfo;
+use crate::stdout;
 use crate::times::{self, Times};
 
 /// A command's output in each format.
@@ -116,13 +117,17 @@ impl Session {
                 self.write(format!("{text}\n").as_bytes())
             }
             Format::Name => {
-                let lines: String = shown.names.iter().map(|name| format!("{name}\n")).collect();
+                let lines: String = shown
+                    .names
+                    .iter()
+                    .map(|name| format::one_line(name) + "\n")
+                    .collect();
                 self.write(lines.as_bytes())
             }
         }
     }
 
-    /// Writes bytes to stdout as they are.
+    /// Writes bytes to stdout. Only on a terminal are control characters escaped.
     pub fn write(&self, bytes: &[u8]) -> Result<(), CliError> {
         write(bytes).map_err(|error| self.with_pending(error))
     }
@@ -134,10 +139,10 @@ impl Session {
         }
     }
 
-    /// Prints a warning to stderr.
+    /// Prints a warning to stderr, on one line.
     pub fn warn(&self, text: &str) {
         // A closed stderr is no error.
-        drop(writeln!(io::stderr().lock(), "{}", format::harmless(text)));
+        drop(writeln!(io::stderr().lock(), "{}", format::one_line(text)));
     }
 
     /// Reports that a list has more rows.
@@ -162,13 +167,7 @@ fn trust(path: &str) -> Result<Trust, CliError> {
 
 /// Writes bytes to stdout, also for commands that contact no node.
 pub fn write(bytes: &[u8]) -> Result<(), CliError> {
-    let mut out = io::stdout().lock();
-    match out.write_all(bytes).and_then(|()| out.flush()) {
-        // The reader has closed the pipe, as `head` does.
-        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
-        Err(error) => Err(CliError::failed("write to stdout", error.to_string())),
-        Ok(()) => Ok(()),
-    }
+    stdout::write(bytes).map(drop)
 }
 
 /// Adds context to errors.

@@ -10,8 +10,9 @@ use crate::change_args::linearizable;
 use crate::connection_args::{Format, text};
 use crate::error::CliError;
 use crate::filter_args::moment;
-use crate::follow::{self, Nodes, Reader};
+use crate::follow::{self, Nodes};
 use crate::session::Session;
+use crate::stdout::Reader;
 use crate::times::{self, Times};
 use crate::{format, json};
 

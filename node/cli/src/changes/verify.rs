@@ -155,6 +155,7 @@ fn output(chains: &BTreeMap<String, Chain>) -> Output {
     let mut text = format!("{count}: none was altered, left out or put in between\n");
     for (tenant, chain) in chains {
         let name = if tenant.is_empty() { "the cluster" } else { tenant };
+        let name = format::one_line(name);
         if chain.unchecked > 0 {
             let unchecked = chain.unchecked;
             text.push_str(&format!(

@@ -3,6 +3,7 @@
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
+use crate::format;
 use crate::session::Output;
 use crate::table::pairs;
 
@@ -68,6 +69,7 @@ impl Report {
             remedy,
         } in &self.findings
         {
+            let (problem, remedy) = (format::one_line(problem), format::one_line(remedy));
             text.push_str(&format!("\n{severity}: {problem}\n  to do: {remedy}\n"));
         }
         if self.findings.is_empty() {

@@ -91,7 +91,7 @@ pub(super) fn one_attempt(text: &mut String, tenant: &str, attempt: &Attempt, ti
         }
     }
     for line in lines {
-        text.push_str(&format!("      {line}\n"));
+        text.push_str(&format!("      {}\n", format::one_line(&line)));
     }
 }
 

@@ -2,14 +2,14 @@
 
 use std::ffi::OsString;
 use std::fs::{self, File, OpenOptions, TryLockError};
-use std::io::{self, ErrorKind, Seek as _, SeekFrom, Write as _};
+use std::io::{ErrorKind, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
 use crate::error::{CliError, Exit};
 use crate::export::failed;
-pub(super) use crate::follow::Reader;
+use crate::stdout::{self, Reader};
 
 /// How far an export is.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -105,12 +105,7 @@ impl Target {
     /// Appends text.
     pub(super) fn write(&mut self, text: &str) -> Result<Reader, CliError> {
         let Self::File { file, path, .. } = self else {
-            let mut out = io::stdout().lock();
-            return match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
-                Ok(()) => Ok(Reader::Reads),
-                Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(Reader::Gone),
-                Err(error) => Err(failed("write to stdout".to_owned())(error)),
-            };
+            return stdout::write(text.as_bytes());
         };
         let written = file.write_all(text.as_bytes());
         written.map_err(failed(format!("write to {}", path.display())))?;

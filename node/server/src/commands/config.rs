@@ -132,7 +132,7 @@ fn directory(data_dir: &Path) -> Result<Option<String>, String> {
 
 fn load_with_sources(flags: &Flags) -> Result<(Config, Vec<Effective>), CliError> {
     load::load_with_sources(flags, std::env::vars_os())
-        .map_err(|error| CliError::usage("read the configuration", error.to_string()))
+        .map_err(|error| CliError::usage_in_lines("read the configuration", &error.to_string()))
 }
 
 fn as_table(values: &[Effective]) -> String {
