@@ -139,6 +139,27 @@ scenario("each of the eighteen types has its rules and all its fields, and typed
   assert.equal((await shop.destination("archive")).settings.batch.events, 7);
 });
 
+scenario(
+  "another host gets a secret header only after it is entered again",
+  async (page) => {
+    const [shop, first, second] = [await tenant("moving"), await receiver(), await receiver()];
+    const credential = { headers: { authorization: "Bearer stored" } };
+    await shop.call("destinations", { destination: "shop", kind: "webhook", settings: { url: first.url }, credential });
+    await signIn(page, shop.key, `${shop.base}/destinations/shop/edit`);
+
+    await field(page, "URL").fill(second.url);
+    await press(page, "Save");
+    await sees(page, "Enter it again");
+    await inspect(page, "redirect");
+    await field(page, "Headers (credential)").fill('{"authorization": "Bearer entered"}');
+    for (const name of ["Save", "Send test event"]) await press(page, name);
+
+    await sees(page, "The test event arrived");
+    assert.equal(second.requests[0].headers.authorization, "Bearer entered");
+  },
+  /status of 400/,
+);
+
 scenario("two hundred destinations stand on one page", async (page) => {
   const [shop, { url }] = [await tenant("many"), await receiver()];
   for (let round = 0; round < 20; round++) {

@@ -35,10 +35,14 @@ pub trait Backend: Send + Sync {
     fn session(&self, token: &str) -> Result<Option<Session>, Status>;
 
     /// Calls the gRPC method at `path` with the session's permissions, and returns the encoded response.
+    ///
+    /// The node rejects an update that redirects a destination's secret unless `credential`, a JSON object, has that
+    /// secret. It saves both at once. Other methods ignore `credential`.
     async fn call(
         &self,
         path: &str,
         request: Bytes,
+        credential: String,
         session: Option<&Session>,
         from: &Parts,
     ) -> Result<Bytes, Status>;

@@ -88,8 +88,14 @@ pub(super) fn read(prefix: &str, fields: &[KindField], form: &Params) -> Result<
                 .map(Value::Object),
             (_, "") => None,
             (FieldType::Map, given) => {
-                let map = serde_json::from_str(given)
-                    .map_err(|error| invalid(&path, &format!("must be a JSON object: {error}")))?;
+                // The parser's own message may repeat a secret.
+                let map = serde_json::from_str(given).map_err(|error: serde_json::Error| {
+                    let (line, column) = (error.line(), error.column());
+                    invalid(
+                        &path,
+                        &format!("must be a JSON object; see line {line}, column {column}"),
+                    )
+                })?;
                 Some(Value::Object(map))
             }
             (FieldType::Number, _) => Some(form.number::<u64>(&path)?.into()),

@@ -16,6 +16,7 @@ mod pages;
 mod params;
 mod policy;
 mod session;
+mod typed_secrets;
 mod view;
 mod visit;
 

@@ -54,14 +54,23 @@ impl Visit {
     }
 
     /// Calls the API about the page's tenant. After a change, `applied` in the address names the state that holds it.
-    pub(super) async fn call<C: Call>(&self, mut request: C) -> Result<C::Answer, Status> {
+    pub(super) async fn call<C: Call>(&self, request: C) -> Result<C::Answer, Status> {
+        self.call_with(request, String::new()).await
+    }
+
+    /// The same, with the credential fields that were entered along with an update of a destination.
+    pub(super) async fn call_with<C: Call>(
+        &self,
+        mut request: C,
+        credential: String,
+    ) -> Result<C::Answer, Status> {
         let at_least = self.params.has("applied").then(|| Consistency {
             level: Some(consistency::Level::AtLeast(self.params.text("applied"))),
         });
         request.complete(&self.tenant, at_least);
         let (backend, request) = (&self.console.backend, request.encode_to_vec().into());
         let answer = backend
-            .call(C::PATH, request, self.session.as_ref(), &self.parts)
+            .call(C::PATH, request, credential, self.session.as_ref(), &self.parts)
             .await?;
         C::Answer::decode(answer).map_err(|_| Status::internal("the answer cannot be read"))
     }

@@ -55,7 +55,8 @@ pub(crate) struct Caller {
     /// Signs what the key grants to browsers, so it is never shown.
     key_hash: u128,
     role: Role,
-    tenant: Option<TenantId>,
+    /// The only tenant that the caller may work with; `None` means all.
+    pub(crate) tenant: Option<TenantId>,
 }
 
 /// Lets calls in, or does not. Cheap to clone.

@@ -1,8 +1,8 @@
 //! Connects the console to this node's guard and services.
 
 use async_trait::async_trait;
-use axum::Router;
 use axum::http::request::Parts;
+use axum::{Extension, Router};
 use bytes::Bytes;
 use pushrail_console::backend::{Backend, Session};
 use tonic::Status;
@@ -12,6 +12,7 @@ use crate::auth::grant::{Grant, Purpose};
 use crate::auth::sessions::SessionToken;
 use crate::http::{caller, grpc};
 use crate::operations::error::ApiError;
+use crate::operations::settings::redirects::FromConsole;
 use crate::operations::status;
 
 /// This node, as the console sees it.
@@ -50,11 +51,14 @@ impl Backend for ConsoleBackend {
         &self,
         path: &str,
         request: Bytes,
+        credential: String,
         session: Option<&Session>,
         from: &Parts,
     ) -> Result<Bytes, Status> {
         let token = session.map(|session| SessionToken(session.token.clone()));
-        grpc::call(self.services.clone(), path, request, token, from).await
+        let services = Router::new().fallback_service(self.services.clone());
+        let services = services.layer(Extension(FromConsole { credential }));
+        grpc::call(services, path, request, token, from).await
     }
 }
 

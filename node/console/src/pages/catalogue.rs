@@ -8,7 +8,6 @@ use pushrail_api::v1::{
 use serde_json::Value;
 
 use crate::frame::{self, Outcome};
-use crate::kind_fields;
 use crate::pages::{credential, route};
 use crate::params::Params;
 use crate::view::form::{Control, Field, Form};
@@ -16,6 +15,7 @@ use crate::view::marks::Shape;
 use crate::view::table::{Cell, Row, Table};
 use crate::view::words;
 use crate::visit::Visit;
+use crate::{kind_fields, typed_secrets};
 
 #[derive(Template)]
 #[template(path = "console/catalogue.html")]
@@ -67,9 +67,15 @@ pub(super) async fn add(visit: &Visit, kind: &str) -> Outcome {
         // The address fills in nothing, so that no link can prepare a destination.
         return form(visit, &kind).page(&Params::parse(b"pattern=**"), None);
     }
-    create(visit, &kind)
-        .await
-        .or_else(|refusal| form(visit, &kind).page(&visit.params, Some(refusal)))
+    create(visit, &kind).await.or_else(|refusal| {
+        typed_secrets::form_again(
+            form(visit, &kind),
+            &kind,
+            &visit.params,
+            &Params::default(),
+            Some(refusal),
+        )
+    })
 }
 
 fn form(visit: &Visit, kind: &Kind) -> Form {
@@ -117,6 +123,7 @@ fn rule(rule: &KindRule) -> Row {
 
 async fn create(visit: &Visit, kind: &Kind) -> Outcome {
     let form = &visit.params;
+    typed_secrets::check_settings(kind, form, &Params::default())?;
     let pattern = form.text("pattern");
     // Order: a wrong pattern is refused before anything is made.
     if !pattern.is_empty() {
@@ -158,5 +165,12 @@ async fn create(visit: &Visit, kind: &Kind) -> Outcome {
             ),
         }
     };
-    credential::show(visit, &id, format!("{id} is created"), routed, &made.credential)
+    credential::show(
+        visit,
+        kind,
+        &id,
+        format!("{id} is created"),
+        routed,
+        &made.credential,
+    )
 }

@@ -6,11 +6,11 @@ use serde_json::Value;
 use tonic::Status;
 
 use crate::frame::{self, Outcome};
-use crate::kind_fields;
 use crate::pages::destination;
 use crate::params::Params;
 use crate::view::form::{Control, Field, Form};
 use crate::visit::Visit;
+use crate::{kind_fields, typed_secrets};
 
 #[derive(Template)]
 #[template(path = "console/credential.html")]
@@ -34,9 +34,9 @@ pub(super) async fn rotate(visit: &Visit, id: &str) -> Outcome {
     form.lead = "An empty field keeps its value, unless Pushrail makes it.".to_owned();
     form.back = visit.object("destinations", id);
     match visit.is_post() {
-        true => save(visit, id, &kind)
-            .await
-            .or_else(|refusal| form.page(&visit.params, Some(refusal))),
+        true => save(visit, id, &kind).await.or_else(|refusal| {
+            typed_secrets::form_again(form, &kind, &visit.params, &Params::default(), Some(refusal))
+        }),
         false => form.page(&Params::default(), None),
     }
 }
@@ -64,6 +64,7 @@ async fn save(visit: &Visit, id: &str, kind: &Kind) -> Outcome {
     let lead = "Every attempt from now on uses the new one.".to_owned();
     show(
         visit,
+        kind,
         id,
         format!("The credential of {id} is rotated"),
         lead,
@@ -76,13 +77,26 @@ pub(super) fn given(kind: &Kind, form: &Params) -> Result<String, Status> {
     Ok(Value::Object(kind_fields::read("credential", &kind.credential, form)?).to_string())
 }
 
-/// Shows those parts of a new credential that the visitor did not enter.
-pub(super) fn show(visit: &Visit, id: &str, title: String, lead: String, credential: &str) -> Outcome {
-    let made = kind_fields::object(credential)
-        .into_iter()
-        .filter(|(name, _)| !visit.params.has(&format!("credential.{name}")));
+/// Shows the secrets of a new credential that Pushrail generated.
+pub(super) fn show(
+    visit: &Visit,
+    kind: &Kind,
+    id: &str,
+    title: String,
+    lead: String,
+    credential: &str,
+) -> Outcome {
+    let credential = kind_fields::object(credential);
+    let made = kind.credential.iter().filter(|field| {
+        field.presence() == Presence::Made && !visit.params.has(&format!("credential.{}", field.name))
+    });
     let secrets = made
-        .map(|(name, value)| (name, kind_fields::text(&value)))
+        .filter_map(|field| {
+            Some((
+                field.name.clone(),
+                kind_fields::text(credential.get(&field.name)?),
+            ))
+        })
         .collect();
     let page = Made {
         title,

@@ -1,7 +1,7 @@
 //! Edits or deletes a destination, and previews its transform.
 
 use pushrail_api::v1::{
-    DeleteDestinationRequest, Destination, Kind, PreviewTransformRequest, RetryPolicy,
+    DeleteDestinationRequest, Destination, Kind, KindField, PreviewTransformRequest, RetryPolicy,
     UpdateDestinationRequest,
 };
 use pushrail_model::units::show_duration;
@@ -9,20 +9,17 @@ use serde_json::Value;
 use tonic::Status;
 
 use crate::frame::{self, Outcome};
-use crate::kind_fields;
 use crate::pages::{destination, route};
 use crate::params::Params;
 use crate::view::form::{Control, Field, Form};
 use crate::view::words;
 use crate::visit::Visit;
+use crate::{kind_fields, typed_secrets};
 
 pub(super) async fn edit(visit: &Visit, id: &str) -> Outcome {
     let (present, kind) = destination::load(visit, id).await?;
-    let values = if visit.is_post() {
-        visit.params.clone()
-    } else {
-        stored(&present, &kind)
-    };
+    let stored = stored(&present, &kind);
+    let values = if visit.is_post() { &visit.params } else { &stored };
     let mut form = form(id, &kind).hidden("version", values.get("version"));
     form.back = visit.object("destinations", id);
     let refusal = if !visit.is_post() {
@@ -30,12 +27,22 @@ pub(super) async fn edit(visit: &Visit, id: &str) -> Outcome {
     } else if values.has("try") {
         preview(visit, id).await.map(|tried| form.tried = tried).err()
     } else {
-        match save(visit, &present, &kind).await {
+        match save(visit, &present, &kind, &stored).await {
             Ok(reply) => return Ok(reply),
             Err(refusal) => Some(refusal),
         }
     };
-    form.page(&values, refusal)
+    typed_secrets::form_again(form, &kind, values, &stored, refusal)
+}
+
+/// Returns the credential's fields, without a signing secret: it is never sent, and only a rotation changes it.
+fn sent_fields(kind: &Kind) -> Vec<KindField> {
+    let signs = |field: &KindField| kind.family == "webhooks" && field.name == "secret";
+    kind.credential
+        .iter()
+        .filter(|field| !signs(field))
+        .cloned()
+        .collect()
 }
 
 fn form(id: &str, kind: &Kind) -> Form {
@@ -53,10 +60,19 @@ fn form(id: &str, kind: &Kind) -> Form {
             .hint("How long a delivery is retried, such as `24h`."),
         Field::new("transform", "Transform", Control::Lines).hint(transform),
     ];
+    let mut credential = kind_fields::draw("credential", &sent_fields(kind));
+    for field in &mut credential {
+        field.is_required = false;
+        field.label.push_str(" (credential)");
+    }
     let mut form = Form::new(format!("Edit {id}"), "Save")
         .section("", main)
         .folded("More settings", more)
+        .folded("Credential", credential)
         .section("Delivery", delivery);
+    form.lead = "If you change where a stored secret is sent, enter it again under Credential. Empty fields there keep \
+                 their values."
+        .to_owned();
     form.trial = "Try the transform";
     form.removal = Some((
         format!("Remove {id}"),
@@ -87,7 +103,7 @@ fn stored(present: &Destination, kind: &Kind) -> Params {
     values
 }
 
-async fn save(visit: &Visit, present: &Destination, kind: &Kind) -> Outcome {
+async fn save(visit: &Visit, present: &Destination, kind: &Kind, stored: &Params) -> Outcome {
     let form = &visit.params;
     let (destination, version) = (present.destination.clone(), form.number("version")?);
     if form.has("remove") {
@@ -100,6 +116,8 @@ async fn save(visit: &Visit, present: &Destination, kind: &Kind) -> Outcome {
             .await?;
         return frame::done(&visit.list("destinations", &[]), "removed", &answer.token);
     }
+    typed_secrets::check_settings(kind, form, stored)?;
+    let credential = Value::Object(kind_fields::read("credential", &sent_fields(kind), form)?);
     let settings = kind_fields::changes(&kind.settings, &kind_fields::object(&present.settings), form)?;
     let changed = |name, before: &str| (form.get(name) != before).then(|| form.text(name));
     let request = UpdateDestinationRequest {
@@ -116,7 +134,7 @@ async fn save(visit: &Visit, present: &Destination, kind: &Kind) -> Outcome {
         }),
         ..Default::default()
     };
-    let answer = visit.call(request).await?;
+    let answer = visit.call_with(request, credential.to_string()).await?;
     frame::done(
         &visit.object("destinations", &present.destination),
         "saved",

@@ -21,6 +21,8 @@ pub(crate) struct Form {
     sections: Vec<Section>,
     error: String,
     pub(crate) lead: String,
+    /// A note about the submitted values.
+    pub(crate) notice: &'static str,
     /// Where "Cancel" leads.
     pub(crate) back: String,
     /// The text of a button that sends the field `try`, and saves nothing.
@@ -87,15 +89,17 @@ impl Form {
         let mut wrong = Vec::new();
         for field in self.sections.iter_mut().flat_map(|section| &mut section.fields) {
             field.value = values.get(&field.name).to_owned();
-            let inner = format!("{}.", field.name);
-            let own = violations
-                .iter()
-                .find(|one| one.field == field.name || one.field.starts_with(&inner));
+            let own = violations.iter().find(|one| field.covers(&one.field));
             field.error = own
                 .map(|one| words::sentence(&one.description))
                 .unwrap_or_default();
             wrong.extend(own.map(|_| field.label.clone()));
         }
+        // The error's own message is shown only if a violation has no field: it may name a secret header.
+        let fields = || self.sections.iter().flat_map(|section| &section.fields);
+        let are_all_shown = violations
+            .iter()
+            .all(|one| fields().any(|field| field.covers(&one.field)));
         // A change that may have been made keeps its id, so that sending the form again is a harmless repeat.
         let request_id = match refusal.as_ref().and_then(failure::accepted) {
             Some(Accepted::Unknown) => values.text("request_id"),
@@ -104,7 +108,7 @@ impl Form {
         self.hidden.push(("request_id", request_id));
         self.error = match &refusal {
             None => String::new(),
-            Some(_) if !wrong.is_empty() && wrong.len() == violations.len() => {
+            Some(_) if !wrong.is_empty() && are_all_shown => {
                 format!("Nothing is saved. Check: {}.", wrong.join(", "))
             }
             Some(refusal) if refusal.code() == tonic::Code::Aborted => {
@@ -128,7 +132,7 @@ impl Form {
 pub(crate) struct Field {
     /// As the API names it in an error.
     name: String,
-    label: String,
+    pub(crate) label: String,
     control: Control,
     hint: String,
     placeholder: String,
@@ -161,6 +165,12 @@ impl Field {
             control,
             ..Self::default()
         }
+    }
+
+    /// Returns whether a path in an error is this field or a part of it.
+    fn covers(&self, path: &str) -> bool {
+        let rest = path.strip_prefix(&self.name);
+        rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
     }
 
     pub(crate) fn required(self) -> Self {

@@ -21,6 +21,9 @@ pub(crate) struct Grant {
     pub(super) signer: Signer,
     /// `None`: all tenants.
     pub(crate) tenant: Option<String>,
+    /// When a link's tenant was created, which tells it from others with its name. Earlier versions did not set it.
+    #[serde(default)]
+    pub(super) tenant_created_micros: Option<u64>,
     pub(crate) writes: bool,
     pub(super) issued_micros: u64,
     pub(crate) expires_micros: u64,
@@ -97,6 +100,7 @@ mod tests {
             purpose: Purpose::Link,
             signer: Signer::Key("backend".to_owned()),
             tenant: Some("acme".to_owned()),
+            tenant_created_micros: None,
             writes: false,
             issued_micros: 1,
             expires_micros: 2,

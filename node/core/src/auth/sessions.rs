@@ -41,6 +41,7 @@ impl Guard {
             purpose: Purpose::Console,
             signer: signer(&caller),
             tenant: caller.tenant.as_ref().map(ToString::to_string),
+            tenant_created_micros: None,
             writes: caller.may(Access::Write).is_ok(),
             issued_micros: now.0,
             expires_micros: now.plus(SESSION).0,
@@ -62,6 +63,7 @@ impl Guard {
             purpose: Purpose::Link,
             signer: caller.map_or(Signer::Nobody, signer),
             tenant: Some(portal.tenant.to_string()),
+            tenant_created_micros: Some(portal.tenant_created.0),
             writes: portal.writes,
             issued_micros: now.0,
             expires_micros: expires.0,
@@ -101,7 +103,7 @@ impl Guard {
         }
         let name = match (grant.purpose, &tenant) {
             (Purpose::Console, _) => format!("{}/console", maker.name),
-            (Purpose::Portal, Some(tenant)) if !self.is_newer(tenant, &grant)? => {
+            (Purpose::Portal, Some(tenant)) if !self.is_namesake(tenant, &grant)? => {
                 format!("{}/portal", maker.name)
             }
             (Purpose::Portal | Purpose::Link, _) => return Err(ApiError::KeyInvalid),
@@ -122,9 +124,12 @@ impl Guard {
     }
 
     /// Whether the name belongs to another tenant than when the grant was made.
-    fn is_newer(&self, tenant: &TenantId, grant: &Grant) -> Result<bool, ApiError> {
+    fn is_namesake(&self, tenant: &TenantId, grant: &Grant) -> Result<bool, ApiError> {
         let found = config::tenant(&self.0.replica.view(), tenant)?;
-        Ok(found.is_some_and(|found| found.created.0 > grant.issued_micros))
+        Ok(found.is_some_and(|found| match grant.tenant_created_micros {
+            Some(created) => found.created.0 != created,
+            None => found.created.0 > grant.issued_micros,
+        }))
     }
 
     /// Returns a grant that is signed and has not ended, and its maker.

@@ -3,6 +3,7 @@
 
 use pushrail_api::{ACTOR, ACTOR_BIN};
 use pushrail_model::change::Actor;
+use pushrail_model::ids::TenantId;
 use pushrail_model::limits;
 use tonic::Request;
 use tonic::metadata::MetadataMap;
@@ -10,6 +11,7 @@ use tonic::metadata::MetadataMap;
 use crate::auth::Caller;
 use crate::operations::Operations;
 use crate::operations::error::ApiError;
+use crate::operations::settings::namesakes;
 use crate::operations::settings::validator::too_long;
 
 /// Returns the actor of a change.
@@ -31,6 +33,25 @@ pub(super) fn actor<T>(operations: &Operations, request: &Request<T>) -> Result<
             .map_or_else(String::new, |address| address.to_string()),
         received_by: operations.replica().node(),
     })
+}
+
+/// Returns the tenant to which the caller's key or session is limited.
+pub(super) fn own_tenant<T>(request: &Request<T>) -> Option<TenantId> {
+    request.extensions().get::<Caller>()?.tenant.clone()
+}
+
+/// Unwraps a request, and keeps its request id apart from those of earlier tenants with the caller's tenant's name.
+pub(super) fn scoped<T>(
+    operations: &Operations,
+    request: Request<T>,
+    request_id: impl FnOnce(&mut T) -> &mut String,
+) -> Result<T, ApiError> {
+    let tenant = own_tenant(&request);
+    let mut request = request.into_inner();
+    if let Some(tenant) = tenant {
+        namesakes::scope_request_id(&operations.replica().view(), &tenant, request_id(&mut request))?;
+    }
+    Ok(request)
 }
 
 fn name(metadata: &MetadataMap) -> Result<String, ApiError> {

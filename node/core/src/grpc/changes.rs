@@ -8,7 +8,7 @@ use prost::Message as _;
 use pushrail_api::v1::changes_server;
 use pushrail_api::v1::{self, ChangeFact, ListChangesRequest, ListChangesResponse};
 use pushrail_machine::change_record::{self, hex};
-use pushrail_machine::query::{self, changes};
+use pushrail_machine::query::{self, changes, config};
 use pushrail_machine::store::Direction;
 use pushrail_model::change::{Action, Change};
 use pushrail_model::ids::{ChangeId, EventSeq, JobId, TenantId};
@@ -18,9 +18,10 @@ use tonic::{Request, Response, Status};
 
 use crate::convert;
 use crate::grpc::page::{PAGE_BYTES_WANTED, PageRequest};
-use crate::grpc::service;
-use crate::operations::error::ApiError;
+use crate::grpc::{caller, service};
+use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;
+use crate::operations::settings::namesakes;
 use crate::operations::status;
 
 service!(
@@ -34,7 +35,8 @@ impl changes_server::Changes for Changes {
         &self,
         request: Request<ListChangesRequest>,
     ) -> Result<Response<ListChangesResponse>, Status> {
-        self.list_page(request.into_inner())
+        let own_tenant = caller::own_tenant(&request);
+        self.list_page(request.into_inner(), own_tenant)
             .await
             .map(Response::new)
             .map_err(status::read)
@@ -42,7 +44,12 @@ impl changes_server::Changes for Changes {
 }
 
 impl Changes {
-    async fn list_page(&self, request: ListChangesRequest) -> Result<ListChangesResponse, ApiError> {
+    /// A caller who is limited to `own_tenant` gets no changes of earlier tenants with that name.
+    async fn list_page(
+        &self,
+        request: ListChangesRequest,
+        own_tenant: Option<TenantId>,
+    ) -> Result<ListChangesResponse, ApiError> {
         let tenant: Option<TenantId> = match request.tenant.as_str() {
             "" => None,
             text => Some(parse::id("tenant", text)?),
@@ -55,7 +62,7 @@ impl Changes {
             v1::Order::OldestFirst => Direction::Ascending,
         };
         let moment = |moment: Option<prost_types::Timestamp>| moment.as_ref().map(convert::moment_of);
-        let sought = changes::Wanted {
+        let mut sought = changes::Wanted {
             tenant,
             since: moment(request.since).unwrap_or(Timestamp::ZERO),
             until: moment(request.until).unwrap_or(Timestamp::MAX),
@@ -91,11 +98,26 @@ impl Changes {
                 bytes += shown(ChangeId(EventSeq::ZERO), change, hash_key).encoded_len();
                 count >= rows || bytes >= PAGE_BYTES_WANTED
             };
-            let page = changes::list(view, &sought, after.as_deref(), keep, full)?;
-            Ok((page, hash_key))
+            let Some(own_tenant) = own_tenant else {
+                return Ok(Ok((
+                    changes::list(view, &sought, after.as_deref(), keep, full)?,
+                    hash_key,
+                )));
+            };
+            let Some(tenant) = config::tenant(view, &own_tenant)? else {
+                return Ok(Err(own_tenant));
+            };
+            sought.since = sought.since.max(tenant.created);
+            sought.until = sought.until.max(sought.since);
+            let mut page = changes::list(view, &sought, after.as_deref(), keep, full)?;
+            page.rows = namesakes::own_changes(view, &tenant, page.rows)?;
+            Ok(Ok((page, hash_key)))
         };
         let answered = self.operations.query(freshness, query).await?;
-        let (page, hash_key) = answered.value;
+        let (page, hash_key) = answered.value.map_err(|tenant| ApiError::NotFound {
+            object_type: ObjectType::Tenant,
+            id: tenant.to_string(),
+        })?;
         Ok(ListChangesResponse {
             next_page_token: page_request.next(page.next.as_deref()),
             changes: page
@@ -262,5 +284,59 @@ fn message(id: ChangeId, change: &Change, hash_key: u64) -> v1::Change {
             .map(|link| hex(&link.hash))
             .unwrap_or_default(),
         record: String::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use pushrail_machine::command::{Command, PutTenant, RemoveDestination, RemoveTenant};
+    use pushrail_machine::query::removals;
+    use pushrail_model::change::Actor;
+
+    use super::*;
+    use crate::grpc::test_state::State;
+
+    #[test]
+    fn a_tenant_does_not_see_the_end_of_an_earlier_tenants_removal() {
+        let mut state = State::new();
+        let (acme, actor) = (state.tenant().id, Some(Actor::default()));
+        state.run(Command::RemoveDestination(RemoveDestination {
+            tenant: acme.clone(),
+            id: "hook".parse().unwrap(),
+            version: 0,
+            request_id: String::new(),
+            actor: actor.clone(),
+        }));
+        state.run(Command::RemoveTenant(RemoveTenant {
+            id: acme.clone(),
+            version: 0,
+            request_id: String::new(),
+            actor: None,
+        }));
+        state.run(Command::PutTenant(PutTenant {
+            id: acme.clone(),
+            description: String::new(),
+            request_id: String::new(),
+            retention: Default::default(),
+            quota: Default::default(),
+            actor,
+            recipients: Vec::new(),
+        }));
+        let step = removals::steps(&state.store, 1).unwrap().remove(0);
+        state.run(Command::CancelDeliveries(step));
+        let wanted = changes::Wanted {
+            tenant: Some(acme),
+            since: state.tenant().created,
+            until: Timestamp::MAX,
+            direction: Direction::Ascending,
+        };
+        let all = changes::list(&state.store, &wanted, None, |_| true, |_| false)
+            .unwrap()
+            .rows;
+
+        let own = namesakes::own_changes(&state.store, &state.tenant(), all.clone()).unwrap();
+
+        assert_eq!(all[1].1.details.action, Action::DeliveriesCancelled);
+        assert_eq!(own, all[..1]);
     }
 }

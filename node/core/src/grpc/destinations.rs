@@ -27,6 +27,7 @@ use crate::grpc::{caller, destination_test, service};
 use crate::operations::error::{ApiError, applied_but};
 use crate::operations::parse;
 use crate::operations::settings::Removal;
+use crate::operations::settings::redirects::FromConsole;
 use crate::operations::status;
 
 service!(
@@ -43,7 +44,8 @@ impl destinations_server::Destinations for Destinations {
         let deadline = call_deadline(&request);
         let failed = status::keyed_write(&request.get_ref().request_id);
         let actor = caller::actor(&self.operations, &request).map_err(failed)?;
-        let request = request.into_inner();
+        let request =
+            caller::scoped(&self.operations, request, |request| &mut request.request_id).map_err(failed)?;
         let tenant = request.tenant.clone();
         let made = self.operations.create_destination(request, actor, deadline).await;
         let made = made.map_err(failed)?;
@@ -95,7 +97,8 @@ impl destinations_server::Destinations for Destinations {
     ) -> Result<Response<PauseDestinationResponse>, Status> {
         let deadline = call_deadline(&request);
         let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
-        let request = request.into_inner();
+        let request = caller::scoped(&self.operations, request, |request| &mut request.request_id)
+            .map_err(status::write)?;
         let paused = self.operations.set_state(
             &request.tenant,
             &request.destination,
@@ -121,7 +124,8 @@ impl destinations_server::Destinations for Destinations {
     ) -> Result<Response<ResumeDestinationResponse>, Status> {
         let deadline = call_deadline(&request);
         let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
-        let request = request.into_inner();
+        let request = caller::scoped(&self.operations, request, |request| &mut request.request_id)
+            .map_err(status::write)?;
         let resumed = self.operations.set_state(
             &request.tenant,
             &request.destination,
@@ -157,9 +161,14 @@ impl destinations_server::Destinations for Destinations {
     ) -> Result<Response<UpdateDestinationResponse>, Status> {
         let deadline = call_deadline(&request);
         let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
-        let request = request.into_inner();
+        let console = request.extensions().get::<FromConsole>().cloned();
+        let request = caller::scoped(&self.operations, request, |request| &mut request.request_id)
+            .map_err(status::write)?;
         let tenant = request.tenant.clone();
-        let updated = self.operations.update_destination(request, actor, deadline).await;
+        let updated = self
+            .operations
+            .update_destination(request, console, actor, deadline)
+            .await;
         let (current, token) = updated.map_err(status::write)?;
         let destination = self
             .with_counters(&tenant, current, token, deadline)
@@ -177,7 +186,8 @@ impl destinations_server::Destinations for Destinations {
     ) -> Result<Response<DeleteDestinationResponse>, Status> {
         let deadline = call_deadline(&request);
         let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
-        let request = request.into_inner();
+        let request = caller::scoped(&self.operations, request, |request| &mut request.request_id)
+            .map_err(status::write)?;
         let removal = Removal {
             tenant: request.tenant,
             object: request.destination,
@@ -202,7 +212,8 @@ impl destinations_server::Destinations for Destinations {
         let deadline = call_deadline(&request);
         let failed = status::keyed_write(&request.get_ref().request_id);
         let actor = caller::actor(&self.operations, &request).map_err(failed)?;
-        let request = request.into_inner();
+        let request =
+            caller::scoped(&self.operations, request, |request| &mut request.request_id).map_err(failed)?;
         let tenant = request.tenant.clone();
         let rotated = self
             .operations

@@ -34,7 +34,8 @@ impl routes_server::Routes for Routes {
         let deadline = call_deadline(&request);
         let failed = status::keyed_write(&request.get_ref().request_id);
         let actor = caller::actor(&self.operations, &request).map_err(failed)?;
-        let request = request.into_inner();
+        let request =
+            caller::scoped(&self.operations, request, |request| &mut request.request_id).map_err(failed)?;
         let tenant = request.tenant.clone();
         let (made, token) = self
             .operations
@@ -78,7 +79,8 @@ impl routes_server::Routes for Routes {
     ) -> Result<Response<UpdateRouteResponse>, Status> {
         let deadline = call_deadline(&request);
         let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
-        let request = request.into_inner();
+        let request = caller::scoped(&self.operations, request, |request| &mut request.request_id)
+            .map_err(status::write)?;
         let tenant = request.tenant.clone();
         let (current, token) = self
             .operations
@@ -97,7 +99,8 @@ impl routes_server::Routes for Routes {
     ) -> Result<Response<DeleteRouteResponse>, Status> {
         let deadline = call_deadline(&request);
         let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
-        let request = request.into_inner();
+        let request = caller::scoped(&self.operations, request, |request| &mut request.request_id)
+            .map_err(status::write)?;
         let removal = Removal {
             tenant: request.tenant,
             object: request.route,

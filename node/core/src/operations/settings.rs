@@ -6,6 +6,8 @@ mod credentials;
 mod destination_fields;
 pub(crate) mod destinations;
 mod lookup;
+pub(crate) mod namesakes;
+pub(crate) mod redirects;
 pub(crate) mod retries;
 pub(crate) mod rotation;
 pub(crate) mod routes;
@@ -47,12 +49,24 @@ pub(crate) struct Removal {
 impl Operations {
     /// Proposes a command; returns by `deadline`. Fails if there is no cluster yet.
     pub(crate) async fn propose(&self, command: Command, deadline: Instant) -> Result<Proposed, ApiError> {
+        self.propose_together(command, Vec::new(), deadline).await
+    }
+
+    /// Proposes further commands in the same log entry, and returns the response to the first.
+    async fn propose_together(
+        &self,
+        command: Command,
+        followers: Vec<Command>,
+        deadline: Instant,
+    ) -> Result<Proposed, ApiError> {
         let view = self.replica().view();
         if query::cluster(&view)?.is_none() {
             return Err(ApiError::NotFormed);
         }
-        check_format(&command, &view)?;
-        Ok(Box::pin(self.replica().propose_by(command, deadline)).await?)
+        for command in followers.iter().chain([&command]) {
+            check_format(command, &view)?;
+        }
+        Ok(Box::pin(self.replica().propose_together(command, followers, deadline)).await?)
     }
 
     /// Waits until every new attempt, on any node, uses this change of a destination.

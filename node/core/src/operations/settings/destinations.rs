@@ -29,6 +29,7 @@ use crate::operations::error::ApiError;
 use crate::operations::settings::credentials::GivenCredential;
 use crate::operations::settings::destination_fields::DestinationFields;
 use crate::operations::settings::lookup::{Change, ObjectRef};
+use crate::operations::settings::redirects::FromConsole;
 use crate::operations::settings::validator::Validator;
 use crate::operations::settings::{Removal, read_back};
 
@@ -61,6 +62,7 @@ impl Operations {
         let id: Option<DestinationId> = validator.id_or_derived("destination", &request.destination, &parts);
         validator.size("settings", &settings, limits::SETTINGS_BYTES_MAX);
         validator.size("credential", &request.credential, limits::CREDENTIAL_BYTES_MAX);
+        validator.adapter_result(registry::check_separated(&request.kind, &settings));
         let plain = DestinationSpec {
             credential: validator
                 .adapter_result(registry::fill_credential(
@@ -125,16 +127,11 @@ impl Operations {
     /// Changes a destination. Returns once every node that may deliver uses the change.
     pub(crate) async fn update_destination(
         &self,
-        request: UpdateDestinationRequest,
+        mut request: UpdateDestinationRequest,
+        mut console: Option<FromConsole>,
         actor: Actor,
         deadline: Instant,
     ) -> Result<(Destination, Token), ApiError> {
-        let content_hash = convert::content_hash(&UpdateDestinationRequest {
-            version: 0,
-            request_id: String::new(),
-            settings: request.settings.as_deref().map(as_kept),
-            ..request.clone()
-        });
         let mut validator = Validator::default();
         let request_id = validator.request_id(request.request_id.clone());
         let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
@@ -154,13 +151,26 @@ impl Operations {
             request_id,
         };
         let present = self.present_destination(&change, &id, deadline).await?;
-        let spec = match self.changed(&tenant, &present, &request) {
-            Ok(spec) => spec,
+        let changed = match &mut console {
+            Some(console) => {
+                console.separate(&present.spec.kind, &mut request)?;
+                self.changed_in_console(&tenant, &present, &request, console)
+            }
+            None => self.changed(&tenant, &present, &request).map(|spec| (spec, None)),
+        };
+        let (spec, replacement) = match changed {
+            Ok(changed) => changed,
             // The state answers a repeated request, whatever happened to the destination.
-            Err(_) if self.remembered(&change, deadline).await?.is_some() => present.spec,
+            Err(_) if self.remembered(&change, deadline).await?.is_some() => (present.spec, None),
             Err(error) => return Err(error),
         };
-        let command = Command::UpdateDestination(UpdateDestination {
+        let content_hash = convert::content_hash(&UpdateDestinationRequest {
+            version: 0,
+            request_id: String::new(),
+            settings: request.settings.as_deref().map(as_kept),
+            ..request.clone()
+        });
+        let update = UpdateDestination {
             tenant: tenant.clone(),
             id: id.clone(),
             spec: DestinationSpec {
@@ -171,15 +181,24 @@ impl Operations {
             request_id: change.request_id,
             content_hash,
             actor: Some(actor),
-        });
-        let proposed = self.propose_for_destination(command, deadline).await?;
+        };
+        let proposed = match replacement {
+            Some(replacement) => {
+                self.propose_with_credential(update, replacement, deadline)
+                    .await?
+            }
+            None => {
+                self.propose_for_destination(Command::UpdateDestination(update), deadline)
+                    .await?
+            }
+        };
         self.fence(&proposed, deadline).await?;
         let current = self.destination_at(&proposed, deadline, &tenant, id).await?;
         Ok((current, proposed.token))
     }
 
     /// Applies the requested changes to the present destination and checks the result.
-    fn changed(
+    pub(super) fn changed(
         &self,
         tenant: &TenantId,
         present: &Destination,

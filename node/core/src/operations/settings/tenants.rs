@@ -111,6 +111,7 @@ impl Operations {
         let request_id = validator.request_id(removal.request_id);
         let id: Option<TenantId> = validator.id("tenant", &removal.tenant);
         let id = validator.finish(id)?;
+        self.await_removals(&id, deadline).await?;
         let command = Command::RemoveTenant(RemoveTenant {
             id,
             version: removal.version,

@@ -1,0 +1,73 @@
+//! Keeps the secrets that a visitor typed out of the pages, also when they were typed into a field that is not secret.
+
+use pushrail_api::v1::{FieldType, Kind};
+use tonic::Status;
+
+use crate::frame::Outcome;
+use crate::params::{Params, invalid};
+use crate::view::form::Form;
+
+const PRIVATE_KEY: &str = "private key-----";
+/// Parts of connection strings, headers and key files that contain a secret, in lower case.
+const MARKS: [&str; 10] = [
+    "password=",
+    "pwd=",
+    "secret=",
+    "token=",
+    "accountkey=",
+    "sig=",
+    "authorization",
+    "cookie",
+    "bearer ",
+    PRIVATE_KEY,
+];
+
+/// Shows a submitted form again. Each field that may contain a secret gets its `stored` value instead of the typed one.
+pub(super) fn form_again(
+    mut form: Form,
+    kind: &Kind,
+    typed: &Params,
+    stored: &Params,
+    refusal: Option<Status>,
+) -> Outcome {
+    let mut values = typed.clone();
+    let mut is_reset = false;
+    for (section, fields) in [("settings", &kind.settings), ("credential", &kind.credential)] {
+        for field in fields {
+            let name = format!("{section}.{}", field.name);
+            let is_secret =
+                section == "credential" && matches!(field.r#type(), FieldType::Secret | FieldType::Map);
+            if typed.get(&name) != stored.get(&name) && (is_secret || may_have_secret(typed.get(&name))) {
+                values.set(&name, stored.get(&name));
+                is_reset = true;
+            }
+        }
+    }
+    if is_reset {
+        form.notice = "Fields that may contain a secret were reset. Fill them in again.";
+    }
+    form.page(&values, refusal)
+}
+
+/// Rejects a private key that was typed into a setting, as happens with a file that also has a certificate.
+pub(super) fn check_settings(kind: &Kind, typed: &Params, stored: &Params) -> Result<(), Status> {
+    for field in &kind.settings {
+        let name = format!("settings.{}", field.name);
+        let value = typed.get(&name);
+        if value != stored.get(&name) && value.to_lowercase().contains(PRIVATE_KEY) {
+            return Err(invalid(
+                &name,
+                "must not contain a private key, because settings are not secret",
+            ));
+        }
+    }
+    Ok(())
+}
+
+fn may_have_secret(value: &str) -> bool {
+    let has_user = value
+        .split_once('@')
+        .is_some_and(|(before, _)| before.contains(':'));
+    let value = value.to_lowercase();
+    has_user || MARKS.iter().any(|mark| value.contains(mark))
+}

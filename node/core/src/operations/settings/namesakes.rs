@@ -1,0 +1,118 @@
+//! Separates a tenant from earlier tenants with the same name. Changes and request ids are stored under the name, and
+//! outlive their tenant. All other data is stored under the tenant's number, which is never reused.
+
+use std::time::Duration;
+
+use pushrail_machine::query::{changes, config, removals};
+use pushrail_machine::store::{Direction, Read, StoreError};
+use pushrail_model::change::{Action, Change};
+use pushrail_model::ids::{ChangeId, TenantId};
+use pushrail_model::limits;
+use pushrail_model::shard::Partition;
+use pushrail_model::tenant::Tenant;
+use pushrail_model::time::{Span, Timestamp};
+use tokio::time::Instant;
+use xxhash_rust::xxh3::xxh3_128;
+
+use crate::operations::Operations;
+
+/// How long the deletion of a tenant waits for the removal of its destinations to finish.
+const REMOVALS_WITHIN: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(25);
+/// Unfinished removals that one poll reads.
+const REMOVALS_READ_MAX: usize = 1024;
+
+/// Keeps only the changes that belong to this tenant. None of `rows` may be older than the tenant.
+pub(crate) fn own_changes(
+    view: &dyn Read,
+    tenant: &Tenant,
+    rows: Vec<(ChangeId, Change)>,
+) -> Result<Vec<(ChangeId, Change)>, StoreError> {
+    // Several changes can have the time of the tenant's creation.
+    let is_creation = |change: &Change| change.details.action == Action::TenantCreated;
+    let creation = last_change(
+        view,
+        &tenant.id,
+        tenant.created..tenant.created.plus(Span(1)),
+        is_creation,
+    )?;
+    let mut own = Vec::new();
+    for (id, change) in rows {
+        if creation.is_none_or(|creation| id.0 >= creation.0) && !is_left_over(view, tenant, &change)? {
+            own.push((id, change));
+        }
+    }
+    Ok(own)
+}
+
+/// Returns whether a change records background work for a destination that this tenant never had.
+fn is_left_over(view: &dyn Read, tenant: &Tenant, change: &Change) -> Result<bool, StoreError> {
+    let is_background = matches!(
+        change.details.action,
+        Action::DeliveriesCancelled | Action::DeadLettersExpired | Action::JobCancelled | Action::JobDone
+    );
+    match change.details.object.parse() {
+        Ok(id) if is_background => Ok(config::last_destination(view, tenant, &id)?.is_none()),
+        Ok(_) | Err(_) => Ok(false),
+    }
+}
+
+/// If an earlier tenant had this name, makes a request id differ from all that the earlier one used.
+pub(crate) fn scope_request_id(
+    view: &dyn Read,
+    name: &TenantId,
+    request_id: &mut String,
+) -> Result<(), StoreError> {
+    // An id that is too long is rejected later.
+    if request_id.is_empty() || request_id.len() > limits::REQUEST_ID_BYTES_MAX {
+        return Ok(());
+    }
+    let Some(tenant) = config::tenant(view, name)? else {
+        return Ok(());
+    };
+    if last_change(view, name, Timestamp::ZERO..tenant.created, |_| true)?.is_some() {
+        request_id.push_str(&format!("@{}", tenant.created.0));
+        if request_id.len() > limits::REQUEST_ID_BYTES_MAX {
+            *request_id = format!("{:032x}", xxh3_128(request_id.as_bytes()));
+        }
+    }
+    Ok(())
+}
+
+fn last_change(
+    view: &dyn Read,
+    name: &TenantId,
+    time: std::ops::Range<Timestamp>,
+    keep: impl Fn(&Change) -> bool,
+) -> Result<Option<ChangeId>, StoreError> {
+    let wanted = changes::Wanted {
+        tenant: Some(name.clone()),
+        since: time.start,
+        until: time.end,
+        direction: Direction::Descending,
+    };
+    let page = changes::list(view, &wanted, None, keep, |_| true)?;
+    Ok(page.rows.first().map(|(id, _)| *id))
+}
+
+impl Operations {
+    /// Waits briefly until the removal of a tenant's destinations is recorded. If that were recorded after the name is
+    /// used again, the new tenant's export would have a gap in its place.
+    pub(super) async fn await_removals(&self, name: &TenantId, deadline: Instant) -> Result<(), StoreError> {
+        let now = Instant::now();
+        let until = now + REMOVALS_WITHIN.min(deadline.saturating_duration_since(now) / 4);
+        while Instant::now() < until && has_removals(&self.replica().view(), name)? {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        Ok(())
+    }
+}
+
+fn has_removals(view: &dyn Read, name: &TenantId) -> Result<bool, StoreError> {
+    let Some(tenant) = config::tenant(view, name)? else {
+        return Ok(false);
+    };
+    let steps = removals::steps(view, REMOVALS_READ_MAX)?;
+    let own = (Partition::of(name), tenant.number);
+    Ok(steps.iter().any(|step| (step.partition, step.tenant) == own))
+}

@@ -1,0 +1,77 @@
+//! The console's forms and the HTTP API of one node, without a real browser. `tests/console` tests the pages in one.
+
+use std::net::SocketAddr;
+
+use harness::http::{self, Method};
+use serde_json::Value;
+
+/// Sends requests to a node, with a key or a session cookie if it has one.
+#[derive(Clone)]
+pub(crate) struct Browser {
+    address: SocketAddr,
+    key: String,
+    cookie: String,
+}
+
+impl Browser {
+    pub(crate) fn new(address: SocketAddr, key: &str) -> Self {
+        Self {
+            address,
+            key: key.to_owned(),
+            cookie: String::new(),
+        }
+    }
+
+    /// Opens a new portal link of the tenant `acme`.
+    pub(crate) async fn portal(&self) -> Self {
+        let link = self
+            .ok("POST tenants/acme/portal-links", r#"{"role":"tenant"}"#)
+            .await;
+        let request = http::request(Method::GET, self.address, link["url"].as_str().unwrap());
+        let response = request.send().await.unwrap();
+        let cookie = response
+            .headers()
+            .get_all("set-cookie")
+            .iter()
+            .next_back()
+            .unwrap();
+        Self {
+            cookie: cookie.to_str().unwrap().split(';').next().unwrap().to_owned(),
+            ..Self::new(self.address, "")
+        }
+    }
+
+    /// Calls the API. `call` is the method and the path below `/v1/`.
+    pub(crate) async fn api(&self, call: &str, body: impl ToString) -> (u16, Value) {
+        let (method, path) = call.split_once(' ').unwrap();
+        let request = http::request(method.parse().unwrap(), self.address, &format!("/v1/{path}"))
+            .header("content-type", "application/json")
+            .bearer_auth(&self.key);
+        let (status, text) = http::send(request.body(body.to_string())).await.unwrap();
+        (status, serde_json::from_str(&text).unwrap())
+    }
+
+    /// Calls the API and expects success.
+    pub(crate) async fn ok(&self, call: &str, body: impl ToString) -> Value {
+        let (status, response) = self.api(call, body).await;
+        assert_eq!(status, 200, "{call}: {response}");
+        response
+    }
+
+    /// Gets a page of the tenant `acme`.
+    pub(crate) async fn get(&self, page: &str) -> (u16, String) {
+        let request = http::request(Method::GET, self.address, &format!("/console/t/acme/{page}"));
+        http::send(request.header("cookie", &self.cookie)).await.unwrap()
+    }
+
+    /// Submits a form of the tenant `acme`. Of two fields with the same name, the later one applies.
+    pub(crate) async fn post(&self, page: &str, fields: &[(String, String)]) -> (u16, String) {
+        let mut encoder = reqwest::Url::parse("http://localhost/").unwrap();
+        encoder.query_pairs_mut().extend_pairs(fields);
+        let request = http::request(Method::POST, self.address, &format!("/console/t/acme/{page}"))
+            .header("origin", format!("http://{}", self.address))
+            .header("cookie", &self.cookie);
+        let body = encoder.query().unwrap_or_default().to_owned();
+        http::send(request.body(body)).await.unwrap()
+    }
+}
