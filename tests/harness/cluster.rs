@@ -11,6 +11,7 @@ use tempfile::TempDir;
 
 use crate::api_client::ApiClient;
 use crate::eventually::eventually;
+use crate::http;
 use crate::node::Node;
 use crate::process::{Outlives, Signal};
 use crate::proxy::Network;
@@ -190,11 +191,18 @@ impl Cluster {
         }
     }
 
-    /// Starts one more node on an empty directory; it belongs to no cluster yet.
-    pub fn start_spare(&mut self, id: u64) {
+    /// Starts one more node on an empty directory; it belongs to no cluster yet. Returns once the node serves, because
+    /// the cluster rejects a new member that does not respond.
+    pub async fn start_spare(&mut self, id: u64) {
         let node = Node::new(id, self.directory.path(), &self.settings);
+        let address = node.http_address();
         self.nodes.push(node);
         self.restart(id);
+        // A node serves HTTP last.
+        eventually("the new node serves", READY_WITHIN, || {
+            http::get(address, "/healthz")
+        })
+        .await;
     }
 
     /// Returns a node's addresses as a member.

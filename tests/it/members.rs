@@ -49,7 +49,7 @@ async fn three_nodes_become_five_and_three_others_under_load() {
         world.webhook(tenant, "orders", answer).await;
     }
     for spare in [4, 5, 6] {
-        world.cluster.start_spare(spare);
+        world.cluster.start_spare(spare).await;
     }
     let load = Load::start(
         world.cluster.apis(),
@@ -86,7 +86,7 @@ async fn three_nodes_become_five_and_three_others_under_load() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_next_leader_goes_on_with_a_change_of_the_members() {
     let mut cluster = Cluster::three().await;
-    cluster.start_spare(4);
+    cluster.start_spare(4).await;
     let leader = cluster.leader_among(&[1, 2, 3]).await;
     let others: Vec<u64> = [1, 2, 3].into_iter().filter(|node| *node != leader).collect();
     let (leaves, stays) = (others[0], others[1]);

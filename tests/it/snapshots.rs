@@ -182,7 +182,7 @@ async fn a_node_that_is_removed_while_it_is_sent_the_state_ends() {
         api.publish(large).await.unwrap();
     }
     outlast_the_log(&api, &others(&mut world, &[])).await;
-    world.cluster.start_spare(4);
+    world.cluster.start_spare(4).await;
     members::add(&world.cluster, &api, 4).await.unwrap();
     has_arriving(&mut world.cluster, 4, MIB).await;
 
