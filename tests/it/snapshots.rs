@@ -18,7 +18,7 @@ use crate::replicas::same_state_everywhere;
 use crate::world::{SOON, World};
 
 /// As short as a log may be kept.
-const SHORT_LOG: &str = "raft.log_entries_max=100";
+pub(crate) const SHORT_LOG: &str = "raft.log_entries_max=100";
 /// And as slow as a copy may be sent: some seconds for what these tests store.
 const SLOW: &str = "raft.snapshot_bytes_per_second=1MiB";
 const MIB: u64 = 1024 * 1024;
@@ -27,7 +27,7 @@ const LARGE: usize = 24;
 const QUARTER: usize = 256 * 1024;
 
 /// Reads a metric of a node.
-async fn figure(node: SocketAddr, name: &str) -> Result<u64, String> {
+pub(crate) async fn figure(node: SocketAddr, name: &str) -> Result<u64, String> {
     let (_, text) = get(node, "/metrics").await?;
     let line = text.lines().find_map(|line| line.strip_prefix(name));
     // A metric without samples is absent.
@@ -36,11 +36,14 @@ async fn figure(node: SocketAddr, name: &str) -> Result<u64, String> {
 }
 
 /// Makes entries until the logs of these nodes begin after all that exists now.
-async fn outlast_the_log(api: &ApiClient, nodes: &[SocketAddr]) {
+pub(crate) async fn outlast_the_log(api: &ApiClient, nodes: &[SocketAddr]) {
     let status = api.status().await.unwrap();
     eventually("the logs begin anew", SOON, || async {
-        let published = api.publish(event("acme", "orders.paid", "{}")).await;
-        published.map_err(|status| status.to_string())?;
+        // One after the other, so that each is an entry.
+        for _ in 0..10 {
+            let published = api.publish(event("acme", "orders.paid", "{}")).await;
+            published.map_err(|status| status.to_string())?;
+        }
         let now = api.status().await.map_err(|status| status.to_string())?;
         let new = now.committed_index - status.committed_index;
         for node in nodes {
@@ -56,7 +59,7 @@ async fn outlast_the_log(api: &ApiClient, nodes: &[SocketAddr]) {
 }
 
 /// Returns the received bytes of a copy.
-fn arriving(data_dir: &Path) -> u64 {
+pub(crate) fn arriving(data_dir: &Path) -> u64 {
     let files = fs::read_dir(data_dir.join("snapshots/arriving"));
     let lengths = files
         .into_iter()
@@ -67,7 +70,7 @@ fn arriving(data_dir: &Path) -> u64 {
 }
 
 /// The metrics addresses of the other nodes.
-fn others(world: &mut World, away: &[u64]) -> Vec<SocketAddr> {
+pub(crate) fn others(world: &mut World, away: &[u64]) -> Vec<SocketAddr> {
     let ids = world.cluster.ids().into_iter().filter(|id| !away.contains(id));
     ids.map(|id| world.cluster.node(id).http_address()).collect()
 }

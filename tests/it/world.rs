@@ -162,3 +162,14 @@ pub(crate) async fn metric_rises(cluster: &mut Cluster, node: u64, name: &str) {
     })
     .await;
 }
+
+/// Waits until a node's log contains these words; returns the whole log.
+pub(crate) async fn logs(cluster: &mut Cluster, node: u64, words: &str) -> String {
+    let path = cluster.node(node).log();
+    eventually(words, SOON, || async {
+        let log = std::fs::read_to_string(&path).map_err(|error| error.to_string())?;
+        let found = log.contains(words);
+        found.then_some(log).ok_or(format!("not in node {node}'s log"))
+    })
+    .await
+}
