@@ -17,7 +17,8 @@ use tempfile::TempDir;
 use tokio::net::TcpStream;
 
 use crate::rolling::reaches;
-use crate::world::{SOON, World};
+use crate::terminal::{Terminal, has};
+use crate::world::{SOON, World, logs};
 
 fn certificates() -> (TempDir, Certificates) {
     let directory = tempfile::tempdir().unwrap();
@@ -220,4 +221,76 @@ async fn another_authority_takes_over_by_files_alone_without_a_failed_publish() 
         certificates.get(web, "/readyz").await.is_ok(),
         "its file names the new authority"
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_keeps_its_certificate_if_its_peers_would_reject_the_new_one() {
+    let (directory, certificates) = certificates();
+    let (_foreign_directory, foreign) = self::certificates();
+    let shape = Shape::three().nodes(2).certificates(&certificates, Secured::All);
+    let mut world = World::of(shape).await;
+    let node = world.cluster.node(1);
+    let (peer, web) = (node.peer_address(), node.http_address());
+    let terminal = Terminal::without_cluster(directory.path());
+    terminal.runs("pushrail certs --out . --node 4=another.example.com");
+    let install = |from: &Certificates, id| {
+        replace(
+            &certificates.certificate(1),
+            &fs::read(from.certificate(id)).unwrap(),
+        );
+        replace(&certificates.key(1), &fs::read(from.key(id)).unwrap());
+    };
+
+    for (from, id, why) in [
+        (&certificates, 4, "not valid for name"),
+        (&foreign, 1, "no authority in tls.peer_ca_file has signed it"),
+    ] {
+        install(from, id);
+
+        logs(&mut world.cluster, 1, why).await;
+        assert!(certificates.is_answered(peer, Some((&certificates, 2))).await);
+        certificates.get(web, "/healthz").await.unwrap();
+    }
+    assert!(
+        !world
+            .cluster
+            .node(1)
+            .tail()
+            .contains("new certificates are in use")
+    );
+
+    // The running node still has its old certificate, but it could not start with these files.
+    let arguments = world.cluster.node(1).args()[1..].join(" ");
+    let checked = terminal.exits(2, &format!("pushrail config check {arguments}"));
+    has(&checked, "no authority in tls.peer_ca_file has signed it");
+    install(&certificates, 3);
+    for files in ["tls.certificate_file, ", "tls.peer_certificate_file, "] {
+        logs(&mut world.cluster, 1, files).await;
+    }
+}
+
+#[test]
+fn a_rejected_certs_command_writes_nothing() {
+    for (damage, command, why) in [
+        ("rm ca.key", "--node 2=b", "ca.key is missing"),
+        ("rm ca.crt", "--node 2=b", "ca.crt is missing"),
+        ("rm ca.crt ca.key", "--node 2=b", "node-1.crt"),
+        ("cp node-1.key ca.key", "--node 2=b", "is not the key of"),
+        ("echo nonsense > ca.key", "--node 2=b", "ca.key"),
+        ("echo nonsense > ca.crt", "--node 2=b", "ca.crt"),
+        ("ln -s nowhere node-3.crt", "--node 2=b --node 3=c", "node-3.crt"),
+        ("true", "--node 2=b > /dev/full", "stdout"),
+        ("cd ../..; rm -r a", "--node 2=b > /dev/full", "stdout"),
+    ] {
+        let directory = tempfile::tempdir().unwrap();
+        let terminal = Terminal::without_cluster(directory.path());
+        terminal.runs(&format!("pushrail certs --out a/b --node 1=a; cd a/b; {damage}"));
+        let list = || terminal.runs("find . -type f -exec cksum {} + -o -print | sort");
+        let before = list();
+
+        let error = terminal.fails(&format!("pushrail certs --out a/b {command}"));
+
+        assert_eq!(list(), before, "{damage}");
+        has(&error, why);
+    }
 }

@@ -8,8 +8,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use metrics::gauge;
 use pushrail_model::ids::NodeId;
 use pushrail_model::time::Timestamp;
+use pushrail_raft::replica::Replica;
 use pushrail_raft::supervisor::joined;
 use pushrail_raft::time::clock::Clock;
 use pushrail_raft::tls::accept::{PlainCallers, PortTls};
@@ -22,13 +24,16 @@ use tracing::{debug, error, info, warn};
 use crate::certificates::load::{ClientSide, PeerSide};
 use crate::certificates::refusal::{Port, refuse};
 use crate::certificates::reminder::{Notice, Reminder};
+use crate::certificates::trust::Distrust;
 use crate::certificates::watch::{Change, Side as _, Watched};
-use crate::config::tls::TlsConfig;
+use crate::config::tls::{NamedFile, TlsConfig};
+use crate::metrics::CERTIFICATE_END_TIMESTAMP_SECONDS;
 use crate::telemetry::chain;
 
 mod load;
 pub(crate) mod refusal;
 mod reminder;
+pub mod trust;
 mod watch;
 
 /// How often the files are looked at. A change applies once two looks have found the same.
@@ -70,6 +75,28 @@ pub enum CertificateError {
         /// The cause.
         why: String,
     },
+    /// The other nodes would not accept the certificate.
+    #[error("other nodes would reject {key} {path}: {why}")]
+    Untrusted {
+        /// The configuration key that names the certificate.
+        key: &'static str,
+        /// Its path.
+        path: PathBuf,
+        /// The cause.
+        why: String,
+    },
+}
+
+impl CertificateError {
+    /// Returns the error for the certificate, which is the first of `files`.
+    fn untrusted(files: &[NamedFile<'_>], why: String) -> Self {
+        let file = files.first().expect("a set of files begins with its certificate");
+        Self::Untrusted {
+            key: file.key,
+            path: file.path.to_owned(),
+            why,
+        }
+    }
 }
 
 /// The certificates of a running node.
@@ -84,13 +111,22 @@ impl Certificates {
     /// Reads all certificates that the configuration names.
     pub fn load(config: &TlsConfig) -> Result<Self, CertificateError> {
         let client = config.client_files().map(|files| Watched::start(&files));
-        let peer = config.peer_files().map(|files| Watched::start(&files));
-        Ok(Self {
+        let peer = config.peer_files().map(|files| {
+            let peer = Watched::<PeerSide>::start(&files)?;
+            match peer.current().verify(None) {
+                // The clock may be wrong while a machine boots, and the reminder reports an expired certificate.
+                Ok(()) | Err(Distrust::Time(_)) => Ok(peer),
+                Err(why) => Err(CertificateError::untrusted(&files, why.to_string())),
+            }
+        });
+        let certificates = Self {
             client: client.transpose()?,
             peer: peer.transpose()?,
             accept_plain: config.accept_plain,
             reminder: Reminder::default(),
-        })
+        };
+        certificates.record_ends();
+        Ok(certificates)
     }
 
     /// What the gRPC port for clients demands.
@@ -130,13 +166,14 @@ impl Certificates {
     }
 
     /// Follows the files until it is dropped.
-    pub(crate) async fn follow(mut self, clock: Arc<dyn Clock>) {
+    pub(crate) async fn follow(mut self, replica: Replica, clock: Arc<dyn Clock>) {
         while self.client.is_some() || self.peer.is_some() {
             sleep(INTERVAL).await;
-            let now = clock.wall();
+            let (now, host) = (clock.wall(), peer_host(&replica));
             // The files may be on a slow disk.
             let looked = spawn_blocking(move || {
-                self.look();
+                self.look(host.as_deref());
+                self.record_ends();
                 self.remind(now);
                 self
             });
@@ -146,9 +183,16 @@ impl Certificates {
         std::future::pending().await
     }
 
-    fn look(&mut self) {
-        let client = self.client.as_mut().map(Watched::look);
-        let peer = self.peer.as_mut().map(Watched::look);
+    fn look(&mut self, host: Option<&str>) {
+        let trusted = |new: &PeerSide, _: &[Vec<u8>]| new.verify(host).map_err(|why| why.to_string());
+        let peer = self.peer.as_mut().map(|files| files.look(trusted));
+        // If callers get the same certificate as peers, they most likely trust the same authority.
+        let rejected = self.peer.as_ref().and_then(Watched::unused_certificate);
+        let not_rejected = |_: &ClientSide, contents: &[Vec<u8>]| match contents.first() == rejected {
+            true => Err("it is the new certificate for peers, which is not in use".to_owned()),
+            false => Ok(()),
+        };
+        let client = self.client.as_mut().map(|files| files.look(not_rejected));
         for change in [client, peer].into_iter().flatten() {
             match change {
                 Change::None => {}
@@ -157,6 +201,15 @@ impl Certificates {
                     warn!(error = %chain(&error), "new certificates cannot be used, the earlier ones stay in use");
                 }
             }
+        }
+    }
+
+    fn record_ends(&self) {
+        let client = self.client.iter().flat_map(|files| files.current().ends());
+        let peer = self.peer.iter().flat_map(|files| files.current().ends());
+        for end in client.chain(peer) {
+            let seconds = end.at.since(Timestamp::ZERO).as_duration().as_secs_f64();
+            gauge!(CERTIFICATE_END_TIMESTAMP_SECONDS, "kind" => end.kind).set(seconds);
         }
     }
 
@@ -176,4 +229,12 @@ impl Certificates {
             }
         }
     }
+}
+
+/// Returns the host by which peers connect to this node, if it has any.
+fn peer_host(replica: &Replica) -> Option<String> {
+    let members = Some(replica.status().members).filter(|members| members.len() > 1)?;
+    let (_, own) = members.iter().find(|(node, _)| *node == replica.node())?;
+    let (host, _) = own.peer.rsplit_once(':')?;
+    Some(host.trim_matches(['[', ']']).to_owned())
 }

@@ -241,7 +241,7 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
     let http_listener = serve_http(http_listener, http_tls, http_routes, &supervisor);
     let certificates = supervisor.task(
         "the watch of the certificates",
-        certificates.follow(environment.clock),
+        certificates.follow(replica.clone(), environment.clock),
     );
     background.push(tokio::spawn(certificates));
     info!(

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use metrics::gauge;
 use pushrail_model::time::{Span, Timestamp};
 use rustls::client::WebPkiServerVerifier;
 use rustls::crypto::CryptoProvider;
@@ -14,9 +13,9 @@ use rustls::{ClientConfig, RootCertStore, ServerConfig};
 
 use crate::certificates::CertificateError;
 use crate::certificates::reminder::End;
+use crate::certificates::trust::{self, Distrust};
 use crate::certificates::watch::Side;
 use crate::config::tls::NamedFile;
-use crate::metrics as names;
 
 const HTTP_2: &[u8] = b"h2";
 const HTTP_1: &[u8] = b"http/1.1";
@@ -33,6 +32,15 @@ pub(super) struct PeerSide {
     pub(super) server: Arc<ArcSwap<ServerConfig>>,
     pub(super) client: Arc<ArcSwap<ClientConfig>>,
     ends: Vec<End>,
+    chain: Vec<CertificateDer<'static>>,
+    roots: Arc<RootCertStore>,
+}
+
+impl PeerSide {
+    /// Checks that peers with the same authorities accept this node's certificate when they connect to `host`.
+    pub(super) fn verify(&self, host: Option<&str>) -> Result<(), Distrust> {
+        trust::verify(&self.chain, &self.roots, host)
+    }
 }
 
 impl Side for ClientSide {
@@ -83,7 +91,7 @@ impl Side for PeerSide {
         let nodes = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), provider())
             .build()
             .map_err(|error| refused(error.to_string()))?;
-        let servers = WebPkiServerVerifier::builder_with_provider(roots, provider())
+        let servers = WebPkiServerVerifier::builder_with_provider(Arc::clone(&roots), provider())
             .build()
             .map_err(|error| refused(error.to_string()))?;
         let mut server = ServerConfig::builder_with_provider(provider())
@@ -105,13 +113,15 @@ impl Side for PeerSide {
             server: shared(server),
             client: shared(client),
             ends: ends.into_iter().flatten().collect(),
+            chain: identity.chain,
+            roots,
         })
     }
 
     fn replace(&mut self, newer: Self) {
         self.server.store(newer.server.load_full());
         self.client.store(newer.client.load_full());
-        self.ends = newer.ends;
+        (self.ends, self.chain, self.roots) = (newer.ends, newer.chain, newer.roots);
     }
 
     fn ends(&self) -> &[End] {
@@ -173,7 +183,7 @@ fn content(file: &NamedFile<'_>, what: &'static str, why: String) -> Certificate
     }
 }
 
-fn provider() -> Arc<CryptoProvider> {
+pub(super) fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 
@@ -181,16 +191,16 @@ fn shared<T>(config: T) -> Arc<ArcSwap<T>> {
     Arc::new(ArcSwap::from_pointee(config))
 }
 
-/// Finds which of these certificates ends first, and shows when.
+/// Finds which of these certificates ends first.
 fn first_end(kind: &'static str, file: &NamedFile<'_>, all: &[CertificateDer<'_>]) -> Option<End> {
     let ends = all.iter().filter_map(|one| {
         let (_, read) = x509_parser::parse_x509_certificate(one).ok()?;
         Some(read.validity().not_after.timestamp())
     });
     let seconds = ends.min()?;
-    gauge!(names::CERTIFICATE_END_TIMESTAMP_SECONDS, "kind" => kind).set(seconds as f64);
     let since_1970 = Span::from_secs(seconds.try_into().unwrap_or_default());
     Some(End {
+        kind,
         key: file.key,
         path: file.path.to_owned(),
         at: Timestamp::ZERO.plus(since_1970),

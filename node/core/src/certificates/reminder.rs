@@ -12,6 +12,8 @@ const DAYS_BEFORE: u64 = 14;
 /// The certificate of a file that ends first.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct End {
+    /// Its label in the metric.
+    pub(super) kind: &'static str,
     /// The configuration key that names the file.
     pub(super) key: &'static str,
     /// Its path.
@@ -64,6 +66,7 @@ mod tests {
 
     fn end(at: Timestamp) -> End {
         End {
+            kind: "peer",
             key: "k",
             path: PathBuf::new(),
             at,

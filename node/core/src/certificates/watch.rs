@@ -32,8 +32,9 @@ pub(super) enum Change {
 pub(super) struct Watched<T> {
     files: Vec<(&'static str, PathBuf)>,
     current: T,
-    // What is in use or was refused; nothing is done about it again.
-    settled: Option<Vec<Vec<u8>>>,
+    in_use: Vec<Vec<u8>>,
+    // Whether the rejection of `seen` was reported.
+    reported: bool,
     // What the last look found.
     seen: Option<Vec<Vec<u8>>>,
 }
@@ -47,7 +48,8 @@ impl<T: Side> Watched<T> {
                 .map(|file| (file.key, file.path.to_owned()))
                 .collect(),
             current: T::read(files, &contents)?,
-            settled: Some(contents.clone()),
+            in_use: contents.clone(),
+            reported: false,
             seen: Some(contents),
         })
     }
@@ -56,9 +58,15 @@ impl<T: Side> Watched<T> {
         &self.current
     }
 
-    /// Looks at the files. They may be in the middle of being replaced, one after the other: a change counts once two
-    /// looks have found the same.
-    pub(super) fn look(&mut self) -> Change {
+    /// Returns the content of the certificate file if it is not the one in use.
+    pub(super) fn unused_certificate(&self) -> Option<&Vec<u8>> {
+        let seen = self.seen.as_ref()?.first();
+        seen.filter(|_| seen != self.in_use.first())
+    }
+
+    /// Reads the files, which may be replaced one after the other: a change applies once two calls have found the same
+    /// contents and `check` accepts them. Rejected contents are checked again, because a certificate may become valid.
+    pub(super) fn look(&mut self, check: impl FnOnce(&T, &[Vec<u8>]) -> Result<(), String>) -> Change {
         let files: Vec<NamedFile<'_>> = self
             .files
             .iter()
@@ -69,27 +77,31 @@ impl<T: Side> Watched<T> {
             Err(error) => (None, Some(error)),
         };
         if found != self.seen {
-            self.seen = found;
+            (self.seen, self.reported) = (found, false);
             return Change::None;
         }
-        if found == self.settled {
-            return Change::None;
-        }
-        let read = match (&found, error) {
-            (Some(contents), _) => T::read(&files, contents),
+        let read = match (found, error) {
+            (Some(contents), _) if contents == self.in_use => return Change::None,
+            (Some(contents), _) => T::read(&files, &contents).and_then(|newer| {
+                check(&newer, &contents).map_err(|why| CertificateError::untrusted(&files, why))?;
+                Ok((newer, contents))
+            }),
             (None, Some(error)) => Err(error),
             (None, None) => return Change::None,
         };
-        let change = match read {
-            Ok(newer) => {
+        match read {
+            Ok((newer, contents)) => {
                 self.current.replace(newer);
+                self.in_use = contents;
                 let names: Vec<&str> = files.iter().map(|file| file.key).collect();
                 Change::Applied(names.join(", "))
             }
-            Err(error) => Change::Refused(error),
-        };
-        self.settled = found;
-        change
+            Err(_) if self.reported => Change::None,
+            Err(error) => {
+                self.reported = true;
+                Change::Refused(error)
+            }
+        }
     }
 }
 
@@ -140,8 +152,8 @@ mod tests {
 
     /// Looks twice, as a change needs.
     fn look(watched: &mut Watched<Text>) -> (Change, String) {
-        assert!(matches!(watched.look(), Change::None));
-        let change = watched.look();
+        assert!(matches!(watched.look(|_, _| Ok(())), Change::None));
+        let change = watched.look(|_, _| Ok(()));
         let text = String::from_utf8(watched.current().0.clone()).unwrap();
         (change, text)
     }
@@ -166,7 +178,26 @@ mod tests {
         assert!(matches!(look(&mut watched), (Change::Refused(_), text) if text == "b"));
         assert!(matches!(look(&mut watched), (Change::None, _)));
 
+        std::fs::write(&path, "c").unwrap();
+        assert!(matches!(look(&mut watched), (Change::Applied(_), text) if text == "c"));
+    }
+
+    #[test]
+    fn a_rejected_certificate_is_used_once_it_passes_the_check() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("certificate");
+        std::fs::write(&path, "a").unwrap();
+        let mut watched = watched(&path);
         std::fs::write(&path, "b").unwrap();
-        assert!(matches!(look(&mut watched), (Change::Applied(_), text) if text == "b"));
+
+        let changes = [(); 3].map(|()| watched.look(|_, _| Err("not valid yet".to_owned())));
+
+        assert!(matches!(
+            changes,
+            [Change::None, Change::Refused(_), Change::None]
+        ));
+        assert_eq!(watched.unused_certificate().unwrap(), b"b");
+        assert!(matches!(watched.look(|_, _| Ok(())), Change::Applied(_)));
+        assert_eq!(watched.unused_certificate(), None);
     }
 }

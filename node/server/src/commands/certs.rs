@@ -1,19 +1,25 @@
 //! `pushrail certs`: generates a certificate authority and node certificates to get started with TLS.
 //!
-//! Invariant: it never overwrites a file, and key files are readable only by their owner.
+//! Invariant: it never overwrites a file, leaves nothing behind if it fails, and creates key files that only their owner
+//! can read.
 
-use std::fs::{self, OpenOptions};
+use std::fs;
 use std::io::{self, ErrorKind, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf, absolute};
 
 use clap::Args;
 use pushrail_cli::error::{CliError, Exit};
 use pushrail_cli::session::write;
+use pushrail_core::certificates::trust::{Distrust, verify_issued};
 
 use crate::commands::certs::make::Pair;
+use crate::commands::certs::new_files::NewFiles;
 
 mod make;
+mod new_files;
+
+const RESTORE_AUTHORITY: &str = "nothing was changed: put the authority's ca.crt and ca.key into the directory, or name an \
+                                 empty directory to create a new authority";
 
 /// Make certificates for a start: an authority of your own, and one for each node
 #[derive(Debug, Args)]
@@ -65,36 +71,30 @@ impl Files {
         }
     }
 
-    fn read(&self) -> io::Result<Pair> {
-        Ok(Pair {
-            certificate: fs::read_to_string(&self.certificate)?,
-            key: fs::read_to_string(&self.key)?,
+    fn create(&self, pair: &Pair, new: &mut NewFiles) -> Result<(), String> {
+        let files = [
+            (&self.key, 0o600, &pair.key),
+            (&self.certificate, 0o644, &pair.certificate),
+        ];
+        files.into_iter().try_for_each(|(path, mode, text)| {
+            let created = new.file(path, mode, text);
+            created.map_err(|error| format!("create {}: {error}", path.display()))
         })
     }
-
-    fn create(&self, pair: &Pair) -> io::Result<()> {
-        create(&self.key, 0o600, &pair.key)?;
-        create(&self.certificate, 0o644, &pair.certificate)
-    }
-}
-
-fn create(path: &Path, mode: u32, text: &str) -> io::Result<()> {
-    let mut options = OpenOptions::new();
-    let mut file = options.write(true).create_new(true).mode(mode).open(path)?;
-    file.write_all(text.as_bytes())?;
-    file.sync_all()
 }
 
 pub(super) fn run(certs: &Certs) -> Result<(), CliError> {
     let made = make_all(certs)?;
     write(made.configuration.as_bytes())?;
+    made.files.keep();
     // If stderr is closed, the exit code still tells.
     drop(io::stderr().lock().write_all(made.notes.as_bytes()));
     Ok(())
 }
 
-/// What is said about new certificates.
+/// New certificates, and the output about them.
 struct Made {
+    files: NewFiles,
     configuration: String,
     notes: String,
 }
@@ -133,24 +133,25 @@ fn make_all(certs: &Certs) -> Result<Made, CliError> {
             );
         }
     }
-    fs::create_dir_all(&directory).map_err(|error| failed(&error))?;
     let authority_files = Files::new(&directory, "ca");
-    let authority = match authority_files.read() {
-        Ok(authority) => authority,
-        Err(error) if error.kind() == ErrorKind::NotFound => {
+    let unusable = |why: String| CliError::failed(tried(), why).advising(RESTORE_AUTHORITY);
+    let existing = read_authority(&directory, &authority_files).map_err(unusable)?;
+    let mut new = NewFiles::default();
+    let authority = match existing {
+        Some(authority) => authority,
+        None => {
             let authority = make::authority().map_err(|error| failed(&error))?;
-            authority_files.create(&authority).map_err(|error| {
-                CliError::failed(tried(), error.to_string())
-                    .advising("the authority needs both its files, ca.crt and ca.key, or none of them")
-            })?;
+            new.directory(&directory).map_err(|error| failed(&error))?;
+            authority_files
+                .create(&authority, &mut new)
+                .map_err(|error| failed(&error))?;
             authority
         }
-        Err(error) => return Err(failed(&error)),
     };
     let mut configuration = String::new();
     for (node, files) in &nodes {
-        let pair = make::node(&authority, node.number, &node.hosts).map_err(|error| failed(&error))?;
-        files.create(&pair).map_err(|error| failed(&error))?;
+        let pair = issue(&authority, &authority_files, node).map_err(unusable)?;
+        files.create(&pair, &mut new).map_err(|error| failed(&error))?;
         configuration.push_str(&section(node.number, files, &authority_files.certificate));
     }
     let notes = format!(
@@ -159,7 +160,47 @@ fn make_all(certs: &Certs) -> Result<Made, CliError> {
         authority_files.certificate.display(),
         authority_files.key.display()
     );
-    Ok(Made { configuration, notes })
+    Ok(Made {
+        files: new,
+        configuration,
+        notes,
+    })
+}
+
+/// Reads the authority. Returns `None` if the directory has neither an authority nor certificates of nodes.
+fn read_authority(directory: &Path, files: &Files) -> Result<Option<Pair>, String> {
+    let read = |path: &Path| match fs::read_to_string(path) {
+        Ok(text) => Ok(Some(text)),
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(format!("read {}: {error}", path.display())),
+    };
+    match (read(&files.certificate)?, read(&files.key)?) {
+        (Some(certificate), Some(key)) => Ok(Some(Pair { certificate, key })),
+        (Some(_), None) => Err(format!("{} is missing", files.key.display())),
+        (None, Some(_)) => Err(format!("{} is missing", files.certificate.display())),
+        (None, None) => {
+            let entries = fs::read_dir(directory).into_iter().flatten().flatten();
+            let mut names = entries.map(|entry| entry.file_name().to_string_lossy().into_owned());
+            match names.find(|name| name.starts_with("node-") && name.ends_with(".crt")) {
+                Some(name) => Err(format!(
+                    "the directory has {name}, but not the authority that signed it"
+                )),
+                None => Ok(None),
+            }
+        }
+    }
+}
+
+/// Issues a node's certificate, and checks it as the other nodes will.
+fn issue(authority: &Pair, files: &Files, node: &Node) -> Result<Pair, String> {
+    let (certificate, key) = (files.certificate.display(), files.key.display());
+    let cannot_sign = |why: &dyn std::fmt::Display| format!("{certificate} and {key} cannot sign: {why}");
+    let pair = make::node(authority, node.number, &node.hosts).map_err(|error| cannot_sign(&error))?;
+    match verify_issued(&pair.certificate, &authority.certificate) {
+        Ok(()) => Ok(pair),
+        Err(Distrust::Unsigned) => Err(format!("{key} is not the key of {certificate}")),
+        Err(why) => Err(cannot_sign(&why)),
+    }
 }
 
 /// The section of a node's configuration.
@@ -187,11 +228,12 @@ mod tests {
     use pushrail_core::certificates::Certificates;
     use pushrail_core::config::tls::TlsConfig;
 
-    fn certs(out: &Path, nodes: &[&str]) -> Result<Made, CliError> {
-        make_all(&Certs {
+    fn certs(out: &Path, nodes: &[&str]) -> Result<(), CliError> {
+        let made = make_all(&Certs {
             out: out.to_owned(),
             nodes: nodes.iter().map(|text| node(text).unwrap()).collect(),
-        })
+        });
+        made.map(|made| made.files.keep())
     }
 
     #[test]

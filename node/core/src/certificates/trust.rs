@@ -1,0 +1,84 @@
+//! Checks a node's own certificate as its peers will, so that a certificate that would cut the node off is never used.
+
+use std::sync::Arc;
+
+use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
+use rustls::{CertificateError, Error, RootCertStore};
+
+use crate::certificates::load::provider;
+
+/// Why peers would reject a certificate.
+#[derive(Debug, thiserror::Error)]
+pub enum Distrust {
+    /// The chain does not lead to a trusted authority.
+    #[error("no authority in tls.peer_ca_file has signed it")]
+    Unsigned,
+    /// A certificate has expired or is not valid yet.
+    #[error("{0}")]
+    Time(String),
+    /// Any other reason, such as a missing host name or key usage.
+    #[error("{0}")]
+    Other(String),
+}
+
+/// Checks a newly issued certificate against its authority's certificate. Both are in PEM format.
+pub fn verify_issued(certificate: &str, authority: &str) -> Result<(), Distrust> {
+    let read = |pem: &str| {
+        CertificateDer::from_pem_slice(pem.as_bytes()).map_err(|error| Distrust::Other(error.to_string()))
+    };
+    let authority = read(authority)?;
+    // Nodes ignore the validity period of an authority, but most callers do not.
+    let parsed = x509_parser::parse_x509_certificate(&authority);
+    if parsed.is_ok_and(|(_, parsed)| !parsed.validity().is_valid()) {
+        return Err(Distrust::Time(
+            "the authority has expired or is not valid yet".to_owned(),
+        ));
+    }
+    let mut roots = RootCertStore::empty();
+    roots.add(authority)?;
+    verify(&[read(certificate)?], &Arc::new(roots), None)
+}
+
+/// Checks that a chain is valid for both ends of a connection, and for the node's `host` if that is known.
+pub(super) fn verify(
+    chain: &[CertificateDer<'_>],
+    roots: &Arc<RootCertStore>,
+    host: Option<&str>,
+) -> Result<(), Distrust> {
+    let (own, intermediates) = chain.split_first().ok_or(Error::NoCertificatesPresented)?;
+    let (parsed, now) = (ParsedCertificate::try_from(own)?, UnixTime::now());
+    let algorithms = provider().signature_verification_algorithms.all;
+    verify_server_cert_signed_by_trust_anchor(&parsed, roots, intermediates, now, algorithms)?;
+    WebPkiClientVerifier::builder_with_provider(Arc::clone(roots), provider())
+        .build()
+        .map_err(|error| Distrust::Other(error.to_string()))?
+        .verify_client_cert(own, intermediates, now)?;
+    if let Some(name) = host.and_then(|host| ServerName::try_from(host).ok()) {
+        verify_server_name(&parsed, &name)?;
+    }
+    Ok(())
+}
+
+impl From<Error> for Distrust {
+    fn from(error: Error) -> Self {
+        let Error::InvalidCertificate(why) = error else {
+            return Self::Other(error.to_string());
+        };
+        if matches!(
+            why,
+            CertificateError::UnknownIssuer | CertificateError::BadSignature
+        ) {
+            Self::Unsigned
+        } else if matches!(
+            why,
+            CertificateError::ExpiredContext { .. } | CertificateError::NotValidYetContext { .. }
+        ) {
+            Self::Time(why.to_string())
+        } else {
+            Self::Other(why.to_string())
+        }
+    }
+}

@@ -1,0 +1,51 @@
+//! Creates files and directories that are removed again unless the whole command succeeds.
+
+use std::fs::{self, OpenOptions};
+use std::io::{self, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+
+/// What has been created so far. Dropping it removes all of that.
+#[derive(Default)]
+pub(super) struct NewFiles {
+    created: Vec<PathBuf>,
+}
+
+impl NewFiles {
+    /// Creates a directory and its parents, if they are missing.
+    pub(super) fn directory(&mut self, path: &Path) -> io::Result<()> {
+        if path.is_dir() {
+            return Ok(());
+        }
+        path.parent().map_or(Ok(()), |parent| self.directory(parent))?;
+        // A path that ends in `..` exists once its parent does.
+        if !path.is_dir() {
+            fs::create_dir(path)?;
+            self.created.push(path.to_owned());
+        }
+        Ok(())
+    }
+
+    /// Creates a file, which must not exist.
+    pub(super) fn file(&mut self, path: &Path, mode: u32, text: &str) -> io::Result<()> {
+        let mut options = OpenOptions::new();
+        let mut file = options.write(true).create_new(true).mode(mode).open(path)?;
+        self.created.push(path.to_owned());
+        file.write_all(text.as_bytes())?;
+        file.sync_all()
+    }
+
+    /// Keeps everything that was created.
+    pub(super) fn keep(mut self) {
+        self.created.clear();
+    }
+}
+
+impl Drop for NewFiles {
+    fn drop(&mut self) {
+        for path in self.created.iter().rev() {
+            // The command already reports the error that caused this.
+            fs::remove_file(path).or_else(|_| fs::remove_dir(path)).ok();
+        }
+    }
+}
