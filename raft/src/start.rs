@@ -44,6 +44,7 @@ use crate::snapshot::Snapshots;
 use crate::snapshot::transfer::receive::Receiver;
 use crate::state::eraser::Eraser;
 use crate::state::own::OwnState;
+use crate::state::reclaimer::Reclaimer;
 use crate::state::verifier::Verifier;
 use crate::status::Build;
 use crate::supervisor::Supervisor;
@@ -266,6 +267,13 @@ impl Parts {
             supervisor.task("the care for the log's length", trimmer.run()),
             &core,
         );
+        let reclaimer = Reclaimer {
+            state: opened.state.clone(),
+            snapshots: snapshots.clone(),
+            reserve_bytes: config.disk_reserve_bytes,
+            stop: stop.clone(),
+        };
+        tasks.spawn_on(supervisor.task("the reclaimer", reclaimer.run()), &core);
         let watcher = observe::Watcher {
             state: state.clone(),
             log: log.clone(),

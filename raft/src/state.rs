@@ -8,6 +8,7 @@ pub(crate) mod eraser;
 pub(crate) mod machine;
 pub(crate) mod own;
 pub(crate) mod persist;
+pub(crate) mod reclaimer;
 pub(crate) mod scrub;
 pub mod verification;
 pub(crate) mod verifier;
@@ -294,7 +295,7 @@ impl State {
         !self.retired().is_empty()
     }
 
-    /// Cancels the compactions of erasures, which a shutdown must not wait for.
+    /// Cancels the compactions that erase or reclaim, which a shutdown must not wait for.
     pub(crate) fn cancel_rewrites(&self) {
         self.current().store.cancel_rewrites();
         for old in self.retired().iter() {

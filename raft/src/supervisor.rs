@@ -106,6 +106,15 @@ pub fn joined<T>(helper: Result<T, JoinError>) -> Option<T> {
     }
 }
 
+/// Runs blocking work for a watched task.
+pub(crate) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+    match joined(tokio::task::spawn_blocking(work).await) {
+        Some(done) => done,
+        // The runtime is shutting down, and drops this task.
+        None => std::future::pending().await,
+    }
+}
+
 /// Does the work of a thread. Where that panics, the node has failed.
 pub(crate) fn catch_panic<T>(name: &str, work: impl FnOnce() -> T) -> Result<T, Failure> {
     catch_unwind(AssertUnwindSafe(work)).map_err(|panic| panicked(name, panic.as_ref()))

@@ -1,7 +1,7 @@
 //! Applies retention and completes changes to settings (`settings`) on the leader. Retention runs once per hour of the
-//! state's time, and whenever a node becomes leader. Each step queries the state for expired rows and proposes small
-//! commands one at a time, so that other entries can be applied in between. Retention writes nothing if no rows have
-//! expired.
+//! state's time, whenever a node becomes leader, and repeatedly while the disks are at their reserve. Each step queries
+//! the state for expired rows and proposes small commands one at a time, so that other entries can be applied in
+//! between. Retention writes nothing if no rows have expired.
 
 mod buckets;
 mod credentials;
@@ -37,6 +37,8 @@ use crate::telemetry::chain;
 
 /// How often the leader checks whether retention is due; this reads nothing.
 const INTERVAL: Duration = Duration::from_secs(1);
+/// The shortest pause between two runs while the disks are at their reserve. A long run is followed by a longer one.
+const AT_RESERVE_PAUSE_MIN: Duration = Duration::from_secs(3);
 /// Time for this node's state to show a command.
 const APPLIED_WITHIN: Duration = Duration::from_secs(5);
 /// Longest pause between two commands.
@@ -54,6 +56,7 @@ pub(crate) async fn run(replica: Replica, keyring: Arc<Keyring>) -> String {
 
 async fn run_retention(replica: Replica) -> String {
     let mut last_run = LastRun::default();
+    let mut repeat_at = Instant::now();
     loop {
         tokio::time::sleep(INTERVAL).await;
         let now = replica.lease().state_now();
@@ -61,6 +64,11 @@ async fn run_retention(replica: Replica) -> String {
             last_run = LastRun::default();
             continue;
         };
+        let began = Instant::now();
+        // An operator who shortens a retention or discards dead letters to make room must not wait for the hour.
+        if replica.disk_reserve_reached() && began >= repeat_at {
+            last_run = LastRun::default();
+        }
         let due = last_run.due(leadership.term, now);
         // The data of a restored cluster stay as they are until it is resumed.
         if !due.any || replica.awaits_resume() {
@@ -71,6 +79,7 @@ async fn run_retention(replica: Replica) -> String {
             Err(Interrupted::Refused) => debug!("upkeep was refused, looking again"),
             Err(Interrupted::Store(error)) => return chain(&error),
         }
+        repeat_at = Instant::now() + (began.elapsed() * 4).max(AT_RESERVE_PAUSE_MIN);
     }
 }
 

@@ -25,7 +25,7 @@ use crate::snapshot::Snapshots;
 use crate::snapshot::transfer::receive::Receiver;
 use crate::state::eraser::record::{Pass, Position, Record};
 use crate::state::{State, io_error};
-use crate::supervisor::joined;
+use crate::supervisor::blocking;
 use crate::time::clock::Clock;
 
 /// The longest time between two checks of a condition.
@@ -233,14 +233,6 @@ async fn save(record: Record, path: &Path) {
 /// A file system that does not report its free space does not hold an erasure up.
 fn free_bytes(store: &RocksStore) -> u64 {
     disk::free_bytes(&store.path()).unwrap_or(u64::MAX)
-}
-
-async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
-    match joined(tokio::task::spawn_blocking(work).await) {
-        Some(done) => done,
-        // The runtime is shutting down, and drops this task.
-        None => std::future::pending().await,
-    }
 }
 
 fn log_error(error: io::Error) -> StoreError {

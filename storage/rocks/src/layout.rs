@@ -14,6 +14,8 @@ const MIB: usize = 1024 * 1024;
 const CACHE_PART_BYTES: usize = 16 * MIB;
 /// The oldest share of the blob files, whose live values a compaction moves to new files.
 pub(crate) const BLOB_GC_AGE_CUTOFF: f64 = 0.25;
+/// The smallest value that goes into a blob file. A compressed payload of 1 KiB is larger, so compactions do not copy it.
+pub(crate) const BLOB_BYTES_MIN: u64 = 512;
 
 /// How much memory and how many threads RocksDB may have.
 #[derive(Clone, Copy, Debug)]
@@ -39,7 +41,7 @@ impl Default for RocksOptions {
 
 /// Rows that live alike.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Family {
+pub enum Family {
     /// Few rows, rarely written.
     Config,
     /// What comes and goes with every delivery: here tombstones are born.
@@ -187,14 +189,13 @@ fn tuned(family: Family, options: &RocksOptions, shared: &Shared) -> Options {
         Family::Events => {
             let mut events = base(options, shared, 16 * 1024);
             events.set_enable_blob_files(true);
-            // A compressed payload of 1 KiB is above this, so compactions do not copy it.
-            events.set_min_blob_size(512);
+            events.set_min_blob_size(BLOB_BYTES_MIN);
             events.set_blob_file_size(64 * MIB as u64);
             // Payloads were compressed by the node that took it; trying again only costs.
             events.set_blob_compression_type(DBCompressionType::None);
             events.set_enable_blob_gc(true);
             events.set_blob_gc_age_cutoff(BLOB_GC_AGE_CUTOFF);
-            events.set_blob_gc_force_threshold(0.5);
+            // No forced collection: it ignores the free space. `reclaim.rs` does that work.
             events
         }
         // Larger blocks compress better, but `explain` reads one for each delivery.

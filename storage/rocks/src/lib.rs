@@ -6,13 +6,15 @@ mod blobs;
 mod checkpoint;
 mod error;
 mod layout;
+mod reclaim;
 mod rewrite;
 mod scrub;
 mod store;
 mod view;
 
 pub use checkpoint::Checkpoint;
-pub use layout::RocksOptions;
+pub use layout::{Family, RocksOptions};
+pub use reclaim::Reclaimed;
 pub use rewrite::Sequence;
 pub use scrub::{ScrubPlace, Scrubbed};
 pub use store::{Meta, Properties, RocksStore};

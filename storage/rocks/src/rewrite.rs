@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Mutex, PoisonError};
 
 use pushrail_machine::store::{StoreError, Table};
 use rocksdb::{BottommostLevelCompaction, CompactOptions, properties};
@@ -21,13 +22,15 @@ const COMPACTION_BYTES: u64 = 2 << 30;
 
 /// A point in the order of one store's commits.
 #[derive(Clone, Copy, Debug)]
-pub struct Sequence(u64);
+pub struct Sequence(pub(crate) u64);
 
 /// The rewrites of one store.
 #[derive(Default)]
 pub(crate) struct Rewrites {
     running: AtomicUsize,
     cancelled: AtomicBool,
+    /// Held while the share of blob files that compactions rewrite differs from its default.
+    pub(crate) blob_cutoff: Mutex<()>,
 }
 
 impl RocksStore {
@@ -57,11 +60,9 @@ impl RocksStore {
     ///
     /// RocksDB removes these files after their last reader. If one stays, the caller repeats the rewrite.
     pub fn rewrite(&self, tables: &[Table]) -> Result<Vec<PathBuf>, StoreError> {
-        // Order: counted before `cancelled` is read, so that no rewrite escapes a cancellation.
-        self.rewrites().running.fetch_add(1, Ordering::SeqCst);
-        let replaced = self.replace_files(tables);
-        self.rewrites().running.fetch_sub(1, Ordering::SeqCst);
-        replaced
+        let cutoff = &self.rewrites().blob_cutoff;
+        let _alone = has_blobs(tables).then(|| cutoff.lock().unwrap_or_else(PoisonError::into_inner));
+        self.cancellable(|| self.replace_files(tables))
     }
 
     /// Makes running and later rewrites fail at once. Only a shutdown calls it: the store may be unable to flush afterwards.
@@ -70,6 +71,18 @@ impl RocksStore {
         if self.rewrites().running.load(Ordering::SeqCst) > 0 {
             self.db().cancel_all_background_work(false);
         }
+    }
+
+    /// Runs compactions that [`RocksStore::cancel_rewrites`] can cancel.
+    pub(crate) fn cancellable<T>(
+        &self,
+        work: impl FnOnce() -> Result<T, StoreError>,
+    ) -> Result<T, StoreError> {
+        // Order: counted before `cancelled` is read, so that no rewrite escapes a cancellation.
+        self.rewrites().running.fetch_add(1, Ordering::SeqCst);
+        let result = self.check_cancelled().and_then(|()| work());
+        self.rewrites().running.fetch_sub(1, Ordering::SeqCst);
+        result
     }
 
     fn replace_files(&self, tables: &[Table]) -> Result<Vec<PathBuf>, StoreError> {
@@ -96,7 +109,7 @@ impl RocksStore {
     }
 
     /// Compacts the keys that begin with the byte `first`, or the whole family.
-    fn compact(
+    pub(crate) fn compact(
         &self,
         lies: Family,
         first: Option<u8>,
@@ -112,17 +125,22 @@ impl RocksStore {
         self.flush_unless_cancelled()
     }
 
-    fn flush_unless_cancelled(&self) -> Result<(), StoreError> {
+    pub(crate) fn flush_unless_cancelled(&self) -> Result<(), StoreError> {
+        self.check_cancelled()?;
+        self.flush()
+    }
+
+    fn check_cancelled(&self) -> Result<(), StoreError> {
         if self.rewrites().cancelled.load(Ordering::SeqCst) {
             return Err(StoreError::Io {
                 what: "rewrite the state's files".into(),
                 source: io::ErrorKind::Interrupted.into(),
             });
         }
-        self.flush()
+        Ok(())
     }
 
-    fn set_blob_cutoff(&self, cutoff: f64) -> Result<(), StoreError> {
+    pub(crate) fn set_blob_cutoff(&self, cutoff: f64) -> Result<(), StoreError> {
         let cutoff = cutoff.to_string();
         let options = [("blob_garbage_collection_age_cutoff", cutoff.as_str())];
         self.db()

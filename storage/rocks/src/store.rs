@@ -14,6 +14,7 @@ use rocksdb::{DB, FlushOptions, Options, ReadOptions, WriteBatch, WriteOptions};
 use crate::checkpoint::Checkpoint;
 use crate::error::store_error;
 use crate::layout::{self, Family, META, QUEUE_DYNAMIC, RocksOptions, Shared, place};
+use crate::reclaim::Deletions;
 use crate::rewrite::Rewrites;
 use crate::view::{self, View, family, read_options, stored_key};
 
@@ -26,6 +27,7 @@ pub struct RocksStore {
     db: Arc<DB>,
     shared: Arc<Shared>,
     rewrites: Arc<Rewrites>,
+    deletions: Arc<Deletions>,
 }
 
 /// Reads what was last committed.
@@ -89,11 +91,15 @@ impl RocksStore {
             .map_err(store_error(format!("open the state in {}", path.display())))?;
         db.set_options_cf(family(&db, Family::Queue), &QUEUE_DYNAMIC)
             .map_err(store_error("tune the queue's column family"))?;
-        Ok(Self {
+        let store = Self {
             db: Arc::new(db),
             shared: Arc::new(shared),
             rewrites: Arc::default(),
-        })
+            deletions: Arc::default(),
+        };
+        // Any earlier commit may have deleted rows.
+        Family::ALL.into_iter().for_each(|of| store.note_deletion(of));
+        Ok(store)
     }
 
     /// Opens an existing database that nobody may change: a checkpoint.
@@ -113,6 +119,7 @@ impl RocksStore {
             db: Arc::new(db),
             shared: Arc::new(shared),
             rewrites: Arc::default(),
+            deletions: Arc::default(),
         })
     }
 
@@ -122,6 +129,10 @@ impl RocksStore {
 
     pub(crate) fn rewrites(&self) -> &Rewrites {
         &self.rewrites
+    }
+
+    pub(crate) fn deletions(&self) -> &Deletions {
+        &self.deletions
     }
 
     /// Where it lies.
@@ -167,7 +178,9 @@ impl RocksStore {
         options.disable_wal(true);
         self.db
             .write_opt(batch, &options)
-            .map_err(store_error("commit to the state"))
+            .map_err(store_error("commit to the state"))?;
+        self.note_deletions(&changes.0);
+        Ok(())
     }
 
     /// One of the store's own rows, as last committed.

@@ -10,6 +10,7 @@ use rocksdb::perf::{PerfContext, PerfMetric, PerfStatsLevel, set_perf_stats};
 use super::*;
 
 mod reads;
+mod reclaiming;
 mod rewrites;
 
 type Row = (Vec<u8>, Vec<u8>);

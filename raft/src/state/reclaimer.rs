@@ -1,0 +1,148 @@
+//! Decides when this node returns the space of deleted rows to the file system.
+//!
+//! Reclaiming rewrites live data. A node with plenty of room does so slowly and only for a large gain; a node whose disk
+//! is nearly full does so at once.
+
+use std::time::Duration;
+
+use pushrail_machine::store::StoreError;
+use pushrail_rocks::{Family, Reclaimed, RocksStore};
+use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
+
+use crate::directory::disk;
+use crate::error::Failure;
+use crate::snapshot::Snapshots;
+use crate::state::State;
+use crate::supervisor::blocking;
+
+/// The time between two checks for deletions.
+const POLL: Duration = Duration::from_secs(1);
+/// The time between two checks of the blob files, and before a step that did not fit is tried again.
+const RETRY: Duration = Duration::from_secs(60);
+/// The families that hold data with a retention period.
+const FAMILIES: [Family; 3] = [Family::Events, Family::Attempts, Family::Queue];
+
+/// How much work a node spends on reclaiming.
+#[derive(Clone, Copy)]
+struct Effort {
+    /// The shortest time between two compactions of a family.
+    interval_min: Duration,
+    /// The average rate at which a family is compacted at most.
+    bytes_per_second: u64,
+    /// The bytes that may be rewritten to free one byte of a blob file.
+    blob_cost_max: u64,
+}
+
+const RELAXED: Effort = Effort {
+    interval_min: Duration::from_secs(60),
+    bytes_per_second: 512 * 1024,
+    blob_cost_max: 3,
+};
+
+/// The effort while less than twice the reserve is free.
+const URGENT: Effort = Effort {
+    interval_min: Duration::from_secs(2),
+    bytes_per_second: 64 * 1024 * 1024,
+    blob_cost_max: 50,
+};
+
+/// Reclaims the disk space of one node.
+pub(crate) struct Reclaimer {
+    pub(crate) state: State,
+    pub(crate) snapshots: Snapshots,
+    pub(crate) reserve_bytes: u64,
+    pub(crate) stop: CancellationToken,
+}
+
+impl Reclaimer {
+    /// Works until the node stops.
+    pub(crate) async fn run(self) {
+        if let Some(Err(error)) = self.stop.run_until_cancelled(self.serve()).await {
+            self.state.fail(Failure::of_store(&error));
+            self.stop.cancelled().await;
+        }
+    }
+
+    async fn serve(&self) -> Result<(), StoreError> {
+        let mut resting_since = FAMILIES.map(|_| Instant::now());
+        let mut collect_at = Instant::now() + RETRY;
+        loop {
+            sleep(POLL).await;
+            for (family, since) in FAMILIES.into_iter().zip(&mut resting_since) {
+                match self.compact(family, since.elapsed()).await? {
+                    Reclaimed::Done => (*since, collect_at) = (Instant::now(), Instant::now()),
+                    Reclaimed::NoRoom => *since = Instant::now() + RETRY,
+                    Reclaimed::Skipped => {}
+                }
+            }
+            if Instant::now() >= collect_at && self.collect_blobs().await? != Reclaimed::Done {
+                collect_at = Instant::now() + RETRY;
+            }
+        }
+    }
+
+    async fn compact(&self, family: Family, rested: Duration) -> Result<Reclaimed, StoreError> {
+        let store = self.state.current().store.clone();
+        if !store.has_deletions(family) {
+            return Ok(Reclaimed::Skipped);
+        }
+        let Some((effort, _)) = self.allowance(&store).await else {
+            return Ok(Reclaimed::Skipped);
+        };
+        let paced = Duration::from_secs(store.table_bytes(family)? / effort.bytes_per_second);
+        if rested < paced.max(effort.interval_min) {
+            return Ok(Reclaimed::Skipped);
+        }
+        let sequence = store.sequence();
+        while store.has_view_before(sequence)? {
+            sleep(POLL).await;
+        }
+        self.step(store, move |store, _, room_bytes| {
+            store.compact_deleted(family, sequence, room_bytes)
+        })
+        .await
+    }
+
+    async fn collect_blobs(&self) -> Result<Reclaimed, StoreError> {
+        let store = self.state.current().store.clone();
+        self.step(store, |store, effort, room_bytes| {
+            store.collect_blobs(effort.blob_cost_max, room_bytes)
+        })
+        .await
+    }
+
+    async fn step(
+        &self,
+        store: RocksStore,
+        work: impl FnOnce(&RocksStore, Effort, u64) -> Result<Reclaimed, StoreError> + Send + 'static,
+    ) -> Result<Reclaimed, StoreError> {
+        let Some((effort, free_bytes)) = self.allowance(&store).await else {
+            return Ok(Reclaimed::Skipped);
+        };
+        // The log and the flushes need room meanwhile.
+        let reclaimed = blocking(move || work(&store, effort, free_bytes - free_bytes / 8)).await?;
+        if reclaimed == Reclaimed::NoRoom {
+            tracing::warn!(
+                free_bytes,
+                "too little disk space is free to compact deleted data away"
+            );
+        }
+        Ok(reclaimed)
+    }
+
+    /// Returns the effort and the free bytes, or `None` during a backup or a snapshot transfer. Their checkpoints link
+    /// the current files, so a rewrite would take space and free none.
+    async fn allowance(&self, store: &RocksStore) -> Option<(Effort, u64)> {
+        let (snapshots, path) = (self.snapshots.clone(), store.path());
+        let free_bytes = blocking(move || {
+            let checkpoints = snapshots.checkpoints_before(snapshots.made()).ok()?;
+            checkpoints
+                .is_empty()
+                .then(|| disk::free_bytes(&path).unwrap_or(u64::MAX))
+        })
+        .await?;
+        let is_short = free_bytes / 2 < self.reserve_bytes;
+        Some((if is_short { URGENT } else { RELAXED }, free_bytes))
+    }
+}
