@@ -5,6 +5,7 @@
 
 pub(crate) mod append_responses;
 pub(crate) mod calls;
+pub(crate) mod channel;
 pub(crate) mod connections;
 pub(crate) mod duplicates;
 mod heartbeats;
@@ -32,12 +33,12 @@ use openraft::raft::{
 };
 use pushrail_model::ids::NodeId;
 use tokio::time::{Instant, sleep, timeout};
-use tonic::transport::Channel;
-use tonic::{Request, Response, Status, Streaming};
+use tonic::{Code, Request, Response, Status, Streaming};
 
 use crate::log::history;
 use crate::log::store::LogStore;
 use crate::peer::append_responses::{Appended, malformed, unreachable};
+use crate::peer::channel::PeerChannel;
 use crate::peer::connections::{Peers, Purpose};
 use crate::peer::heartbeats::Heartbeats;
 use crate::peer::wire::proto;
@@ -55,6 +56,9 @@ const RESPONSE: Duration = Duration::from_secs(4);
 const LOOK: Duration = Duration::from_millis(250);
 /// How long handing the leadership over may take.
 const TRANSFER: Duration = Duration::from_secs(1);
+/// The wait after a snapshot transfer has failed on a disk. It doubles with each further failure.
+const SNAPSHOT_BACKOFF_MIN: Duration = Duration::from_secs(1);
+const SNAPSHOT_BACKOFF_MAX: Duration = Duration::from_secs(30);
 
 /// Makes the core's connections.
 pub(crate) struct Network {
@@ -76,6 +80,7 @@ impl Network {
             purpose,
             heartbeats: None,
             acknowledged: AtomicU64::new(0),
+            snapshot_backoff: SNAPSHOT_BACKOFF_MIN,
         }
     }
 }
@@ -106,6 +111,7 @@ pub(crate) struct Peer {
     heartbeats: Option<Heartbeats>,
     // The index after the last entry that the node acknowledged over this connection, which serves one leadership.
     acknowledged: AtomicU64,
+    snapshot_backoff: Duration,
 }
 
 impl Peer {
@@ -119,12 +125,17 @@ impl Peer {
     }
 
     /// A client over the connection for `purpose`.
-    fn client(&self, purpose: Purpose) -> Result<PeerClient<Channel>, RPCError<TypeConfig>> {
-        let present = self.peers.place(self.target);
-        let address = present.as_deref().unwrap_or(&self.address);
+    fn client(&self, purpose: Purpose) -> Result<PeerClient<PeerChannel>, RPCError<TypeConfig>> {
         self.peers
-            .client(self.target, address, purpose)
+            .client(self.target, &self.address(), purpose)
             .map_err(|status| self.unreachable(status))
+    }
+
+    /// Returns the node's current address, which may have changed since the core created this connection.
+    fn address(&self) -> String {
+        self.peers
+            .place(self.target)
+            .unwrap_or_else(|| self.address.clone())
     }
 
     /// A peer that cannot be reached, refuses us, or has stopped: the core waits before it tries again.
@@ -139,7 +150,7 @@ impl Peer {
         action: RPCTypes,
         time: Duration,
         question: Q,
-        call: impl FnOnce(PeerClient<Channel>, Request<Q>) -> F,
+        call: impl FnOnce(PeerClient<PeerChannel>, Request<Q>) -> F,
     ) -> Result<A, RPCError<TypeConfig>>
     where
         F: Future<Output = Result<Response<A>, Status>>,
@@ -299,7 +310,7 @@ impl NetVote<TypeConfig> for Peer {
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
         self.may_campaign()?;
         let (time, question) = (option.soft_ttl(), calls::vote_request_to(&rpc));
-        let call = |mut client: PeerClient<Channel>, request| async move { client.vote(request).await };
+        let call = |mut client: PeerClient<PeerChannel>, request| async move { client.vote(request).await };
         let answer = self.exchange(RPCTypes::Vote, time, question, call).await?;
         calls::vote_response_from(answer).map_err(malformed)
     }
@@ -311,7 +322,8 @@ impl NetVote<TypeConfig> for Peer {
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
         self.may_campaign()?;
         let (time, question) = (option.soft_ttl(), calls::vote_request_to(&rpc));
-        let call = |mut client: PeerClient<Channel>, request| async move { client.pre_vote(request).await };
+        let call =
+            |mut client: PeerClient<PeerChannel>, request| async move { client.pre_vote(request).await };
         let answer = self.exchange(RPCTypes::Vote, time, question, call).await?;
         calls::vote_response_from(answer).map_err(malformed)
     }
@@ -324,8 +336,9 @@ impl NetTransferLeader<TypeConfig> for Peer {
         _option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RPCError<TypeConfig>> {
         let question = calls::transfer_to(&req);
-        let call =
-            |mut client: PeerClient<Channel>, request| async move { client.transfer_leader(request).await };
+        let call = |mut client: PeerClient<PeerChannel>, request| async move {
+            client.transfer_leader(request).await
+        };
         let answer = self
             .exchange(RPCTypes::TransferLeader, TRANSFER, question, call)
             .await?;
@@ -343,13 +356,32 @@ impl NetSnapshot<TypeConfig> for Peer {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         _option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
-        let sending = send::send(&self.peers, self.target, &self.address, &vote, snapshot);
+        let sending = async {
+            let status = match send::send(&self.peers, self.target, &self.address(), &vote, snapshot).await {
+                Ok(vote) => return Ok(SnapshotResponse::new(vote)),
+                Err(status) => status,
+            };
+            let error = self.unreachable(status.clone());
+            // These come from a disk, and each attempt costs a checkpoint. A lost connection is retried soon.
+            if matches!(
+                status.code(),
+                Code::ResourceExhausted | Code::Internal | Code::DataLoss
+            ) {
+                let wait = self.snapshot_backoff;
+                self.snapshot_backoff = (wait * 2).min(SNAPSHOT_BACKOFF_MAX);
+                tracing::warn!(
+                    node = %self.target,
+                    error = status.message(),
+                    retry_in_seconds = wait.as_secs(),
+                    "a snapshot transfer failed"
+                );
+                sleep(wait).await;
+            }
+            Err(error.into())
+        };
         tokio::select! {
             closed = cancel => Err(closed.into()),
-            sent = sending => match sent {
-                Ok(vote) => Ok(SnapshotResponse::new(vote)),
-                Err(status) => Err(self.unreachable(status).into()),
-            },
+            sent = sending => sent,
         }
     }
 }

@@ -316,10 +316,7 @@ fn copy(from: &Path, to: &Path) -> Result<(), StoreError> {
                 continue;
             };
             let target = to.join(file);
-            let unchanging = source
-                .extension()
-                .is_some_and(|kind| kind == "sst" || kind == "blob");
-            if unchanging && fs::hard_link(&source, &target).is_ok() {
+            if is_immutable(&source) && fs::hard_link(&source, &target).is_ok() {
                 continue;
             }
             fs::copy(&source, &target)?;
@@ -334,6 +331,12 @@ fn copy(from: &Path, to: &Path) -> Result<(), StoreError> {
             error,
         )
     })
+}
+
+/// Whether RocksDB never changes this file, so that two databases can share it.
+fn is_immutable(file: &Path) -> bool {
+    file.extension()
+        .is_some_and(|kind| kind == "sst" || kind == "blob")
 }
 
 fn sync_dir(dir: &Path) -> io::Result<()> {

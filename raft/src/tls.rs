@@ -10,9 +10,9 @@ use arc_swap::ArcSwap;
 use http::request::Parts;
 use http::{Response, StatusCode};
 use rustls::{ClientConfig, ServerConfig};
-use tonic::Status;
 
 use self::accept::{PlainCallers, PortTls};
+use crate::peer::reachability;
 
 pub mod accept;
 pub mod connection;
@@ -65,11 +65,11 @@ impl PeerTls {
 }
 
 fn refuse_plain(request: &Parts) -> Response<String> {
-    let why = "this port takes other nodes alone, with TLS and a certificate of their authority";
+    let status = reachability::tls_required();
     if refuse::is_grpc(request) {
-        return Status::unavailable(why).into_http();
+        return status.into_http();
     }
-    let mut response = Response::new(format!("{why}\n"));
+    let mut response = Response::new(format!("{}\n", status.message()));
     *response.status_mut() = StatusCode::BAD_REQUEST;
     response
 }

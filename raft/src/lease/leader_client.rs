@@ -16,6 +16,7 @@ use tonic::{Code, Status};
 use crate::error::ReadError;
 use crate::lease::Grant;
 use crate::lease::leader_service::{Fenced, LeaderService};
+use crate::peer::channel::PeerChannel;
 use crate::peer::connections::{Peers, Purpose};
 use crate::peer::wire::{self, proto};
 use crate::propose::transport::LeaderSeen;
@@ -209,10 +210,7 @@ impl LeaderClient {
         self.leader.borrow().clone().ok_or_else(no_leader)
     }
 
-    fn client(
-        &self,
-        leader: &LeaderSeen,
-    ) -> Result<proto::peer_client::PeerClient<tonic::transport::Channel>, ReadError> {
+    fn client(&self, leader: &LeaderSeen) -> Result<proto::peer_client::PeerClient<PeerChannel>, ReadError> {
         self.peers
             .client(leader.node, &leader.peer, Purpose::Batcher)
             .map_err(|status| unanswered(&status))

@@ -299,7 +299,16 @@ impl Bootstrapper {
     async fn introduce(&self, node: NodeId, address: &str) -> Result<proto::Introduction, Status> {
         let mut client = self.peers.client(node, address, Purpose::Batcher)?;
         let asking = client.introduce(self.peers.request(node, proto::IntroduceRequest {}));
-        in_time(asking).await
+        let found = in_time(asking).await?;
+        if found.node != node.0 || self.is_of_another_cluster(&found) {
+            self.peers.mark_misdirected(node, Purpose::Batcher);
+        }
+        Ok(found)
+    }
+
+    fn is_of_another_cluster(&self, found: &proto::Introduction) -> bool {
+        found.cluster.is_some()
+            && found.cluster != self.peers.cluster().map(|cluster| format!("{cluster:032x}"))
     }
 
     async fn ask_to_found(&self, node: NodeId, address: &str, members: &Members) -> Result<(), Status> {

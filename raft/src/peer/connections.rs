@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use pushrail_model::ids::{BootId, NodeId};
 use pushrail_model::limits;
@@ -14,6 +14,7 @@ use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Status};
 
 use crate::config::{self, PeerFilter};
+use crate::peer::channel::PeerChannel;
 use crate::peer::duplicates::{Duplicates, Start};
 use crate::peer::message_headers::MessageHeaders;
 use crate::peer::reachability::{self, Reachability};
@@ -54,7 +55,7 @@ pub(crate) struct Peers {
     filter: Arc<dyn PeerFilter>,
     // Where the members are, by the present membership.
     places: Mutex<BTreeMap<NodeId, String>>,
-    channels: Mutex<HashMap<(NodeId, Purpose), (String, Channel)>>,
+    channels: Mutex<HashMap<(NodeId, Purpose), (String, PeerChannel)>>,
     transfers: Transfers,
     tls: Option<PeerTls>,
     tls_log_limit: Arc<LogLimit>,
@@ -164,12 +165,12 @@ impl Peers {
         }
     }
 
-    /// This process must not go on.
+    /// Records that the cluster knows a later state of this node than its data directory has. The process must exit.
     pub(crate) fn mark_superseded(&self, why: String) {
         self.superseded.get_or_init(|| why);
     }
 
-    /// Why this process must not go on: another one speaks as this node.
+    /// Returns the evidence that this node's data directory is an outdated copy, if there is any.
     pub(crate) fn superseded(&self) -> Option<&str> {
         self.superseded.get().map(String::as_str)
     }
@@ -219,21 +220,27 @@ impl Peers {
         self.filter.allows(self.me, to) && self.filter.allows(to, self.me)
     }
 
-    /// A client over the connection for `purpose`, which is made when it is first used and made again when it breaks.
+    /// Returns a client over the connection for `purpose`. The connection is opened on first use, and again when it
+    /// breaks or has reached the wrong server.
     pub(crate) fn client(
         &self,
         to: NodeId,
         address: &str,
         purpose: Purpose,
-    ) -> Result<PeerClient<Channel>, Status> {
+    ) -> Result<PeerClient<PeerChannel>, Status> {
         if !self.reaches(to) {
             return Err(Status::unavailable(format!("node {to} is cut off")));
         }
         let mut channels = self.channels.lock().unwrap_or_else(PoisonError::into_inner);
-        let channel = match channels.get(&(to, purpose)) {
-            Some((known, channel)) if known == address => channel.clone(),
-            Some(_) | None => {
-                let channel = self.connect(address)?;
+        let known = channels.get(&(to, purpose)).filter(|(known, _)| known == address);
+        let channel = match known.map(|(_, channel)| channel) {
+            Some(channel) if !channel.needs_replacing(Instant::now()) => channel.clone(),
+            known => {
+                let new = self.connect(address)?;
+                let channel = match known {
+                    Some(misdirected) => misdirected.successor(new),
+                    None => PeerChannel::new(new),
+                };
                 channels.insert((to, purpose), (address.to_owned(), channel.clone()));
                 channel
             }
@@ -242,6 +249,14 @@ impl Peers {
         Ok(PeerClient::new(channel)
             .max_decoding_message_size(limits::PEER_MESSAGE_BYTES_MAX)
             .max_encoding_message_size(limits::PEER_MESSAGE_BYTES_MAX))
+    }
+
+    /// Records that a call succeeded on this connection, but that another node responded.
+    pub(crate) fn mark_misdirected(&self, to: NodeId, purpose: Purpose) {
+        let channels = self.channels.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((_, channel)) = channels.get(&(to, purpose)) {
+            channel.mark_misdirected();
+        }
     }
 
     fn connect(&self, address: &str) -> Result<Channel, Status> {
@@ -280,10 +295,7 @@ impl Peers {
         let headers = MessageHeaders::read(metadata)?;
         let (source, target) = (headers.source, headers.target);
         if target != self.me {
-            return Err(Status::failed_precondition(format!(
-                "this is node {}, node {target} was meant",
-                self.me
-            )));
+            return Err(reachability::wrong_node(self.me, target));
         }
         if let (Some(ours), Some(theirs)) = (self.cluster(), headers.cluster)
             && ours != theirs

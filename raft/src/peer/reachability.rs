@@ -10,6 +10,10 @@ use tonic::{Code, Status};
 
 /// The key under which a refusal names the cluster of whoever refused.
 const CLUSTER: &str = "pushrail-cluster";
+/// The key under which a node names itself when it rejects a message for another node.
+const NODE: &str = "pushrail-node";
+/// The key that marks the rejection of a plaintext call.
+const TLS_REQUIRED: &str = "pushrail-tls-required";
 
 /// How the last message to a node went.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,6 +24,8 @@ enum Last {
     LostLog,
     /// A node of another cluster answered in its place.
     Foreign(u128),
+    /// Another node responded in its place.
+    WrongNode,
 }
 
 /// What is known of the other nodes.
@@ -37,7 +43,10 @@ impl Reachability {
     }
 
     fn spoke(&self, node: NodeId) {
-        if let Some(Last::Lost | Last::LostLog | Last::Foreign(_)) = self.note(node, Last::Answered) {
+        if self
+            .note(node, Last::Answered)
+            .is_some_and(|before| before != Last::Answered)
+        {
             tracing::info!(%node, "a node answers again");
         }
     }
@@ -46,11 +55,12 @@ impl Reachability {
     pub(crate) fn failed(&self, node: NodeId, status: &Status) {
         let last = match (cluster_of(status), status.code()) {
             (Some(cluster), _) => Last::Foreign(cluster),
+            (None, _) if status.metadata().contains_key(NODE) => Last::WrongNode,
             (None, Code::DataLoss) => Last::LostLog,
             (None, Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled | Code::Unknown) => {
                 Last::Lost
             }
-            // It said no, or somebody else did who runs at its address.
+            // It rejected the message.
             (None, _) => return self.spoke(node),
         };
         let before = self.note(node, last);
@@ -65,7 +75,10 @@ impl Reachability {
             Last::Lost if matches!(before, None | Some(Last::Answered)) => {
                 tracing::warn!(%node, error = status.message(), "a node does not answer");
             }
-            Last::Lost | Last::LostLog | Last::Foreign(_) | Last::Answered => {}
+            Last::WrongNode if before != Some(last) => {
+                tracing::warn!(%node, error = status.message(), "another node responds at a member's address");
+            }
+            Last::Lost | Last::LostLog | Last::Foreign(_) | Last::WrongNode | Last::Answered => {}
         }
     }
 
@@ -94,7 +107,7 @@ impl Reachability {
         let last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         let mut clusters = others.iter().map(|node| match last.get(node) {
             Some(Last::Foreign(cluster)) => Some(*cluster),
-            Some(Last::Answered | Last::Lost | Last::LostLog) | None => None,
+            Some(Last::Answered | Last::Lost | Last::LostLog | Last::WrongNode) | None => None,
         });
         let first = clusters.next()??;
         clusters.all(|cluster| cluster == Some(first)).then_some(first)
@@ -116,6 +129,27 @@ pub(crate) fn refusal(ours: u128, theirs: u128) -> Status {
         status.metadata_mut().insert(CLUSTER, ours);
     }
     status
+}
+
+/// Returns the rejection of a message that was addressed to another node.
+pub(crate) fn wrong_node(me: NodeId, target: NodeId) -> Status {
+    let mut status = Status::failed_precondition(format!("this is node {me}, node {target} was meant"));
+    status.metadata_mut().insert(NODE, me.0.into());
+    status
+}
+
+/// Returns the rejection of a plaintext call to a peer port that requires TLS.
+pub(crate) fn tls_required() -> Status {
+    let mut status = Status::unavailable(
+        "this port takes other nodes alone, with TLS and a certificate of their authority",
+    );
+    status.metadata_mut().insert(TLS_REQUIRED, 1.into());
+    status
+}
+
+/// Whether a status is the result of [`tls_required`].
+pub(crate) fn is_tls_required(status: &Status) -> bool {
+    status.metadata().contains_key(TLS_REQUIRED)
 }
 
 fn cluster_of(status: &Status) -> Option<u128> {

@@ -12,16 +12,21 @@ use pushrail_machine::store::StoreError;
 use tokio::sync::mpsc;
 use tonic::Status;
 
+use crate::directory::disk;
+use crate::error::in_full;
 use crate::log::seal;
 use crate::peer::wire::proto;
 use crate::peer::wire::proto::snapshot_part::Part;
 use crate::peer::wire::proto::snapshot_wish::Wish;
-use crate::snapshot::on_a_blocking_thread;
 use crate::snapshot::transfer::{PIECE_BYTES, WINDOW};
+use crate::snapshot::{is_immutable, on_a_blocking_thread};
 use crate::state::io_error;
 
 /// How many pieces of one file may arrive damaged before the transfer is given up; the sender begins another one then.
 const DAMAGED_MAX: u32 = 5;
+
+/// Space that must remain after a transfer, so that the node can open the new state and append to its log.
+const HEADROOM_BYTES: u64 = 16 * 1024 * 1024;
 
 /// What goes to the sender.
 pub(crate) type Wishes = mpsc::Sender<Result<proto::SnapshotWish, Status>>;
@@ -43,11 +48,45 @@ impl<S: Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send> Fetch
             )));
         }
         let dir = self.dir.clone();
-        blocking(move || tidy(&dir, &names).map_err(|error| failed(&dir, error))).await?;
-        for (number, file) in (0..).zip(files) {
+        let offered = files.to_vec();
+        let missing = blocking(move || {
+            tidy(&dir, &names).map_err(|error| failed(&dir, error))?;
+            Ok(offered
+                .iter()
+                .map(|file| missing_bytes(&dir, file))
+                .collect::<Vec<_>>())
+        });
+        let missing = missing.await?;
+        // The installation links the data files and copies the others.
+        let copied = files.iter().filter(|file| !is_immutable(Path::new(&file.name)));
+        let sizes = missing.iter().copied().chain(copied.map(|file| file.bytes));
+        let mut needed_bytes = sizes.fold(HEADROOM_BYTES, u64::saturating_add);
+        for ((number, file), missing) in (0..).zip(files).zip(missing) {
+            // Other files may fill the disk during a long transfer.
+            self.check_space(needed_bytes).await?;
             self.fetch_file(number, file).await?;
+            needed_bytes = needed_bytes.saturating_sub(missing);
         }
         Ok(())
+    }
+
+    /// Fails if the disk has too little room, and then removes the partial transfer, which only takes more of it.
+    async fn check_space(&self, needed_bytes: u64) -> Result<(), Status> {
+        let dir = self.dir.clone();
+        let too_little = blocking(move || {
+            let too_little = disk::free_bytes(&dir).filter(|free| *free < needed_bytes);
+            if too_little.is_some() {
+                fs::remove_dir_all(&dir).map_err(|error| failed(&dir, error))?;
+            }
+            Ok(too_little)
+        });
+        match too_little.await? {
+            None => Ok(()),
+            Some(free_bytes) => Err(Status::resource_exhausted(format!(
+                "the snapshot does not fit on the disk of the receiving node: it needs {needed_bytes} more bytes, and \
+                 {free_bytes} are free; enlarge that disk, or restart that node on an empty data directory"
+            ))),
+        }
     }
 
     async fn fetch_file(&mut self, number: u32, file: &proto::SnapshotFile) -> Result<(), Status> {
@@ -172,6 +211,12 @@ fn tidy(dir: &Path, names: &BTreeSet<String>) -> io::Result<()> {
     Ok(())
 }
 
+/// Returns how many bytes of a file an earlier transfer has not written.
+fn missing_bytes(dir: &Path, file: &proto::SnapshotFile) -> u64 {
+    let held = fs::metadata(dir.join(&file.name)).map_or(0, |held| held.len());
+    file.bytes.saturating_sub(held)
+}
+
 /// Whether this names a file in the directory itself.
 fn is_plain(name: &str) -> bool {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.');
@@ -186,7 +231,7 @@ pub(super) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, StoreError> + Send + 'static,
 ) -> Result<T, Status> {
     let done = on_a_blocking_thread(work).await;
-    done.map_err(|error| Status::internal(error.to_string()))
+    done.map_err(|error| Status::internal(in_full(&error)))
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use pushrail_model::ids::{LogIndex, NodeId};
 use tokio::sync::{OwnedMutexGuard, RwLock};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
-use tonic::Status;
+use tonic::{Code, Status};
 
 use crate::log::store::LogStore;
 use crate::metrics::SNAPSHOTS_INSTALLED_TOTAL;
@@ -85,6 +85,10 @@ impl Receiver {
         };
         let last = match taken {
             Ok(vote) => Ok(wish(Wish::Installed(wire::vote_to(&vote)))),
+            Err(status) if status.code() == Code::ResourceExhausted => {
+                tracing::error!(error = status.message(), "this node cannot catch up");
+                Err(status)
+            }
             Err(status) => {
                 tracing::warn!(error = status.message(), "a snapshot was not taken to its end");
                 self.forget_unless_resumed();

@@ -13,6 +13,7 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
+use crate::error::in_full;
 use crate::log::seal;
 use crate::metrics::SNAPSHOT_SENT_BYTES_TOTAL;
 use crate::peer::connections::{Peers, Purpose};
@@ -81,7 +82,7 @@ pub(crate) async fn send(
 }
 
 fn broken(error: &io::Error) -> Status {
-    Status::data_loss(format!("the snapshot could not be read: {error}"))
+    Status::data_loss(format!("the snapshot could not be read: {}", in_full(error)))
 }
 
 /// A checkpoint, and its files in the order of the offer.

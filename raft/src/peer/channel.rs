@@ -1,0 +1,153 @@
+//! A connection to one peer that notices when it has reached the wrong server, for example through a stale DNS record.
+//!
+//! Such a connection stays healthy on the TCP level, so it must be replaced: only a new one resolves the name again.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll};
+use std::time::{Duration, Instant};
+
+use futures::future::BoxFuture;
+use http::{Request, Response, StatusCode};
+use tonic::body::Body;
+use tonic::transport::{Channel, Error};
+use tonic::{Code, Status};
+use tower_service::Service;
+
+use crate::peer::reachability;
+
+/// The minimum age at which a misdirected connection is replaced. It doubles while its successors are misdirected too.
+const BACKOFF_MIN: Duration = Duration::from_millis(100);
+const BACKOFF_MAX: Duration = Duration::from_secs(2);
+
+/// A channel that inspects every response. Clones share the connection.
+#[derive(Clone)]
+pub(crate) struct PeerChannel {
+    channel: Channel,
+    health: Arc<Mutex<Health>>,
+}
+
+struct Health {
+    created: Instant,
+    backoff: Duration,
+    misdirected: bool,
+}
+
+impl PeerChannel {
+    pub(crate) fn new(channel: Channel) -> Self {
+        Self::with_backoff(channel, BACKOFF_MIN)
+    }
+
+    /// Returns the channel that replaces this one.
+    pub(crate) fn successor(&self, channel: Channel) -> Self {
+        Self::with_backoff(channel, (self.health().backoff * 2).min(BACKOFF_MAX))
+    }
+
+    /// Whether the last response came from the wrong server and the backoff has passed.
+    pub(crate) fn needs_replacing(&self, now: Instant) -> bool {
+        let health = self.health();
+        health.misdirected && now >= health.created + health.backoff
+    }
+
+    /// Records that the last response came from the wrong server.
+    pub(crate) fn mark_misdirected(&self) {
+        self.health().misdirected = true;
+    }
+
+    fn with_backoff(channel: Channel, backoff: Duration) -> Self {
+        let health = Health {
+            created: Instant::now(),
+            backoff,
+            misdirected: false,
+        };
+        Self {
+            channel,
+            health: Arc::new(Mutex::new(health)),
+        }
+    }
+
+    fn inspect<B>(&self, response: &Response<B>) {
+        let mut health = self.health();
+        health.misdirected = is_misdirected(response);
+        if !health.misdirected {
+            health.backoff = BACKOFF_MIN;
+        }
+    }
+
+    fn health(&self) -> MutexGuard<'_, Health> {
+        self.health.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Service<Request<Body>> for PeerChannel {
+    type Response = Response<Body>;
+    type Error = Error;
+    type Future = BoxFuture<'static, Result<Response<Body>, Error>>;
+
+    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Error>> {
+        self.channel.poll_ready(context)
+    }
+
+    fn call(&mut self, request: Request<Body>) -> Self::Future {
+        let (response, this) = (self.channel.call(request), self.clone());
+        Box::pin(async move { response.await.inspect(|response| this.inspect(response)) })
+    }
+}
+
+/// Whether a response may come from another node, another cluster or another service. Released nodes report the first
+/// two only as `FAILED_PRECONDITION`. If the right node rejects a call with such a code, that costs one new connection.
+fn is_misdirected<B>(response: &Response<B>) -> bool {
+    let is_foreign = |status: Status| {
+        let rejected = matches!(
+            status.code(),
+            Code::FailedPrecondition | Code::Unimplemented | Code::Unauthenticated | Code::PermissionDenied
+        );
+        rejected || reachability::is_tls_required(&status)
+    };
+    response.status() != StatusCode::OK || Status::from_header_map(response.headers()).is_some_and(is_foreign)
+}
+
+#[cfg(test)]
+mod tests {
+    use tonic::transport::Endpoint;
+
+    use super::*;
+
+    fn unused() -> Channel {
+        Endpoint::from_static("http://127.0.0.1:1").connect_lazy()
+    }
+
+    #[test]
+    fn rejections_by_other_nodes_clusters_and_services_are_misdirected_responses() {
+        let misdirected = |status: Status| is_misdirected(&status.into_http::<()>());
+        let not_found = Response::builder().status(404).body(()).unwrap();
+
+        assert!(misdirected(reachability::refusal(7, 8)));
+        assert!(misdirected(reachability::tls_required()));
+        assert!(misdirected(Status::failed_precondition("this is node 1")));
+        assert!(misdirected(Status::unimplemented("")));
+        assert!(is_misdirected(&not_found));
+        assert!(!misdirected(Status::unavailable("not the leader")));
+        assert!(!is_misdirected(&Response::new(())));
+    }
+
+    #[tokio::test]
+    async fn the_backoff_doubles_up_to_its_limit_and_ends_with_a_good_response() {
+        let is_replaced_after = |channel: &PeerChannel, millis| {
+            let created = channel.health().created;
+            channel.needs_replacing(created + Duration::from_millis(millis))
+        };
+        let mut channel = PeerChannel::new(unused());
+        for millis in [100, 200, 400, 800, 1600, 2000, 2000] {
+            channel.mark_misdirected();
+            assert!(!is_replaced_after(&channel, millis - 1), "{millis}");
+            assert!(is_replaced_after(&channel, millis), "{millis}");
+            channel = channel.successor(unused());
+        }
+
+        channel.inspect(&Response::new(()));
+
+        assert!(!is_replaced_after(&channel, 2000));
+        channel.mark_misdirected();
+        assert!(is_replaced_after(&channel, 100));
+    }
+}

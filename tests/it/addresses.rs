@@ -1,0 +1,154 @@
+//! Members whose addresses lead to the wrong node for a while, as with stale DNS records after pods swap IP addresses.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex};
+
+use harness::api_client::event;
+use harness::cluster::{Cluster, Shape};
+use harness::eventually::eventually;
+use harness::ports::Port;
+use harness::tls::{Certificates, Secured};
+use tokio::io::copy_bidirectional;
+use tokio::net::{TcpListener, TcpStream};
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::snapshots::{SHORT_LOG, outlast_the_log};
+use crate::world::{SOON, logs, metric_rises};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn peers_recover_from_reaching_the_wrong_node_without_tls() {
+    recovers(Shape::three()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn peers_recover_from_reaching_the_wrong_node_with_tls() {
+    let directory = tempfile::tempdir().unwrap();
+    // All certificates name the same host, so the handshake with the wrong node succeeds.
+    let certificates = Certificates::make(directory.path(), &[1, 2, 3]);
+    recovers(Shape::three().certificates(&certificates, Secured::Peers)).await;
+}
+
+async fn recovers(shape: Shape) {
+    let mut cluster = Cluster::unformed(shape.set(SHORT_LOG)).await;
+    let mut request = cluster.members();
+    let (mut names, mut real) = (BTreeMap::new(), BTreeMap::new());
+    for member in &mut request.members {
+        let address = cluster.node(member.node).peer_address();
+        let name = Name::of(address).await;
+        member.peer = name.port.address().to_string();
+        names.insert(member.node, name);
+        real.insert(member.node, address);
+        cluster.restart(member.node);
+    }
+    // The first connection to node 3 reaches node 2, and `cluster init` succeeds once the name is correct.
+    names[&3].point_at(real[&2]);
+    let api = cluster.api(1);
+    eventually("node 2 responds in place of node 3", SOON, || async {
+        let error = api.cluster().init(request.clone()).await.unwrap_err();
+        let misdirected = error.message().contains("is node 2");
+        misdirected.then_some(()).ok_or(error.to_string())
+    })
+    .await;
+    names[&3].point_at(real[&3]);
+    eventually("the cluster forms", SOON, || async {
+        let formed = api.cluster().init(request.clone()).await;
+        formed.map_err(|status| status.to_string())
+    })
+    .await;
+    cluster.ready().await;
+    api.create_tenant("acme").await.unwrap();
+
+    // The leader's heartbeats, entries and snapshot reach the wrong node, and so do a follower's leases and batches.
+    let (leader, away) = (cluster.leader().await, cluster.follower().await);
+    let third = 6 - leader - away;
+    names[&away].point_at(real[&third]);
+    cluster.kill(away);
+    let running = cluster.http_addresses();
+    outlast_the_log(&cluster.api(leader), &running).await;
+    names[&away].has_served(3).await;
+    names[&leader].point_at(real[&third]);
+    cluster.restart(away);
+    names[&leader].has_served(2).await;
+    for (id, name) in &names {
+        name.point_at(real[id]);
+    }
+    serves_everywhere(&mut cluster).await;
+    metric_rises(&mut cluster, away, "pushrail_snapshots_installed_total").await;
+
+    // All nodes restart with each other's addresses, so that requests for votes reach the wrong node.
+    cluster.kill_all();
+    for (id, name) in &names {
+        name.point_at(real[&(id % 3 + 1)]);
+    }
+    for id in cluster.ids() {
+        cluster.restart(id);
+    }
+    for id in cluster.ids() {
+        logs(&mut cluster, id, "another node responds at a member's address").await;
+    }
+    for (id, name) in &names {
+        name.point_at(real[id]);
+    }
+    serves_everywhere(&mut cluster).await;
+}
+
+async fn serves_everywhere(cluster: &mut Cluster) {
+    cluster.ready().await;
+    for api in cluster.apis() {
+        eventually("the node accepts an event", SOON, || async {
+            let published = api.publish(event("acme", "orders.paid", "{}")).await;
+            published.map_err(|status| status.to_string())
+        })
+        .await;
+    }
+}
+
+/// A relay that behaves like a DNS name: a change affects only new connections.
+struct Name {
+    port: Port,
+    /// The current target, and the number of connections that were made to it.
+    record: Arc<Mutex<(SocketAddr, usize)>>,
+    _task: AbortOnDropHandle<()>,
+}
+
+impl Name {
+    async fn of(target: SocketAddr) -> Self {
+        let port = Port::reserve();
+        let listener = TcpListener::bind(port.address()).await.unwrap();
+        let record = Arc::new(Mutex::new((target, 0)));
+        let task = tokio::spawn(Self::relay(listener, Arc::clone(&record)));
+        Self {
+            port,
+            record,
+            _task: AbortOnDropHandle::new(task),
+        }
+    }
+
+    async fn relay(listener: TcpListener, record: Arc<Mutex<(SocketAddr, usize)>>) {
+        while let Ok((mut caller, _)) = listener.accept().await {
+            let target = record.lock().unwrap().0;
+            let Ok(mut node) = TcpStream::connect(target).await else {
+                continue;
+            };
+            record.lock().unwrap().1 += 1;
+            tokio::spawn(async move {
+                caller.set_nodelay(true)?;
+                node.set_nodelay(true)?;
+                copy_bidirectional(&mut caller, &mut node).await
+            });
+        }
+    }
+
+    fn point_at(&self, target: SocketAddr) {
+        *self.record.lock().unwrap() = (target, 0);
+    }
+
+    async fn has_served(&self, connections: usize) {
+        eventually("peers connect to the current target", SOON, || async {
+            let made = self.record.lock().unwrap().1;
+            (made >= connections).then_some(()).ok_or(made.to_string())
+        })
+        .await;
+    }
+}
