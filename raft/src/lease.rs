@@ -10,7 +10,7 @@ pub(crate) mod leader_service;
 pub(crate) mod table;
 
 use std::collections::VecDeque;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -55,8 +55,8 @@ pub(crate) struct Grant {
     pub commit: LogIndex,
     /// How long the lease runs from when the question was sent; zero: it is none, as the node has yet to catch up.
     pub length: Duration,
-    /// The voters above their disk reserve are no majority.
-    pub disk_reserve_reached: bool,
+    /// Whether the voters above their disk reserve are no majority; `None` if a new leader cannot tell yet.
+    pub disk_reserve_reached: Option<bool>,
 }
 
 /// Whether this node may start attempts, until when, and what time it is in the state. A glance: take a new one
@@ -142,7 +142,6 @@ pub(crate) struct LeaseKeeper {
     reported: Mutex<Reported>,
     // Something is to be told at once.
     urgent: Notify,
-    disk_reserve_reached: AtomicBool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -155,6 +154,8 @@ struct Held {
     announced: Option<Announced>,
     // What was committed when, as the last answers told.
     levels: VecDeque<(LogIndex, Instant)>,
+    // The last decision of a leader.
+    disk_reserve_reached: Option<bool>,
 }
 
 impl Held {
@@ -175,16 +176,14 @@ impl LeaseKeeper {
             held: Mutex::default(),
             reported: Mutex::default(),
             urgent: Notify::new(),
-            disk_reserve_reached: AtomicBool::new(false),
         }
     }
 
     /// Takes a grant for a question sent at `sent`.
     pub(crate) fn take(&self, grant: &Grant, sent: Instant) {
-        self.disk_reserve_reached
-            .store(grant.disk_reserve_reached, Ordering::Relaxed);
         let now = self.clock.monotonic();
         let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
+        held.disk_reserve_reached = grant.disk_reserve_reached.or(held.disk_reserve_reached);
         let stood_still = held.has_lapsed_unseen(grant.state_time, now);
         // Counted from now, not from when it was sent: so never ahead of the leader, and nothing is due too early.
         held.announced = Some(Announced {
@@ -258,9 +257,14 @@ impl LeaseKeeper {
         self.reported.lock().unwrap_or_else(PoisonError::into_inner).disk = disk;
     }
 
-    /// What the leader last said of the disks.
+    /// Returns a leader's last decision about the disks. Until there is one, this node's own disk decides.
     pub(crate) fn disk_reserve_reached(&self) -> bool {
-        self.disk_reserve_reached.load(Ordering::Relaxed)
+        let decided = self
+            .held
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .disk_reserve_reached;
+        decided.unwrap_or_else(|| self.reported().disk.is_some_and(DiskSpace::is_low))
     }
 
     pub(crate) fn leave(&self) {

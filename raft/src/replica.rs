@@ -385,7 +385,8 @@ impl Replica {
         self.parts.awaits_resume()
     }
 
-    /// Whether the voters above their disk reserve are no majority, as the leader last said.
+    /// Whether the voters above their disk reserve are no majority, as the leader last said. Until a leader has
+    /// decided, whether this node is below its own reserve.
     pub fn disk_reserve_reached(&self) -> bool {
         self.parts.lease.disk_reserve_reached()
     }

@@ -172,6 +172,8 @@ impl Parts {
         ));
         let lease_table = Arc::new(LeaseTable::new());
         let lease = Arc::new(LeaseKeeper::new(Arc::clone(&clock)));
+        // Order: before the first lease request and the first publish.
+        disk::measure(config.data_dir.clone(), config.disk_reserve_bytes, &lease).await;
         let failed = watch::Sender::new(None);
         let dir = Arc::new(Mutex::new(Some(opened.dir)));
         let (leader, leader_seen) = watch::channel(None);

@@ -6,18 +6,22 @@ use std::os::unix::fs::symlink;
 use std::path::PathBuf;
 use std::process::Command;
 
+use futures::future::join_all;
 use harness::api_client::{event, incompressible};
+use harness::audit::settled;
 use harness::behaviour::Behaviour;
 use harness::cluster::{Cluster, Shape};
 use harness::eventually::eventually;
 use harness::http;
 use harness::process::{Outlives, Process};
 use harness::receiver::Receiver;
-use pushrail_api::{Accepted, failure};
+use pushrail_api::{Accepted, failure, v1};
 use tonic::Code;
 
+use crate::retention::seconds_later;
+use crate::snapshots::{SHORT_LOG, arriving, figure, others, outlast_the_log};
 use crate::terminal::{Terminal, has};
-use crate::world::{SOON, World, metric_rises};
+use crate::world::{SOON, World, logs, metric_rises};
 
 const PUBLISH: &str = "pushrail publish --type hook.made --data 1";
 
@@ -62,13 +66,8 @@ async fn publishes_are_refused_only_where_the_nodes_with_room_are_no_majority() 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_full_disk_stops_only_its_node_and_everything_comes_back_with_the_space() {
-    let can_mount = Command::new("unshare").args(["-rm", "true"]).status();
-    if !can_mount.is_ok_and(|status| status.success()) {
-        // A closed stderr is no error.
-        return drop(writeln!(
-            std::io::stderr(),
-            "skipped: `unshare -rm` does not work here"
-        ));
+    if !can_mount() {
+        return;
     }
     let mut cluster = Cluster::unformed(Shape::three().set("disk.reserve=32MiB")).await;
     let (second, third) = (
@@ -121,6 +120,153 @@ async fn a_full_disk_stops_only_its_node_and_everything_comes_back_with_the_spac
     assert_eq!(terminal.json("pushrail cluster verify")["outcome"], "agreed");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn nodes_that_start_below_their_reserve_accept_no_event() {
+    let mut world = World::of(Shape::three().set("disk.reserve=1MiB")).await;
+    world.api().create_tenant("acme").await.unwrap();
+    for id in world.cluster.ids() {
+        world.cluster.node(id).terminate(SOON).await;
+        world.cluster.node(id).set("disk.reserve=1048576GiB".to_owned());
+    }
+
+    for id in world.cluster.ids() {
+        world.cluster.restart(id);
+    }
+
+    let apis = world.cluster.apis();
+    let publish_until_ready = apis.iter().map(|api| {
+        eventually("all members have a lease", SOON, || async {
+            let status = api.status().await;
+            let refused = api.publish(event("acme", "hook.made", "{}")).await.unwrap_err();
+            let members = status.map_err(|status| status.to_string())?.members;
+            let ready = members.iter().all(|member| member.lease_remaining.is_some());
+            (ready && refused.code() == Code::ResourceExhausted)
+                .then_some(())
+                .ok_or(refused.to_string())
+        })
+    });
+    let first_publish = apis.iter().map(|api| {
+        eventually("the node responds", SOON, || async {
+            let refused = api.publish(event("acme", "hook.made", "{}")).await.unwrap_err();
+            failure::reason(&refused).ok_or(refused.to_string())
+        })
+    });
+    let (_, reasons) = tokio::join!(join_all(publish_until_ready), join_all(first_publish));
+    assert_eq!(reasons, ["DISK_RESERVE"; 3]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn deleted_events_free_their_space_while_the_disk_is_at_its_reserve() {
+    const EVENTS: usize = 16;
+    if !can_mount() {
+        return;
+    }
+    let shape = Shape::three().nodes(1).settable_walls();
+    let (mut world, disk) = on_a_small_disk(shape.set("disk.reserve=1MiB"), 1).await;
+    let kept = world.webhook("acme", "hook", Behaviour::default()).await;
+    world.webhook("expired", "hook", Behaviour::default()).await;
+    world.webhook("discarded", "hook", Behaviour::always(401)).await;
+    world.webhook("removed", "hook", Behaviour::default()).await;
+    let (api, terminal) = (world.api(), Terminal::of(&mut world));
+    for tenant in ["acme", "removed"] {
+        api.pause(tenant, "hook").await.unwrap();
+    }
+    // Each tenant has 4 MiB, and all share the same files.
+    let tenants = ["acme", "expired", "discarded", "removed"];
+    for (seed, tenant) in (0..).zip(tenants.repeat(EVENTS)) {
+        let large = event(tenant, "hook.made", incompressible(seed, 256 * 1024));
+        api.publish(large).await.unwrap();
+    }
+    settled(&api, &world.endpoints[1..3], SOON).await.unwrap();
+    for tenant in ["discarded", "removed"] {
+        terminal.runs(&format!("pushrail tenants update {tenant} --keep-events 1d"));
+    }
+    world.cluster.node(1).terminate(SOON).await;
+    disk.leave(16);
+    world.cluster.node(1).set("disk.reserve=20MiB".to_owned());
+    seconds_later(&mut world, 3 * 86_400).await;
+    has(&terminal.fails(PUBLISH), "disk.reserve");
+
+    terminal.runs("pushrail tenants update expired --keep-events 1d");
+    terminal.runs("pushrail destinations delete hook --tenant removed --yes");
+    terminal.runs("pushrail tenants delete removed --yes");
+    let discard = v1::StartDeadLetterJobRequest {
+        tenant: "discarded".to_owned(),
+        kind: v1::DeadLetterJobKind::Discard.into(),
+        destination: "hook".to_owned(),
+        ..v1::StartDeadLetterJobRequest::default()
+    };
+    world.api().dead_letters().start_job(discard).await.unwrap();
+
+    let address = world.cluster.node(1).http_address();
+    eventually("only the kept payloads are on disk", SOON, || async {
+        let bytes = figure(address, "pushrail_rocksdb_blob_bytes").await?;
+        (bytes >> 20 == 4).then_some(()).ok_or(format!("{bytes} bytes"))
+    })
+    .await;
+    terminal.says(PUBLISH, "evt_").await;
+    world.api().resume("acme", "hook").await.unwrap();
+    world.arrived(&kept, EVENTS + 1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_snapshot_that_does_not_fit_is_rejected_and_offered_again_later() {
+    if !can_mount() {
+        return;
+    }
+    let shape = Shape::three().set("disk.reserve=1MiB").set(SHORT_LOG);
+    let (mut world, disk) = on_a_small_disk(shape, 3).await;
+    world.cluster.node(3).terminate(SOON).await;
+    let leader = world.cluster.leader().await;
+    let api = world.cluster.api(leader);
+    api.create_tenant("acme").await.unwrap();
+    for seed in 0..40 {
+        let large = event("acme", "hook.made", incompressible(seed, 256 * 1024));
+        api.publish(large).await.unwrap();
+    }
+    outlast_the_log(&api, &others(&mut world, &[3])).await;
+    disk.leave(8);
+
+    world.cluster.restart(3);
+
+    let cause = "the snapshot does not fit on the disk";
+    logs(&mut world.cluster, 3, cause).await;
+    let log = logs(&mut world.cluster, leader, r#""retry_in_seconds":2"#).await;
+    has(&log, cause);
+    let address = world.cluster.node(leader).http_address();
+    assert_eq!(figure(address, "pushrail_snapshot_sent_bytes_total").await, Ok(0));
+    assert_eq!(arriving(&world.cluster.node(3).data_dir()), 0);
+    disk.fill(0);
+    world.cluster.ready().await;
+    metric_rises(&mut world.cluster, 3, "pushrail_snapshots_installed_total").await;
+}
+
+/// Whether this machine lets a test mount a file system; reports a skipped test if not.
+fn can_mount() -> bool {
+    let status = Command::new("unshare").args(["-rm", "true"]).status();
+    let works = status.is_ok_and(|status| status.success());
+    if !works {
+        // A closed stderr is no error.
+        writeln!(std::io::stderr(), "skipped: `unshare -rm` does not work here").ok();
+    }
+    works
+}
+
+/// Starts a cluster in which one node has a small disk.
+async fn on_a_small_disk(shape: Shape, id: u64) -> (World, SmallDisk) {
+    let mut cluster = Cluster::unformed(shape).await;
+    let disk = SmallDisk::under(&mut cluster, id).await;
+    cluster.ids().into_iter().for_each(|id| cluster.restart(id));
+    cluster.form().await;
+    cluster.ready().await;
+    let world = World {
+        cluster,
+        receiver: Receiver::start().await.into(),
+        endpoints: Vec::new(),
+    };
+    (world, disk)
+}
+
 /// A file system of 64 MiB in the mount namespace of a process, with which it ends.
 struct SmallDisk {
     root: PathBuf,
@@ -151,6 +297,15 @@ impl SmallDisk {
             root,
             _holder: holder,
         }
+    }
+
+    /// Fills all of it except for this much.
+    fn leave(&self, mebibytes: u64) {
+        self.fill(64);
+        let filler = fs::File::options().write(true).open(self.root.join("filler"));
+        let filler = filler.unwrap();
+        let length = filler.metadata().unwrap().len();
+        filler.set_len(length - (mebibytes << 20)).unwrap();
     }
 
     /// Lets another file take so much of it, or all that is left.

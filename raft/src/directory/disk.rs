@@ -18,7 +18,7 @@ use crate::peer::wire::proto;
 use crate::supervisor::joined;
 
 /// How long the space of a silent voter still counts: an election or a quick restart changes nothing.
-const COUNTS_FOR: Duration = Duration::from_secs(5);
+pub(crate) const COUNTS_FOR: Duration = Duration::from_secs(5);
 
 /// The space on a node's disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,22 +29,49 @@ pub struct DiskSpace {
     pub reserve_bytes: u64,
 }
 
+impl DiskSpace {
+    /// Whether the disk is below its reserve.
+    pub(crate) fn is_low(self) -> bool {
+        self.free_bytes < self.reserve_bytes
+    }
+}
+
 /// Returns the free bytes of the file system of `path`, if it reports them.
 pub fn free_bytes(path: &Path) -> Option<u64> {
     let disk = rustix::fs::statvfs(path).ok().filter(|disk| disk.f_blocks > 0)?;
     Some(disk.f_bavail.saturating_mul(disk.f_frsize))
 }
 
-/// Whether low disks leave no majority with room, given each voter's last report and its age. A voter that reports no
-/// space, as the first release does, has room. A silent one has none: it cannot stand in for a full one.
-pub(crate) fn reserve_reached(voters: &[(Option<DiskSpace>, Duration)]) -> bool {
-    let heard = voters.iter().filter(|(_, age)| *age < COUNTS_FOR);
+/// Whether low disks leave no majority with room, given each voter's last report and its age. Returns `None` while that
+/// depends on `awaited` further voters, which have not reported to a new leader yet.
+///
+/// A voter that reports no space, as the first release does, has room. A silent one has none: it cannot stand in for a
+/// full one.
+pub(crate) fn reserve_reached(reports: &[(Option<DiskSpace>, Duration)], awaited: usize) -> Option<bool> {
+    let heard = reports.iter().filter(|(_, age)| *age < COUNTS_FOR);
     let low = heard
         .clone()
-        .filter_map(|(disk, _)| *disk)
-        .filter(|disk| disk.free_bytes < disk.reserve_bytes)
+        .filter(|(disk, _)| disk.is_some_and(DiskSpace::is_low))
         .count();
-    low > 0 && heard.count() - low <= voters.len() / 2
+    let (with_room, half) = (heard.count() - low, (reports.len() + awaited) / 2);
+    if with_room > half {
+        Some(false)
+    } else if low > 0 && with_room + awaited <= half {
+        Some(true)
+    } else {
+        (awaited == 0).then_some(false)
+    }
+}
+
+/// Measures the disk of `dir` and reports the result for the next lease request.
+pub(crate) async fn measure(dir: PathBuf, reserve_bytes: u64, lease: &LeaseKeeper) -> Option<DiskSpace> {
+    let free = joined(tokio::task::spawn_blocking(move || free_bytes(&dir)).await).flatten();
+    let disk = free.map(|free_bytes| DiskSpace {
+        free_bytes,
+        reserve_bytes,
+    });
+    lease.report_disk(disk);
+    disk
 }
 
 /// Measures the disk of `dir` until the node stops.
@@ -57,16 +84,11 @@ pub(crate) async fn watch(
     gauge!(DISK_RESERVE_BYTES).set(reserve_bytes as f64);
     let mut was_low = false;
     while !stop.is_cancelled() {
-        let dir = dir.clone();
-        let free = joined(tokio::task::spawn_blocking(move || free_bytes(&dir)).await).flatten();
-        lease.report_disk(free.map(|free_bytes| DiskSpace {
-            free_bytes,
-            reserve_bytes,
-        }));
+        let disk = measure(dir.clone(), reserve_bytes, &lease).await;
         gauge!(DISK_RESERVE_REACHED).set(u8::from(lease.disk_reserve_reached()));
-        if let Some(free_bytes) = free {
+        if let Some(disk) = disk {
+            let (free_bytes, is_low) = (disk.free_bytes, disk.is_low());
             gauge!(DISK_FREE_BYTES).set(free_bytes as f64);
-            let is_low = free_bytes < reserve_bytes;
             if is_low && !was_low {
                 tracing::error!(free_bytes, reserve_bytes, "free disk space is below disk.reserve");
             } else if was_low && !is_low {
@@ -114,13 +136,20 @@ mod tests {
         };
         let [room, low, unknown] = [disk(10), disk(9), None].map(|disk| (disk, Duration::ZERO));
         let silent = (disk(99), COUNTS_FOR);
+        let reached = |reports: &[_]| reserve_reached(reports, 0).unwrap();
 
-        assert!(!reserve_reached(&[room, room, low]));
-        assert!(!reserve_reached(&[unknown, unknown, low]));
-        assert!(!reserve_reached(&[room, silent, silent]));
-        assert!(reserve_reached(&[room, low, low]));
-        assert!(reserve_reached(&[room, low, silent]));
-        assert!(reserve_reached(&[room, room, low, low]));
-        assert!(reserve_reached(&[low]));
+        assert!(!reached(&[room, room, low]));
+        assert!(!reached(&[unknown, unknown, low]));
+        assert!(!reached(&[room, silent, silent]));
+        assert!(reached(&[room, low, low]));
+        assert!(reached(&[room, low, silent]));
+        assert!(reached(&[room, room, low, low]));
+        assert!(reached(&[low]));
+        // A new leader decides as soon as the missing reports cannot change the result.
+        assert_eq!(reserve_reached(&[low], 2), None);
+        assert_eq!(reserve_reached(&[room], 2), None);
+        assert_eq!(reserve_reached(&[room, low], 1), None);
+        assert_eq!(reserve_reached(&[low, low], 1), Some(true));
+        assert_eq!(reserve_reached(&[room, room], 1), Some(false));
     }
 }

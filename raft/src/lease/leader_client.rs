@@ -100,7 +100,7 @@ impl LeaderClient {
             time_of_day: Timestamp(answer.time_of_day),
             commit: LogIndex(answer.commit),
             length: Span(answer.length).as_duration(),
-            disk_reserve_reached: answer.disk_reserve_reached,
+            disk_reserve_reached: (!answer.disk_reserve_undecided).then_some(answer.disk_reserve_reached),
         })
     }
 

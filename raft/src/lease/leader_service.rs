@@ -168,15 +168,18 @@ impl LeaderService {
         })
     }
 
-    fn disk_reserve_reached(&self) -> bool {
+    fn disk_reserve_reached(&self) -> Option<bool> {
         let (known, now) = (self.lease_table.members(), self.clock.monotonic());
-        let since = self.lease_table.leading().map_or(now, |(_, since)| since);
-        let membership = membership::present(self.state.raft());
-        let voters = membership.voter_ids().map(|id| match known.get(&NodeId(id)) {
-            Some(known) => (known.report.disk, age(now, known.at)),
-            None => (None, age(now, since)),
-        });
-        disk::reserve_reached(&voters.collect::<Vec<_>>())
+        let led = age(now, self.lease_table.leading().map_or(now, |(_, since)| since));
+        let (mut reports, mut awaited) = (Vec::new(), 0);
+        for voter in membership::present(self.state.raft()).voter_ids() {
+            match known.get(&NodeId(voter)) {
+                Some(known) => reports.push((known.report.disk, age(now, known.at))),
+                None if led < disk::COUNTS_FOR => awaited += 1,
+                None => reports.push((None, led)),
+            }
+        }
+        disk::reserve_reached(&reports, awaited)
     }
 
     /// Whether `node` was a member, and has left for good.

@@ -18,7 +18,7 @@ fn grant(commit: u64, state_time: Timestamp) -> Grant {
         time_of_day: Timestamp(1),
         commit: LogIndex(commit),
         length: LEASE,
-        disk_reserve_reached: false,
+        disk_reserve_reached: None,
     }
 }
 

@@ -299,7 +299,8 @@ impl Peer for Service {
             commit: grant.commit.0,
             length: Span::from_duration(grant.length).0,
             removed: false,
-            disk_reserve_reached: grant.disk_reserve_reached,
+            disk_reserve_reached: grant.disk_reserve_reached == Some(true),
+            disk_reserve_undecided: grant.disk_reserve_reached.is_none(),
         }))
     }
 
