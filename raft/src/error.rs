@@ -90,6 +90,8 @@ pub enum Cause {
     Damage,
     /// What it holds is whole, and is not what the other nodes hold.
     Parted,
+    /// The data directory is an older copy of this node's directory.
+    Outdated,
     /// A background task or thread ended that must not: a defect of this program.
     Internal,
     /// The cluster has removed the node for good.

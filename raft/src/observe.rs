@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
-use crate::directory::local::DataDir;
+use crate::directory::local::{DataDir, mark_outdated};
 use crate::error::{Cause, Failure, REMOVED, StartError, in_full};
 use crate::lease::LeaseKeeper;
 use crate::lease::table::LeaseTable;
@@ -126,7 +126,10 @@ impl Watcher {
                 return;
             }
             if let Some(why) = self.peers.superseded() {
-                self.fail(Failure::other(why.to_owned()));
+                self.fail(Failure {
+                    cause: Cause::Outdated,
+                    why: mark_outdated(&self.dir, why),
+                });
                 return;
             }
             if let Some(why) = self.misplaced(&core) {

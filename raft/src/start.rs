@@ -17,9 +17,9 @@ use tokio_util::task::TaskTracker;
 
 use crate::config::{self, ReplicaConfig};
 use crate::directory::disk;
-use crate::directory::local::DataDir;
+use crate::directory::local::{DataDir, mark_outdated};
 use crate::directory::stores::{self, Stores};
-use crate::error::{Failure, StartError, in_full};
+use crate::error::{Failure, RECOVERY, StartError, in_full};
 use crate::hints::HintSender;
 use crate::leadership::drain;
 use crate::leadership::handover::LeadershipTransfer;
@@ -31,7 +31,7 @@ use crate::log::history::History;
 use crate::log::store::LogStore;
 use crate::log::trim::Trimmer;
 use crate::membership;
-use crate::membership::bootstrap::Bootstrapper;
+use crate::membership::bootstrap::{Bootstrapper, Duplicate};
 use crate::membership::steward::Steward;
 use crate::observe;
 use crate::peer::Network;
@@ -240,7 +240,7 @@ impl Parts {
         };
         tasks.spawn_on(supervisor.fallible_task("the listener for peers", serving), &core);
         // Order: nothing is said as this node while another process may be it.
-        if let Err(error) = alone(&bootstrapper, &members, &config).await {
+        if let Err(error) = alone(&bootstrapper, &members, &config, &dir).await {
             stop.cancel();
             return Err(error);
         }
@@ -392,17 +392,21 @@ async fn alone(
     bootstrapper: &Bootstrapper,
     members: &StoredMembership,
     config: &ReplicaConfig,
+    dir: &Mutex<Option<DataDir>>,
 ) -> Result<(), StartError> {
     let Some(mine) = members.membership().get_node(&config.node.0) else {
         return Ok(());
     };
-    bootstrapper
-        .alone_at(&mine.peer)
-        .await
-        .map_err(|why| StartError::Refused {
-            path: config.data_dir.clone(),
-            why,
-        })
+    let Err(Duplicate { is_member, why }) = bootstrapper.alone_at(&mine.peer).await else {
+        return Ok(());
+    };
+    let path = config.data_dir.clone();
+    if !is_member {
+        let why = format!("{why}: stop that process before you start this one");
+        return Err(StartError::Refused { path, why });
+    }
+    let why = format!("{}; {RECOVERY}", mark_outdated(dir, &why));
+    Err(StartError::Damaged { path, why })
 }
 
 /// A runtime that is shut down without waiting where its owner is dropped.

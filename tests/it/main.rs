@@ -65,6 +65,7 @@ mod replicas;
 mod reserve;
 mod restore;
 mod retention;
+mod rollback;
 mod rolling;
 mod rows;
 mod run;

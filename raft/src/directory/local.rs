@@ -8,13 +8,14 @@ use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
 use std::io::{self, Write};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use bincode::{Decode, Encode};
 use pushrail_model::format;
 use pushrail_model::ids::{BootId, NodeId};
 
-use crate::error::{RECOVERY, REMOVED, StartError, fitting};
+use crate::error::{RECOVERY, REMOVED, StartError, fitting, in_full};
 use crate::log::origin::Origin;
 use crate::log::seal::Seals;
 use crate::log::watermark::Watermark;
@@ -25,7 +26,7 @@ const LOCK: &str = "LOCK";
 const IDENTITY: &str = "identity";
 /// Stands there once the cluster has removed the node; for people, it says so in words.
 const REMOVED_FILE: &str = "removed";
-/// Stands there once the state has differed from that of a majority, and says how.
+/// Exists once the state has differed from that of a majority or the directory has proved outdated, and says why.
 const DIVERGED_FILE: &str = "diverged";
 /// What stands in every directory of a node beside that.
 const OURS: [&str; 3] = ["log", "watermark", "state"];
@@ -353,6 +354,21 @@ impl DataDir {
             source,
         }
     }
+}
+
+/// Records that the directory is an outdated copy, and returns the reason as recorded. Each start raises the start
+/// count, so without the record the cluster would accept the copy after enough restarts.
+pub(crate) fn mark_outdated(dir: &Mutex<Option<DataDir>>, evidence: &str) -> String {
+    let why =
+        format!("the directory is an outdated copy, and lacks what this node has acknowledged ({evidence})");
+    let dir = dir.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(Err(error)) = dir.as_ref().map(|dir| dir.mark_diverged(&why)) {
+        tracing::error!(
+            error = in_full(&error),
+            "the data directory could not be marked as outdated"
+        );
+    }
+    why
 }
 
 /// A new directory under an old id begins above all starts of the one before it, which nobody else remembers for it:

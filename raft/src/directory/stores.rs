@@ -161,7 +161,7 @@ pub(crate) fn refused(root: &Path, error: LogError) -> StartError {
 pub(crate) fn unusable(root: &Path, error: StoreError) -> StartError {
     match Failure::of_store(&error).cause {
         Cause::Damage => damaged_directory(root, &error),
-        Cause::Disk | Cause::Parted | Cause::Internal | Cause::Removed | Cause::Other => {
+        Cause::Disk | Cause::Parted | Cause::Outdated | Cause::Internal | Cause::Removed | Cause::Other => {
             StartError::State(error)
         }
     }
@@ -172,7 +172,9 @@ pub(crate) fn not_started(root: &Path, failure: Failure) -> StartError {
     match failure.cause {
         Cause::Damage => damaged_directory(root, &failure),
         Cause::Disk => StartError::Log(io::Error::other(failure)),
-        Cause::Parted | Cause::Internal | Cause::Removed | Cause::Other => StartError::Core(failure.why),
+        Cause::Parted | Cause::Outdated | Cause::Internal | Cause::Removed | Cause::Other => {
+            StartError::Core(failure.why)
+        }
     }
 }
 

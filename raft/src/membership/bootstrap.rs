@@ -45,6 +45,14 @@ pub(crate) struct Bootstrapper {
     promised: Mutex<Option<(Members, Instant)>>,
 }
 
+/// Another process that runs under this node's id.
+pub(crate) struct Duplicate {
+    /// Whether it has joined this cluster, and so acts as this node.
+    pub(crate) is_member: bool,
+    /// Where it runs.
+    pub(crate) why: String,
+}
+
 /// What a member's introduction means for the cluster that is to be formed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Standing {
@@ -202,18 +210,11 @@ impl Bootstrapper {
         })
     }
 
-    /// Whether another process lives at this node's own address; an error says so. That nobody is reached there is
-    /// no proof of anything.
-    pub(crate) async fn alone_at(&self, address: &str) -> Result<(), String> {
+    /// Checks that no other process runs as this node at this node's address. An unreachable address proves nothing.
+    pub(crate) async fn alone_at(&self, address: &str) -> Result<(), Duplicate> {
         let me = self.peers.me();
         match self.introduce(me, address).await {
-            Ok(other) if other.node == me.0 && other.run != run(self.peers.start().run) => Err(format!(
-                "node {me} runs already at {address}, in start {} of its own directory: a copy of a data directory \
-                 must not run beside it. Stop that process for good before this one is started, or give this \
-                 machine a node id and a directory of its own",
-                other.boot
-            )),
-            Ok(other) if other.node != me.0 => {
+            Ok(other) if other.node != me.0 || self.is_of_another_cluster(&other) => {
                 tracing::warn!(
                     address,
                     found = other.node,
@@ -221,6 +222,13 @@ impl Bootstrapper {
                 );
                 Ok(())
             }
+            Ok(other) if other.run != run(self.peers.start().run) => Err(Duplicate {
+                is_member: other.cluster.is_some(),
+                why: format!(
+                    "node {me} runs already at {address}, in start {} of its own directory",
+                    other.boot
+                ),
+            }),
             Ok(_) => Ok(()),
             Err(status) => {
                 let error = status.message();

@@ -20,7 +20,8 @@ pub(crate) type Appended = Result<StreamAppendResult<TypeConfig>, RPCError<TypeC
 pub(crate) fn to_heartbeat(peers: &Peers, target: NodeId, response: proto::AppendResponse) -> Appended {
     let appended = calls::appended_from(response).map_err(malformed)?;
     if let Err(StreamAppendError::Conflict(_)) = appended {
-        return Err(lost_log(peers, target));
+        peers.failed(target, &lost_log());
+        return Err(unreachable(&lost_log()));
     }
     peers.answered(target);
     Ok(appended)
@@ -40,7 +41,9 @@ pub(crate) fn to_entries(
             acknowledged.fetch_max(matched.index + 1, Ordering::AcqRel);
         }
         Err(StreamAppendError::Conflict(lacking)) if lacking.index < acknowledged.load(Ordering::Acquire) => {
-            return Err(lost_log(peers, target));
+            // Order: only a heartbeat records the loss, which makes this leader hand over. The node itself must see the
+            // loss first, and it can tell only from a heartbeat.
+            return Err(unreachable(&lost_log()));
         }
         Ok(None) | Err(_) => {}
     }
@@ -50,10 +53,8 @@ pub(crate) fn to_entries(
 
 /// A node that lost what it had acknowledged has forgotten its votes too: counted, it would confirm a leader that is none
 /// any more, and make a quorum with which nothing can be kept.
-fn lost_log(peers: &Peers, target: NodeId) -> RPCError<TypeConfig> {
-    let status = Status::data_loss("the node has lost what it had acknowledged");
-    peers.failed(target, &status);
-    unreachable(&status)
+fn lost_log() -> Status {
+    Status::data_loss("the node has lost what it had acknowledged")
 }
 
 /// A peer that cannot be reached, refuses us, or has stopped: the core waits before it tries again.

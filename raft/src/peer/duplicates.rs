@@ -59,8 +59,8 @@ impl Duplicates {
             return Ok(());
         }
         let why = format!(
-            "another process speaks as node {node}, in start {} of its data directory, and this is start {}: a copy \
-             of a data directory must not run, nor one that was set back; stop one of them",
+            "another process speaks as node {node}, in start {} of its data directory, or did so before; \
+             this is start {}",
             known.latest.boot, start.boot
         );
         if known.refused.replace(start) != Some(start) {

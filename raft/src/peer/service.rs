@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::stream::{self, Stream, StreamExt};
+use openraft::raft::StreamAppendError;
 use pushrail_model::ids::{BatchNumber, LogIndex, NodeId};
 use pushrail_model::limits;
 use pushrail_model::shard::ShardId;
@@ -101,10 +102,15 @@ impl Service {
         }
         let _passed = self.receiver.gate().read().await;
         let response = self.raft.append_entries(request).await.map_err(stopped)?;
-        Ok(calls::appended_to(
-            &response.into_stream_result(previous, previous),
-            sequence,
-        ))
+        let result = response.into_stream_result(previous, previous);
+        // A heartbeat names an entry that this node has acknowledged. A new directory may lack it, and does not vote yet.
+        if let Err(StreamAppendError::Conflict(lacking)) = &result
+            && self.peers.votes()
+        {
+            let evidence = format!("log entry {} is missing", lacking.index);
+            self.peers.mark_superseded(evidence);
+        }
+        Ok(calls::appended_to(&result, sequence))
     }
 }
 

@@ -41,9 +41,8 @@ impl Transport for LeaderTransport {
     fn superseded(&self) {
         let (node, boot) = (self.peers.me(), self.peers.start().boot);
         self.peers.mark_superseded(format!(
-            "the cluster knows a later start of node {node} than this one, which is start {boot} of its data directory, \
-             and takes nothing from it. Either another process runs as this node: stop it. Or this directory was made \
-             while the clock was behind: give this machine a new node id and an empty directory"
+            "the cluster knows a later start of node {node} than start {boot}; if the directory is new, it was created \
+             while the clock was behind, so correct the clock or use a new node id"
         ));
     }
 

@@ -153,13 +153,17 @@ async fn a_copied_directory_is_refused_beside_the_node_that_it_was_taken_from() 
     let config = copied(&world, 3);
     world.start(3).await;
 
-    let refused = start(&world, config).await.err();
-
-    let Some(StartError::Refused { why, .. }) = refused else {
-        panic!("{refused:?}");
-    };
-    assert!(why.contains("node 3 runs already at"), "{why}");
+    let beside = start(&world, config.clone()).await.err();
     make_tenant(&world.replica(3), "acme").await;
+    world.stop(3).await;
+    let alone = start(&world, config).await.err();
+
+    for refused in [beside, alone] {
+        let Some(StartError::Damaged { why, .. }) = refused else {
+            panic!("{refused:?}");
+        };
+        assert!(why.contains("node 3 runs already at"), "{why}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

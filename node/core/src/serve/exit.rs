@@ -4,7 +4,7 @@ use pushrail_raft::error::{Cause, RECOVERY};
 
 use crate::telemetry;
 
-/// Data on the disk are damaged: the node will not start again on this directory.
+/// Data on the disk are damaged or outdated: the node will not start again on this directory.
 const DAMAGE: u8 = 65;
 /// A background task ended because of a defect. The node can be started again.
 pub const INTERNAL: u8 = 70;
@@ -23,7 +23,7 @@ pub(crate) const MISCONFIGURED: u8 = 2;
 pub(super) fn code(cause: Cause) -> u8 {
     match cause {
         Cause::Disk => DISK,
-        Cause::Damage | Cause::Parted => DAMAGE,
+        Cause::Damage | Cause::Parted | Cause::Outdated => DAMAGE,
         Cause::Internal => INTERNAL,
         Cause::Removed => REMOVED,
         Cause::Other => FAILED,
@@ -49,6 +49,7 @@ pub(super) fn message(cause: Cause) -> String {
                           directory was put back to an older copy, and keep a copy of each before you empty any, since \
                           either may hold events that the others lack"
             .to_owned(),
+        Cause::Outdated => format!("this node cannot use its data directory again, ending the process: {RECOVERY}"),
         Cause::Internal => {
             "a part of the node ended that must not, ending the process: this is a defect of Pushrail; the node may be \
              started again"
