@@ -89,6 +89,7 @@ fn no_arrow_between_crates_points_up_or_sideways() {
             ),
         ),
         ("jepsen", (&["api"], &[])),
+        ("tests/fuzzer", (&[], &[])),
         ("tests/features", (&[], &["adapters", "server", "tests"])),
         (
             "tests",
@@ -134,7 +135,8 @@ fn no_arrow_between_crates_points_up_or_sideways() {
             }
         }
         for name in ours(manifest.get("dev-dependencies")) {
-            if !uses.contains(&name.as_str()) && !tests_use.contains(&name.as_str()) {
+            // The tests of every crate may use the fuzzer.
+            if !uses.contains(&name.as_str()) && !tests_use.contains(&name.as_str()) && name != "fuzzer" {
                 broken.push(format!("{crate_dir} → {name}, in its tests"));
             }
         }

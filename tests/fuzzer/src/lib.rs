@@ -1,0 +1,269 @@
+//! Tests a parser with generated and mutated input. A case fails if it panics, overflows the stack of a tokio worker,
+//! or uses more CPU time or memory than the size of its input allows.
+//!
+//! Invariant: a case depends only on its seed. The first seed is `FUZZ_SEED`, or 0, and the others follow it.
+
+#![allow(
+    clippy::print_stderr,
+    reason = "the test runner shows this output for a failed test"
+)]
+
+mod mutate;
+
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::thread;
+use std::time::Duration;
+
+use rand::rngs::StdRng;
+use rand::{RngExt as _, SeedableRng as _};
+use rustix::time::{ClockId, clock_gettime};
+
+use crate::mutate::Mutator;
+
+/// The stack of a tokio worker.
+const STACK_BYTES: usize = 2 * 1024 * 1024;
+/// The CPU time of a case is this, plus [`TIME_PER_BYTE`]. Both suit code that is not optimised.
+const TIME_BASE: Duration = Duration::from_millis(100);
+const TIME_PER_BYTE: Duration = Duration::from_micros(10);
+/// A case that has not ended after this much CPU time is in an endless loop.
+const TIME_MAX: Duration = Duration::from_secs(30);
+/// A failure shows this many bytes of its input. The seed reproduces all of it.
+const SHOWN_BYTES_MAX: usize = 600;
+
+/// A property test of one parser.
+pub struct Fuzzer<'a> {
+    mutator: Mutator,
+    generator: Option<Generator<'a>>,
+    cases: u64,
+    memory_base: usize,
+    memory_per_byte: usize,
+}
+
+type Generator<'a> = Box<dyn Fn(&mut Random) -> Vec<u8> + 'a>;
+
+impl<'a> Fuzzer<'a> {
+    /// Starts from valid inputs. The defaults are 1,000 cases of up to 64 KiB, and 64 KiB of memory plus 8 bytes for
+    /// each byte of input.
+    pub fn new(samples: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Self {
+        let samples = samples.into_iter().map(|sample| sample.as_ref().to_vec());
+        Self {
+            mutator: Mutator::new(samples.collect(), 64 * 1024),
+            generator: None,
+            cases: 1000,
+            memory_base: 64 * 1024,
+            memory_per_byte: 8,
+        }
+    }
+
+    /// Adds tokens that mean something to the parser and are in no sample.
+    #[must_use]
+    pub fn tokens(mut self, tokens: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Self {
+        let tokens = tokens.into_iter().map(|token| token.as_ref().to_vec());
+        self.mutator.tokens.extend(tokens);
+        self
+    }
+
+    /// Adds a generator of structured input, which half of the cases start from.
+    #[must_use]
+    pub fn generator(mut self, generator: impl Fn(&mut Random) -> Vec<u8> + 'a) -> Self {
+        self.generator = Some(Box::new(generator));
+        self
+    }
+
+    /// Sets the number of cases.
+    #[must_use]
+    pub fn cases(mut self, cases: u64) -> Self {
+        self.cases = cases;
+        self
+    }
+
+    /// Sets the size of the largest input.
+    #[must_use]
+    pub fn bytes_max(mut self, bytes: usize) -> Self {
+        self.mutator.bytes_max = bytes;
+        self
+    }
+
+    /// Sets the most heap memory that a case may hold at one time: `base` bytes, plus `per_byte` for each byte of
+    /// input. A growing buffer counts with its old and its new capacity.
+    #[must_use]
+    pub fn memory(mut self, base: usize, per_byte: usize) -> Self {
+        (self.memory_base, self.memory_per_byte) = (base, per_byte);
+        self
+    }
+
+    /// Runs `parse` on each sample and each case, and panics at the first failure.
+    pub fn run(&self, parse: impl Fn(&[u8]) + Sync) {
+        self.run_on(|input| input, |input: &Vec<u8>| parse(input));
+    }
+
+    /// Does the same for a parser of strings. Invalid UTF-8 becomes U+FFFD.
+    pub fn run_text(&self, parse: impl Fn(&str) + Sync) {
+        let text = |input: Vec<u8>| String::from_utf8_lossy(&input).into_owned();
+        self.run_on(text, |input: &String| parse(input));
+    }
+
+    fn run_on<T: AsRef<[u8]> + Sync>(&self, convert: impl Fn(Vec<u8>) -> T, parse: impl Fn(&T) + Sync) {
+        let first = std::env::var("FUZZ_SEED").map_or(0, |seed| seed.parse().expect("FUZZ_SEED is a number"));
+        // A failed allocation aborts the process without naming its thread.
+        eprintln!("the cases start at FUZZ_SEED={first}");
+        let samples = self.mutator.samples.iter();
+        let samples = samples.map(|sample| ("a sample".to_owned(), sample.clone()));
+        let seeds = (0..self.cases).map(|case| case.wrapping_add(first));
+        let cases = seeds.map(|seed| (format!("FUZZ_SEED={seed}"), self.input(seed)));
+        for (origin, input) in samples.chain(cases) {
+            let input = convert(input);
+            let bytes = input.as_ref();
+            let shown = bytes[..bytes.len().min(SHOWN_BYTES_MAX)].escape_ascii();
+            let name = format!("{origin}, {} bytes: {shown}", bytes.len());
+            let excess = || self.excess(bytes.len(), measure(&name, || parse(&input)));
+            // The first run may have initialised statics, or have been charged for interrupts.
+            if let Some(excess) = excess().and_then(|_| excess()) {
+                panic!("{excess}; {name}");
+            }
+        }
+    }
+
+    fn input(&self, seed: u64) -> Vec<u8> {
+        let random = &mut Random(StdRng::seed_from_u64(seed));
+        let start = match &self.generator {
+            Some(generate) if random.one_in(2) => generate(random),
+            _ if random.one_in(8) => self.mutator.generate(random),
+            _ => random.pick(&self.mutator.samples).clone(),
+        };
+        self.mutator.mutate(start, random)
+    }
+
+    fn excess(&self, input_bytes: usize, (time, memory): (Duration, u64)) -> Option<String> {
+        let time_max = TIME_BASE + TIME_PER_BYTE * u32::try_from(input_bytes).unwrap_or(u32::MAX);
+        let memory_max = (self.memory_base + self.memory_per_byte * input_bytes) as u64;
+        if memory > memory_max {
+            return Some(format!("used {memory} bytes of memory, limit {memory_max}"));
+        }
+        (time > time_max).then(|| format!("used {time:?} of CPU time, limit {time_max:?}"))
+    }
+}
+
+/// The random numbers of one case.
+pub struct Random(StdRng);
+
+impl Random {
+    /// Returns a number below `end`, which is not 0.
+    pub fn below(&mut self, end: usize) -> usize {
+        self.0.random_range(0..end)
+    }
+
+    /// Returns true once in `times` calls, on average.
+    pub fn one_in(&mut self, times: usize) -> bool {
+        self.below(times) == 0
+    }
+
+    /// Returns one of the items.
+    pub fn pick<'a, T>(&mut self, items: &'a [T]) -> &'a T {
+        &items[self.below(items.len())]
+    }
+}
+
+/// Runs an oracle within a case, without counting its memory.
+pub fn oracle(check: impl FnOnce()) {
+    allocation_counter::opt_out(check);
+}
+
+/// Returns JSON that nests 100 arrays for each of `rounds`, as `serde_json::Value` reads it. That type parses the
+/// string under a reserved key as another document, with a new depth limit.
+pub fn json_within_strings(rounds: usize) -> String {
+    (0..rounds).fold("0".to_owned(), |inner, _| {
+        let inner = inner.replace('\\', r"\u005c").replace('"', r"\u0022");
+        let (open, close) = ("[".repeat(100), "]".repeat(100));
+        format!(r#"{open}{{"$serde_json::private::RawValue":"{inner}"}}{close}"#)
+    })
+}
+
+/// Returns the CPU time and the peak memory of a case. It runs on a thread of the given name, which the message of
+/// a panic or a stack overflow includes.
+fn measure(name: &str, case: impl FnOnce() + Send) -> (Duration, u64) {
+    let (sender, receiver) = mpsc::channel();
+    let measured = move || {
+        let start = cpu_time(ClockId::ThreadCPUTime);
+        let memory = allocation_counter::measure(case).bytes_max;
+        let time = cpu_time(ClockId::ThreadCPUTime) - start;
+        sender.send((time, memory)).expect("the test waits for its case");
+    };
+    let deadline = cpu_time(ClockId::ProcessCPUTime) + TIME_MAX;
+    thread::scope(|scope| {
+        let thread = thread::Builder::new()
+            .name(name.to_owned())
+            .stack_size(STACK_BYTES);
+        thread.spawn_scoped(scope, measured).expect("a thread can start");
+        loop {
+            match receiver.recv_timeout(Duration::from_secs(1)) {
+                Ok(used) => return used,
+                Err(RecvTimeoutError::Disconnected) => panic!("panicked; {name}"),
+                Err(RecvTimeoutError::Timeout) if cpu_time(ClockId::ProcessCPUTime) < deadline => {}
+                Err(RecvTimeoutError::Timeout) => {
+                    // A panic would wait for the thread.
+                    eprintln!("did not end within {TIME_MAX:?} of CPU time; {name}");
+                    std::process::exit(1);
+                }
+            }
+        }
+    })
+}
+
+fn cpu_time(clock: ClockId) -> Duration {
+    clock_gettime(clock).try_into().expect("CPU time is not negative")
+}
+
+#[cfg(test)]
+mod fuzz_tests {
+    use std::hint::black_box;
+    use std::panic::{AssertUnwindSafe, catch_unwind};
+
+    use super::*;
+
+    fn failure(sample: &[u8], parse: impl Fn(&[u8]) + Sync) -> String {
+        let fuzzer = Fuzzer::new([sample]).cases(100_000);
+        let failure = catch_unwind(AssertUnwindSafe(|| fuzzer.run(parse))).expect_err("a case fails");
+        *failure.downcast::<String>().expect("the failure has a message")
+    }
+
+    #[test]
+    fn a_panic_is_reported_with_its_seed_and_input() {
+        let failure = failure(b"a=1", |input| assert_ne!(input, b"a="));
+
+        assert!(failure.starts_with("panicked; FUZZ_SEED="), "{failure}");
+        assert!(failure.ends_with(", 2 bytes: a="), "{failure}");
+    }
+
+    #[test]
+    fn a_parser_that_trusts_a_length_prefix_fails() {
+        let failure = failure(b"\0\0\0\x02ab", |input| {
+            let length = input
+                .first_chunk()
+                .map_or(0, |length| u32::from_be_bytes(*length));
+            black_box(Vec::<u8>::with_capacity(length.min(1 << 24) as usize));
+        });
+
+        assert!(failure.contains("bytes of memory"), "{failure}");
+    }
+
+    #[test]
+    fn a_parser_that_is_slow_on_deep_nesting_fails() {
+        let failure = failure(b"[]", |input| {
+            let is_deep = input.starts_with(&[b'['; 400]) && input.ends_with(&[b']'; 400]);
+            while is_deep && input.len() < 5000 && cpu_time(ClockId::ThreadCPUTime) < 2 * TIME_BASE {}
+        });
+
+        assert!(failure.contains("of CPU time"), "{failure}");
+    }
+
+    #[test]
+    fn a_seed_always_gives_the_same_input() {
+        let inputs = || {
+            let fuzzer = Fuzzer::new(["a=1&b=[2]"]);
+            (0..100).map(|seed| fuzzer.input(seed)).collect::<Vec<_>>()
+        };
+
+        assert_eq!(inputs(), inputs());
+    }
+}
