@@ -15,6 +15,7 @@ pub mod health;
 pub mod hint;
 pub mod ids;
 pub mod job;
+pub mod json;
 pub mod limits;
 pub mod member;
 pub mod outcome;

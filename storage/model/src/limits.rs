@@ -22,6 +22,14 @@ pub const PAYLOAD_BYTES_HARD_MAX: usize = 1024 * 1024;
 pub const PUBLISH_BATCH_EVENTS_MAX: usize = 500;
 /// Bytes of one call of `PublishBatch`.
 pub const PUBLISH_BATCH_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// Values in a JSON document other than a payload. Each takes up to 350 bytes of memory, and a full batch has 22,000.
+pub const JSON_VALUES_MAX: usize = 50_000;
+/// Members of a CloudEvent, or of the attributes in a line of JSON. A valid event has far fewer.
+pub const JSON_MEMBERS_MAX: usize = 256;
+/// Parameters in the query of a request. A valid request has far fewer.
+pub const QUERY_PARAMETERS_MAX: usize = 512;
+/// Parts in the name of a query parameter, such as `retry.window`. Each nests one level, and the API has far fewer.
+pub const QUERY_NAME_PARTS_MAX: usize = 16;
 /// Events in one command: one entry is never long work.
 pub const COMMAND_EVENTS_MAX: usize = 512;
 /// Deliveries that one command of several events may make: each is some rows. One event makes as many as it has routes.

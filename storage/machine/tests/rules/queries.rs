@@ -173,7 +173,7 @@ fn attempts_of_a_destination_come_in_pages_over_days_both_ways() {
     assert_eq!(up, [0, 1, 2, 3, 4]);
     assert_eq!(down, [4, 3, 2, 1, 0]);
     assert_eq!(cut, [1, 2, 3]);
-    assert_eq!(none, []);
+    assert!(none.is_empty(), "{none:?}");
 }
 
 /// Two attempts at each of an event's two destinations, a minute apart; the second one of each delivers.
@@ -220,7 +220,7 @@ fn attempts_of_an_event_come_in_pages_both_ways() {
     assert_eq!(list(&all, Direction::Ascending), [1, 2, 3, 4]);
     assert_eq!(list(&all, Direction::Descending), [4, 3, 2, 1]);
     assert_eq!(list(&delivered, Direction::Ascending), [3, 4]);
-    assert_eq!(list(&other_type, Direction::Ascending), []);
+    assert!(list(&other_type, Direction::Ascending).is_empty());
 }
 
 #[test]

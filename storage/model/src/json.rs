@@ -1,0 +1,171 @@
+//! Parses JSON from callers, tenants and their servers, with limits on its depth and its number of values.
+//!
+//! Invariant: outside input becomes a `Value` only here. `Value`'s own deserializer parses the string under the key
+//! `$serde_json::private::RawValue` as another document with a new depth limit, so input can overflow the stack.
+
+use std::cell::Cell;
+use std::fmt;
+
+use serde::de::{DeserializeSeed, Deserializer, Error as _, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use serde_json::{Error, Map, Value};
+
+use crate::limits::JSON_VALUES_MAX;
+
+/// Parses a document of fewer than 128 levels and at most [`JSON_VALUES_MAX`] values.
+pub fn parse(json: impl AsRef<[u8]>) -> Result<Value, Error> {
+    parse_at_most(json.as_ref(), JSON_VALUES_MAX)
+}
+
+/// Parses a document like [`parse`], and requires an object.
+pub fn parse_object(json: impl AsRef<[u8]>) -> Result<Map<String, Value>, Error> {
+    let Value::Object(object) = parse(json)? else {
+        return Err(Error::custom("expected an object"));
+    };
+    Ok(object)
+}
+
+/// Parses a payload of fewer than 128 levels. Only its size limits the number of values.
+pub fn parse_payload(json: &[u8]) -> Result<Value, Error> {
+    parse_at_most(json, usize::MAX)
+}
+
+/// Deserializes a field of type `Value` with the limits of [`parse`], for `#[serde(deserialize_with)]`.
+pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Value, D::Error> {
+    Builder(&Cell::new(JSON_VALUES_MAX)).deserialize(deserializer)
+}
+
+/// Counts the elements of an array or the members of an object up to the first syntax error, without storing them.
+pub fn length(json: &[u8]) -> usize {
+    let mut length = 0;
+    // The caller reports a syntax error when it parses the document.
+    drop(serde_json::Deserializer::from_slice(json).deserialize_any(Counter(&mut length)));
+    length
+}
+
+fn parse_at_most(json: &[u8], values_max: usize) -> Result<Value, Error> {
+    let mut deserializer = serde_json::Deserializer::from_slice(json);
+    let value = Builder(&Cell::new(values_max)).deserialize(&mut deserializer)?;
+    deserializer.end().map(|()| value)
+}
+
+/// Builds a value, and holds how many more values are allowed.
+#[derive(Clone, Copy)]
+struct Builder<'a>(&'a Cell<usize>);
+
+impl<'de> DeserializeSeed<'de> for Builder<'_> {
+    type Value = Value;
+
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
+        let Some(left) = self.0.get().checked_sub(1) else {
+            return Err(D::Error::custom(format!("more than {JSON_VALUES_MAX} values")));
+        };
+        self.0.set(left);
+        deserializer.deserialize_any(self)
+    }
+}
+
+impl<'de> Visitor<'de> for Builder<'_> {
+    type Value = Value;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a JSON value")
+    }
+
+    fn visit_unit<E>(self) -> Result<Value, E> {
+        Ok(Value::Null)
+    }
+
+    fn visit_bool<E>(self, flag: bool) -> Result<Value, E> {
+        Ok(flag.into())
+    }
+
+    fn visit_i64<E>(self, number: i64) -> Result<Value, E> {
+        Ok(number.into())
+    }
+
+    fn visit_u64<E>(self, number: u64) -> Result<Value, E> {
+        Ok(number.into())
+    }
+
+    fn visit_f64<E>(self, number: f64) -> Result<Value, E> {
+        Ok(number.into())
+    }
+
+    fn visit_str<E>(self, text: &str) -> Result<Value, E> {
+        Ok(text.into())
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut elements: A) -> Result<Value, A::Error> {
+        let mut array = Vec::new();
+        while let Some(element) = elements.next_element_seed(self)? {
+            array.push(element);
+        }
+        Ok(Value::Array(array))
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<Value, A::Error> {
+        let mut object = Map::new();
+        while let Some(name) = members.next_key()? {
+            object.insert(name, members.next_value_seed(self)?);
+        }
+        Ok(Value::Object(object))
+    }
+}
+
+struct Counter<'a>(&'a mut usize);
+
+impl<'de> Visitor<'de> for Counter<'_> {
+    type Value = ();
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an array or an object")
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut elements: A) -> Result<(), A::Error> {
+        while elements.next_element::<IgnoredAny>()?.is_some() {
+            *self.0 += 1;
+        }
+        Ok(())
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<(), A::Error> {
+        while members.next_entry::<IgnoredAny, IgnoredAny>()?.is_some() {
+            *self.0 += 1;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_reserved_key_of_serde_json_is_an_ordinary_key() {
+        let json = r#"{"$serde_json::private::RawValue":"[1]"}"#;
+
+        assert_eq!(parse(json).unwrap().to_string(), json);
+    }
+
+    #[test]
+    fn only_a_payload_may_have_more_values_than_the_limit() {
+        let array = |values: usize| format!("[0{}]", ",0".repeat(values - 2));
+
+        assert!(parse(array(JSON_VALUES_MAX)).is_ok());
+        let error = parse(array(JSON_VALUES_MAX + 1)).unwrap_err().to_string();
+        assert!(error.starts_with("more than 50000 values"), "{error}");
+        assert!(parse_payload(array(JSON_VALUES_MAX + 1).as_bytes()).is_ok());
+    }
+
+    #[test]
+    fn the_length_counts_one_level_up_to_a_syntax_error() {
+        for (json, expected) in [
+            ("[1,[2,3],{}]", 3),
+            (r#"{"a":[1,2]}"#, 1),
+            ("[1,2,x,4]", 2),
+            ("7", 0),
+        ] {
+            assert_eq!(length(json.as_bytes()), expected, "{json}");
+        }
+    }
+}
