@@ -174,3 +174,6 @@ fn read(answer: Answer, code: Option<String>, now: Option<Timestamp>) -> Reply {
         events: Vec::new(),
     }
 }
+
+#[cfg(test)]
+mod fuzz;

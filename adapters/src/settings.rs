@@ -158,7 +158,7 @@ fn parse(section: &'static str, json: &[u8]) -> Result<Map<String, Value>, Inval
         field: section.to_owned(),
         why: why.to_owned(),
     };
-    match serde_json::from_slice(json) {
+    match pushrail_model::json::parse(json) {
         Ok(Value::Object(map)) => Ok(map),
         Ok(_) => Err(wrong("not a JSON object")),
         Err(error) => Err(wrong(&format!(
@@ -168,3 +168,6 @@ fn parse(section: &'static str, json: &[u8]) -> Result<Map<String, Value>, Inval
         ))),
     }
 }
+
+#[cfg(test)]
+mod fuzz;

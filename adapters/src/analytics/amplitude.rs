@@ -293,7 +293,7 @@ impl HttpKind for Configured {
     }
 
     fn code(&self, answer: &Answer) -> Option<String> {
-        let body: Value = serde_json::from_slice(&answer.excerpt).ok()?;
+        let body = pushrail_model::json::parse(&answer.excerpt).ok()?;
         let error = body.get("error")?.as_str()?.to_ascii_lowercase();
         let is_key = answer.status == StatusCode::BAD_REQUEST && error.contains("api key");
         is_key.then(|| NO_KEY.to_owned())
@@ -304,7 +304,7 @@ impl HttpKind for Configured {
         if answer.status != StatusCode::BAD_REQUEST && answer.status != StatusCode::TOO_MANY_REQUESTS {
             return Vec::new();
         }
-        let body: Value = serde_json::from_slice(&answer.excerpt).unwrap_or_default();
+        let body = pushrail_model::json::parse(&answer.excerpt).unwrap_or_default();
         let places = |name: &str| -> BTreeSet<u64> {
             let lists = match body.get(name) {
                 Some(Value::Array(places)) => vec![places],

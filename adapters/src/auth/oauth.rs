@@ -71,7 +71,7 @@ pub(crate) const CLIENT_SECRET: Field = Field {
 #[derive(Deserialize)]
 struct Token {
     access_token: String,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "pushrail_model::json::deserialize")]
     expires_in: Value,
 }
 

@@ -4,8 +4,13 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use pushrail_model::limits;
+
 /// How long an unused connection is kept.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(30);
+/// Unused connections of one destination: one for each request at its highest concurrency. A Kafka cluster could
+/// otherwise add more by naming new brokers.
+const KEPT_MAX: usize = limits::DESTINATION_CONCURRENCY_MAX as usize;
 
 /// Connections of one destination.
 pub(crate) struct Idle<T>(Mutex<Vec<(T, Instant)>>);
@@ -28,6 +33,9 @@ impl<T: Send + 'static> Idle<T> {
     /// Keeps it for a while.
     pub(crate) fn put(self: &Arc<Self>, connection: T) {
         let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if kept.len() >= KEPT_MAX {
+            kept.remove(0);
+        }
         kept.push((connection, Instant::now()));
         let this = Arc::downgrade(self);
         tokio::spawn(async move {
@@ -37,5 +45,20 @@ impl<T: Send + 'static> Idle<T> {
                 kept.retain(|(_, since)| since.elapsed() < IDLE_TIME_MAX);
             }
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_full_pool_closes_its_oldest_connection() {
+        let idle = Arc::<Idle<usize>>::default();
+
+        (0..=KEPT_MAX).for_each(|connection| idle.put(connection));
+
+        assert_eq!(idle.take(|connection| *connection == 0), None);
+        assert_eq!(idle.take(|connection| *connection == 1), Some(1));
     }
 }

@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use url::{Host, Url};
 
@@ -119,7 +119,7 @@ pub(crate) enum TunnelError {
 }
 
 /// Everything up to the empty line, and not a byte of what follows: that is the destination's.
-async fn head(stream: &mut TcpStream) -> Result<Vec<u8>, TunnelError> {
+async fn head(stream: &mut (impl AsyncRead + Unpin)) -> Result<Vec<u8>, TunnelError> {
     let mut head = Vec::new();
     let mut byte = [0];
     while !head.ends_with(b"\r\n\r\n") {
@@ -138,6 +138,9 @@ fn status(head: &[u8]) -> Option<u16> {
     words.next().filter(|version| version.starts_with("HTTP/1."))?;
     words.next()?.parse().ok()
 }
+
+#[cfg(test)]
+mod fuzz;
 
 #[cfg(test)]
 mod tests {

@@ -8,10 +8,10 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use futures::future::join_all;
 use pushrail_model::time::Span;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, Semaphore};
 use tokio::time::timeout_at;
 
-use crate::adapter::{Adapter, Dispatch, EventReply, Fault, Link, Reply};
+use crate::adapter::{Adapter, Dispatch, EventReply, Fault, Link, Reply, detail_of};
 use crate::envelope;
 use crate::http::endpoint::check_name;
 use crate::http::shown::ShownRequest;
@@ -49,6 +49,8 @@ const BATCH: Batch = Batch {
 const METADATA_TIME: Duration = Duration::from_secs(60);
 /// Brokers that are named.
 const BROKERS_MAX: usize = 20;
+/// Leaders that one batch is sent to at a time. Each needs a connection, and a cluster can name one for each event.
+const LEADERS_AT_ONCE_MAX: usize = 8;
 
 /// The type.
 pub struct Kafka;
@@ -212,7 +214,6 @@ pub(crate) struct Dialer {
 }
 
 /// What a cluster says of itself.
-#[derive(Clone)]
 struct Known {
     brokers: BTreeMap<i32, Broker>,
     topics: BTreeMap<String, Topic>,
@@ -227,7 +228,7 @@ struct Cluster {
     dialer: Dialer,
     is_enveloped: bool,
     batch: Batch,
-    known: Mutex<Option<Known>>,
+    known: Mutex<Option<Arc<Known>>>,
     idle: Arc<Idle<Connection>>,
 }
 
@@ -290,14 +291,27 @@ impl Cluster {
         self.idle.take(|connection| connection.broker == *broker)
     }
 
-    /// What the cluster says of these topics, by the first broker that answers.
-    async fn known(&self, topics: &[&str], until: tokio::time::Instant) -> Result<Known, Failed> {
+    fn timed_out(&self) -> Failed {
+        Failed {
+            fault: Fault::Timeout,
+            detail: format!("no answer within {:?}", self.dialer.streams.total_timeout),
+        }
+    }
+
+    /// Returns the metadata of these topics, or fails at the deadline.
+    async fn known(&self, topics: &[&str], until: tokio::time::Instant) -> Result<Arc<Known>, Failed> {
+        let known = timeout_at(until, self.look_up(topics, until)).await;
+        known.unwrap_or_else(|_| Err(self.timed_out()))
+    }
+
+    /// Returns the cached metadata, or that of the first broker that responds.
+    async fn look_up(&self, topics: &[&str], until: tokio::time::Instant) -> Result<Arc<Known>, Failed> {
         let mut present = self.known.lock().await;
         if let Some(known) = &*present {
             let is_new = known.since.elapsed() < METADATA_TIME;
             let has = |topic: &&str| known.topics.get(*topic).is_some_and(|topic| topic.error == 0);
             if is_new && topics.iter().all(has) {
-                return Ok(known.clone());
+                return Ok(Arc::clone(known));
             }
         }
         let mut failed = None;
@@ -315,12 +329,12 @@ impl Cluster {
                 };
                 match asked.await {
                     Ok((brokers, topics)) => {
-                        let known = Known {
+                        let known = Arc::new(Known {
                             brokers,
                             topics,
                             since: Instant::now(),
-                        };
-                        *present = Some(known.clone());
+                        });
+                        *present = Some(Arc::clone(&known));
                         return Ok(known);
                     }
                     // What a broker says of the user, the others say too.
@@ -346,12 +360,7 @@ impl Cluster {
         let mut topics: Vec<&str> = messages.iter().map(|message| message.topic.as_str()).collect();
         topics.sort_unstable();
         topics.dedup();
-        let late = || Failed {
-            fault: Fault::Timeout,
-            detail: format!("no answer within {:?}", self.dialer.streams.total_timeout),
-        };
-        let known = timeout_at(until, self.known(&topics, until)).await;
-        let known = match known.unwrap_or_else(|_| Err(late())) {
+        let known = match self.known(&topics, until).await {
             Ok(known) => known,
             Err(Failed { fault, detail }) => return Reply::failed(fault, &detail),
         };
@@ -371,17 +380,23 @@ impl Cluster {
                 }
             }
         }
-        let (known, late) = (&known, &late);
+        let (known, turns) = (&known, &Semaphore::new(LEADERS_AT_ONCE_MAX));
         let sent = shares.iter().map(|(leader, shares)| async move {
             let broker = known.brokers.get(leader);
             let produced = match broker {
-                Some(broker) => timeout_at(until, self.produce(broker, shares, until)).await,
+                Some(broker) => {
+                    let in_turn = async {
+                        let _turn = turns.acquire().await;
+                        self.produce(broker, shares, until).await
+                    };
+                    timeout_at(until, in_turn).await
+                }
                 None => Ok(Err(Failed {
                     fault: Fault::Code(rules::name(rules::NO_LEADER)),
                     detail: "the partition's leader is away".to_owned(),
                 })),
             };
-            (shares, produced.unwrap_or_else(|_| Err(late())))
+            (shares, produced.unwrap_or_else(|_| Err(self.timed_out())))
         });
         for (shares, produced) in join_all(sent).await {
             for (share, messages) in shares {
@@ -399,7 +414,7 @@ impl Cluster {
                     },
                     Err(failed) => EventReply {
                         fault: Some(failed.fault.clone()),
-                        detail: failed.detail.clone(),
+                        detail: detail_of(&failed.detail),
                     },
                 };
                 replies.extend(messages.iter().map(|message| (message.place, reply.clone())));
@@ -454,8 +469,7 @@ fn target(known: &Known, message: &Message) -> Result<(i32, i32), i16> {
         return Err(topic.error);
     }
     let partition = partition(&message.record.key, topic.leaders.len()).ok_or(rules::NO_LEADER)?;
-    let mut leaders = topic.leaders.iter();
-    let (partition, leader) = leaders.nth(partition).ok_or(rules::NO_LEADER)?;
+    let (partition, leader) = topic.leaders.get(partition).ok_or(rules::NO_LEADER)?;
     Ok((*leader, *partition))
 }
 

@@ -1,5 +1,6 @@
 //! Validates and looks up the event field paths used in settings, such as `payload.customer.id`.
 
+use pushrail_model::json;
 use serde_json::Value;
 
 use crate::adapter::Dispatch;
@@ -19,7 +20,7 @@ pub(crate) fn found(dispatch: &Dispatch<'_>, place: &str) -> Option<String> {
     let found = match (place.strip_prefix("attribute."), place.strip_prefix("payload.")) {
         (Some(name), _) => dispatch.details.attributes.get(name).cloned(),
         (None, Some(path)) => {
-            let payload: Value = serde_json::from_slice(&dispatch.body).ok()?;
+            let payload = json::parse_payload(&dispatch.body).ok()?;
             match payload.pointer(&format!("/{}", path.replace('.', "/")))? {
                 Value::String(text) => Some(text.clone()),
                 Value::Number(number) => Some(number.to_string()),

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use pushrail_model::json;
 use pushrail_model::units::{parse_duration, parse_size};
 use serde_json::{Map, Value as Json};
 use url::Url;
@@ -234,7 +235,7 @@ fn object(given: &Json) -> Option<Map<String, Json>> {
     match given {
         Json::Object(object) => Some(object.clone()),
         Json::String(text) if text.is_empty() => Some(Map::new()),
-        Json::String(text) => serde_json::from_str(text).ok(),
+        Json::String(text) => json::parse_object(text).ok(),
         Json::Null | Json::Bool(_) | Json::Number(_) | Json::Array(_) => None,
     }
 }

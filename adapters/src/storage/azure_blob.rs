@@ -28,6 +28,8 @@ use crate::spec::{Batch, Family, Field, Presence, Spec};
 use crate::storage::objects::{self, Objects};
 
 #[cfg(test)]
+mod fuzz;
+#[cfg(test)]
 mod tests;
 
 /// The version of the protocol that is spoken.

@@ -351,7 +351,7 @@ impl HttpKind for Configured {
         if answer.status == StatusCode::ACCEPTED {
             return Some(rules::RUNNING.to_owned());
         }
-        let body = serde_json::from_slice::<Map<String, Value>>(&answer.excerpt).ok();
+        let body = pushrail_model::json::parse_object(&answer.excerpt).ok();
         if answer.status.is_success() {
             return body.is_none().then(|| rules::UNREADABLE.to_owned());
         }

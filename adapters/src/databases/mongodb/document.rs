@@ -31,7 +31,9 @@ pub(super) fn of(dispatch: &Dispatch<'_>, as_text: bool) -> Result<Document, Fau
     }
     match std::str::from_utf8(&dispatch.body) {
         Ok(text) => {
-            let json = serde_json::from_str(text).ok().filter(|_| !as_text);
+            let json = pushrail_model::json::parse_payload(text.as_bytes())
+                .ok()
+                .filter(|_| !as_text);
             document.insert("payload", json.and_then(value).unwrap_or_else(|| text.into()));
         }
         Err(_) => {

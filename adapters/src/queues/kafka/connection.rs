@@ -1,6 +1,6 @@
 //! One connection to a broker: the four things that it is asked.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -14,8 +14,16 @@ use crate::queues::kafka::scram::Scram;
 use crate::queues::kafka::wire::{Reader, Writer};
 use crate::queues::kafka::{Dialer, rules};
 
-/// Bytes of an answer: metadata of a large cluster has some.
-const ANSWER_BYTES_MAX: usize = 16 * 1024 * 1024;
+/// The size of a metadata response: enough for 100,000 partitions with three replicas.
+const METADATA_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// The size of any other response, apart from its results for partitions.
+const RESPONSE_BYTES_MAX: usize = 16 * 1024;
+/// The size of a partition's result in a produce response, apart from the topic's name.
+const RESULT_BYTES: usize = 28;
+/// Brokers in a metadata response, which stays in memory. The largest clusters have some hundreds.
+const CLUSTER_BROKERS_MAX: usize = 2000;
+/// The length of a broker's host name, as in DNS.
+const HOST_BYTES_MAX: usize = 255;
 /// How long a broker waits for its replicas, in milliseconds.
 const REPLICAS_TIME: i32 = 10_000;
 
@@ -46,8 +54,8 @@ pub(super) struct Login {
 pub(super) struct Topic {
     /// Zero: none.
     pub(super) error: i16,
-    /// The leader of each partition.
-    pub(super) leaders: BTreeMap<i32, i32>,
+    /// The partitions in ascending order, each with its leader.
+    pub(super) leaders: Vec<(i32, i32)>,
 }
 
 /// An open connection.
@@ -82,7 +90,7 @@ impl Connection {
     async fn sign_in(&mut self, login: &Login) -> Result<(), Failed> {
         let mut request = Writer::default();
         request.string(&login.mechanism);
-        let answer = self.call(SASL_HANDSHAKE, &request).await?;
+        let answer = self.call(SASL_HANDSHAKE, &request, RESPONSE_BYTES_MAX).await?;
         let mut answer = Reader(&answer);
         let error = answer.i16().map_err(|error| self.broken(&error))?;
         if error != 0 {
@@ -110,7 +118,7 @@ impl Connection {
     async fn prove(&mut self, proof: &[u8]) -> Result<Vec<u8>, Failed> {
         let mut request = Writer::default();
         request.bytes(proof);
-        let answer = self.call(SASL_AUTHENTICATE, &request).await?;
+        let answer = self.call(SASL_AUTHENTICATE, &request, RESPONSE_BYTES_MAX).await?;
         let mut answer = Reader(&answer);
         let read = |answer: &mut Reader<'_>| {
             let (error, words) = (answer.i16()?, answer.string()?);
@@ -137,8 +145,8 @@ impl Connection {
         }
         // No topic is made by asking for it.
         request.i8(0);
-        let answer = self.call(METADATA, &request).await?;
-        read_metadata(&mut Reader(&answer)).map_err(|error| self.broken(&error))
+        let answer = self.call(METADATA, &request, METADATA_BYTES_MAX).await?;
+        read_metadata(&mut Reader(&answer), topics).map_err(|error| self.broken(&error))
     }
 
     /// Appends records to partitions; answers with the code of each.
@@ -160,29 +168,31 @@ impl Connection {
                 request.i32(*partition).bytes(batch);
             }
         }
-        let answer = self.call(PRODUCE, &request).await?;
-        let errors = Reader(&answer).list(|answer| {
-            let topic = answer.string()?;
+        let results: usize = shares.keys().map(|(topic, _)| topic.len() + RESULT_BYTES).sum();
+        let answer = self.call(PRODUCE, &request, RESPONSE_BYTES_MAX + results).await?;
+        let mut errors = BTreeMap::new();
+        let read = Reader(&answer).list(|answer| {
+            let topic = topics.get_key_value(answer.string()?.as_str());
             let partitions = answer.list(|answer| {
                 let (partition, error) = (answer.i32()?, answer.i16()?);
                 let _offset_and_time = (answer.i64()?, answer.i64()?);
-                Ok((partition, error))
-            })?;
-            Ok((topic, partitions))
+                if let Some((topic, _)) = topic {
+                    errors.entry((*topic, partition)).or_insert(error);
+                }
+                Ok(())
+            });
+            partitions.map(drop)
         });
-        let errors = errors.map_err(|error| self.broken(&error))?;
-        let find = |topic: &str, partition: i32| {
-            let (_, partitions) = errors.iter().find(|(name, _)| name == topic)?;
-            let (_, error) = partitions.iter().find(|(number, _)| *number == partition)?;
-            Some(*error)
-        };
-        let errors = shares
-            .keys()
-            .filter_map(|share| Some((*share, find(share.0, share.1)?)));
-        Ok(errors.collect())
+        read.map_err(|error| self.broken(&error))?;
+        Ok(errors)
     }
 
-    async fn call(&mut self, (key, version): (i16, i16), body: &Writer) -> Result<Vec<u8>, Failed> {
+    async fn call(
+        &mut self,
+        (key, version): (i16, i16),
+        body: &Writer,
+        bytes_max: usize,
+    ) -> Result<Vec<u8>, Failed> {
         self.count = self.count.wrapping_add(1);
         let mut head = Writer::default();
         head.i16(key).i16(version).i32(self.count).string("pushrail");
@@ -212,8 +222,10 @@ impl Connection {
                 }
                 Err(error) => return Err(error),
             };
-            if !(4..=ANSWER_BYTES_MAX).contains(&length) {
-                return Err(io::Error::other("what answers is no Kafka broker"));
+            if !(4..=bytes_max).contains(&length) {
+                return Err(io::Error::other(format!(
+                    "the server may not be a Kafka broker: its response has {length} bytes, and the limit is {bytes_max}"
+                )));
             }
             let number = self.io.read_i32().await?;
             if number != self.count {
@@ -242,25 +254,45 @@ impl Connection {
 
 type Metadata = (BTreeMap<i32, Broker>, BTreeMap<String, Topic>);
 
-fn read_metadata(answer: &mut Reader<'_>) -> io::Result<Metadata> {
+/// Keeps only the requested topics.
+fn read_metadata(answer: &mut Reader<'_>, requested: &[&str]) -> io::Result<Metadata> {
+    let (mut brokers, mut topics) = Metadata::default();
+    let requested: BTreeSet<&str> = requested.iter().copied().collect();
     let _throttled = answer.i32()?;
-    let brokers = answer.list(|answer| {
+    answer.list(|answer| {
         let (id, host, port) = (answer.i32()?, answer.string()?, answer.i32()?);
         let _rack = answer.string()?;
         let port = u16::try_from(port).map_err(io::Error::other)?;
-        Ok((id, Broker { host, port }))
+        if brokers.len() >= CLUSTER_BROKERS_MAX {
+            return Err(io::Error::other(format!(
+                "the cluster has more than {CLUSTER_BROKERS_MAX} brokers"
+            )));
+        }
+        if host.len() > HOST_BYTES_MAX {
+            return Err(io::Error::other(format!(
+                "the host of broker {id} has more than {HOST_BYTES_MAX} bytes"
+            )));
+        }
+        brokers.insert(id, Broker { host, port });
+        Ok(())
     })?;
     let _cluster_and_controller = (answer.string()?, answer.i32()?);
-    let topics = answer.list(|answer| {
+    answer.list(|answer| {
         let (error, name) = (answer.i16()?, answer.string()?);
         let _is_internal = answer.flag()?;
-        let leaders = answer.list(|answer| {
+        let mut leaders = answer.list(|answer| {
             let (_error, partition, leader) = (answer.i16()?, answer.i32()?, answer.i32()?);
             let _replicas = (answer.list(Reader::i32)?, answer.list(Reader::i32)?);
             Ok((partition, leader))
         })?;
-        let leaders = leaders.into_iter().collect();
-        Ok((name, Topic { error, leaders }))
+        if requested.contains(name.as_str()) {
+            leaders.sort_unstable();
+            topics.insert(name, Topic { error, leaders });
+        }
+        Ok(())
     })?;
-    Ok((brokers.into_iter().collect(), topics.into_iter().collect()))
+    Ok((brokers, topics))
 }
+
+#[cfg(test)]
+mod fuzz;

@@ -6,8 +6,8 @@ use hmac::{Hmac, KeyInit, Mac};
 use rand::RngExt as _;
 use sha2::{Digest as _, Sha256, Sha512};
 
-/// Rounds that a server may ask for: more would keep this node busy.
-const ROUNDS: std::ops::RangeInclusive<u32> = 4096..=100_000;
+/// The iteration counts that Kafka allows. Each login runs them on a thread that all tenants share.
+const ROUNDS: std::ops::RangeInclusive<u32> = 4096..=16_384;
 
 /// One proof.
 pub(super) struct Scram {
@@ -43,6 +43,22 @@ impl Scram {
     /// The proof, after what the server said.
     pub(super) fn last(&mut self, said: &[u8]) -> Result<String, String> {
         let said = std::str::from_utf8(said).map_err(|_| "the server's challenge is no text".to_owned())?;
+        let (nonce, salt, rounds) = self.challenge(said)?;
+        let salted = self.salted(&salt, rounds);
+        let without = format!("c=biws,r={nonce}");
+        let all = format!("{},{said},{without}", self.first);
+        let client = self.mac(&salted, &[b"Client Key"]);
+        let signature = self.mac(&self.hash(&client), &[all.as_bytes()]);
+        self.expected = self.mac(&self.mac(&salted, &[b"Server Key"]), &[all.as_bytes()]);
+        let proof = client.iter().zip(&signature).map(|(one, other)| one ^ other);
+        Ok(format!(
+            "{without},p={}",
+            STANDARD.encode(proof.collect::<Vec<u8>>())
+        ))
+    }
+
+    /// Returns the nonce, the salt and the iteration count of the server's challenge.
+    fn challenge<'a>(&self, said: &'a str) -> Result<(&'a str, Vec<u8>, u32), String> {
         let part = |name: &str| said.split(',').find_map(|part| part.strip_prefix(name));
         let (nonce, salt, rounds) = (part("r="), part("s="), part("i="));
         let nonce = nonce.filter(|nonce| nonce.starts_with(&self.nonce) && nonce.len() > self.nonce.len());
@@ -58,17 +74,7 @@ impl Scram {
                 ROUNDS.end()
             ));
         }
-        let salted = self.salted(&salt, rounds);
-        let without = format!("c=biws,r={nonce}");
-        let all = format!("{},{said},{without}", self.first);
-        let client = self.mac(&salted, &[b"Client Key"]);
-        let signature = self.mac(&self.hash(&client), &[all.as_bytes()]);
-        self.expected = self.mac(&self.mac(&salted, &[b"Server Key"]), &[all.as_bytes()]);
-        let proof = client.iter().zip(&signature).map(|(one, other)| one ^ other);
-        Ok(format!(
-            "{without},p={}",
-            STANDARD.encode(proof.collect::<Vec<u8>>())
-        ))
+        Ok((nonce, salt, rounds))
     }
 
     /// The server knows the password, too.
@@ -118,6 +124,9 @@ impl Scram {
 }
 
 #[cfg(test)]
+mod fuzz;
+
+#[cfg(test)]
 mod tests {
     use super::*;
 
@@ -151,8 +160,10 @@ mod tests {
     fn a_server_cannot_keep_a_node_busy() {
         let mut scram = Scram::with_nonce("SCRAM-SHA-512", "user", "pencil", "abc".to_owned());
 
-        let refused = scram.last(b"r=abcdef,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4000000000");
+        for rounds in [16_385, 4_000_000_000_u32] {
+            let refused = scram.last(format!("r=abcdef,s=W22ZaJ0SNY7soEsUEjb6gQ==,i={rounds}").as_bytes());
 
-        assert!(refused.unwrap_err().contains("rounds"));
+            assert!(refused.unwrap_err().contains("rounds"));
+        }
     }
 }

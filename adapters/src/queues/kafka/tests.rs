@@ -1,6 +1,13 @@
-//! The record of an event, and how brokers are named.
+//! Tests the record of an event, the setting `brokers`, and the limits on what a broker can cause.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpListener, TcpStream};
 
 use super::*;
+use crate::net::NetConfig;
+use crate::queues::kafka::wire::Writer;
 use crate::registry;
 use crate::samples::{dispatch, golden};
 
@@ -59,4 +66,95 @@ fn brokers_are_named_as_kafkas_tools_take_them() {
     for wrong in ["", "a:0", "a:x", "a b:9092", "kafka://a:9092"] {
         assert!(named(wrong).is_err(), "{wrong}");
     }
+}
+
+/// Returns a response with its length and correlation id.
+pub(super) fn frame(id: i32, body: &[u8]) -> Vec<u8> {
+    let mut frame = Writer::default();
+    frame.count(4 + body.len()).i32(id).raw(body);
+    frame.0
+}
+
+/// Returns the metadata of brokers at one address, each of which leads one partition of `orders`.
+pub(super) fn metadata(host: &str, port: u16, brokers: i32) -> Vec<u8> {
+    let mut body = Writer::default();
+    body.i32(0).i32(brokers);
+    for id in 0..brokers {
+        body.i32(id).string(host).i32(port.into()).string("");
+    }
+    body.string("cluster").i32(0).count(1);
+    body.i16(0).string("orders").i8(0).i32(brokers);
+    for id in 0..brokers {
+        body.i16(0).i32(id).i32(id).count(1).i32(id).count(1).i32(id);
+    }
+    body.0
+}
+
+async fn listen(total_timeout: Duration) -> (TcpListener, Arc<dyn Link>) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    let spec = pushrail_model::destination::DestinationSpec {
+        kind: "kafka".to_owned(),
+        settings: format!(r#"{{"brokers":"{address}","topic":"orders","tls":false}}"#).into(),
+        ..pushrail_model::destination::DestinationSpec::default()
+    };
+    let config = NetConfig {
+        allowed_networks: vec!["127.0.0.0/8".parse().unwrap()],
+        total_timeout,
+        ..NetConfig::default()
+    };
+    (
+        listener,
+        registry::open(&spec, &Net::new(config).unwrap()).unwrap(),
+    )
+}
+
+/// Names 100 brokers, and accepts all records.
+async fn serve(mut stream: TcpStream) -> std::io::Result<()> {
+    let mut accepted = Writer::default();
+    accepted.count(1).string("orders").count(100);
+    for partition in 0..100 {
+        accepted.i32(partition).i16(0).i64(0).i64(0);
+    }
+    let metadata = metadata("127.0.0.1", stream.local_addr()?.port(), 100);
+    loop {
+        let mut request = vec![0; stream.read_u32().await? as usize];
+        stream.read_exact(&mut request).await?;
+        let id = i32::from_be_bytes(request[4..8].try_into().unwrap());
+        let body = if request[1] == 3 { &metadata } else { &accepted.0 };
+        stream.write_all(&frame(id, body)).await?;
+    }
+}
+
+#[tokio::test]
+async fn a_batch_for_many_leaders_opens_few_connections_at_a_time() {
+    let (listener, link) = listen(Duration::from_secs(60)).await;
+    let connections = Arc::new(AtomicUsize::new(0));
+    let counted = Arc::clone(&connections);
+    tokio::spawn(async move {
+        while let Ok((stream, _)) = listener.accept().await {
+            counted.fetch_add(1, Ordering::Relaxed);
+            tokio::spawn(serve(stream));
+        }
+    });
+    let events: Vec<_> = (0..200)
+        .map(|number| dispatch(&format!("evt_{number}"), b"{}"))
+        .collect();
+
+    let reply = link.send(&events).await;
+
+    assert_eq!((reply.fault, reply.events), (None, Vec::new()));
+    assert!(connections.load(Ordering::Relaxed) <= LEADERS_AT_ONCE_MAX);
+}
+
+#[tokio::test]
+async fn a_probe_of_a_silent_broker_times_out() {
+    let (_listener, link) = listen(Duration::from_millis(100)).await;
+
+    let reply = tokio::time::timeout(Duration::from_secs(20), link.probe()).await;
+
+    assert!(matches!(
+        reply.unwrap().fault,
+        Some(Fault::Timeout | Fault::ConnectTimeout)
+    ));
 }

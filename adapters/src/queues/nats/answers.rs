@@ -1,7 +1,9 @@
 //! What NATS and its JetStream say of messages, read. Pure.
 
+use pushrail_model::json;
 use serde_json::Value;
 
+use crate::adapter::detail_of;
 use crate::queues::nats::rules::{self, CROWDED, NO_STREAM, NOBODY, NOT_ALLOWED, STREAM_AWAY, UNAUTHORIZED};
 
 /// What the server says of a message.
@@ -12,10 +14,11 @@ pub(super) enum Answer {
 }
 
 impl Answer {
-    pub(super) fn refused(code: &str, words: impl Into<String>) -> Self {
+    /// Shortens the server's message, since each event of a batch may keep a copy.
+    pub(super) fn refused(code: &str, words: impl AsRef<str>) -> Self {
         Self::Refused {
             code: code.to_owned(),
-            words: words.into(),
+            words: detail_of(words.as_ref()),
         }
     }
 }
@@ -25,7 +28,7 @@ pub(super) fn read(status: u16, body: &[u8]) -> Answer {
     if status == 503 {
         return Answer::refused(NOBODY, "nobody took the message");
     }
-    let said: Value = serde_json::from_slice(body).unwrap_or_default();
+    let said = json::parse(body).unwrap_or_default();
     match (said.get("error"), said.get("stream")) {
         (None, Some(_)) => Answer::Stored,
         (Some(error), _) => error_of(error),
@@ -35,7 +38,7 @@ pub(super) fn read(status: u16, body: &[u8]) -> Answer {
 
 /// Reads which streams take a subject that nobody answered for: `{"total":0,"streams":null}`.
 pub(super) fn read_names(status: u16, body: &[u8]) -> Answer {
-    let said: Value = serde_json::from_slice(body).unwrap_or_default();
+    let said = json::parse(body).unwrap_or_default();
     let streams = said.get("streams").and_then(Value::as_array).map_or(0, Vec::len);
     match (said.get("error"), said.get("total")) {
         (Some(error), _) => error_of(error),

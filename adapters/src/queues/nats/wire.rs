@@ -9,7 +9,7 @@ use nkeys::KeyPair;
 use rand::RngExt as _;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::time::Instant;
 
 use crate::adapter::Fault;
@@ -22,6 +22,12 @@ use crate::queues::nats::rules::{NOBODY, NOT_ALLOWED, TOO_LARGE, UNAUTHORIZED};
 const LINE_BYTES_MAX: u64 = 64 * 1024;
 /// Bytes of a message to us: acknowledgements are short.
 const MESSAGE_BYTES_MAX: usize = 256 * 1024;
+/// A server may send this much during a login or a batch, and [`BYTES_PER_MESSAGE`] more for each message. It could
+/// otherwise keep a thread busy until the timeout.
+const EXCHANGE_BYTES_MAX: usize = 1024 * 1024;
+const BYTES_PER_MESSAGE: usize = 4 * 1024;
+/// A shorter line counts as this many bytes, since it takes about as long to handle.
+const LINE_BYTES_COUNTED_MIN: usize = 256;
 
 /// How a user is known.
 pub(super) enum Proof {
@@ -130,6 +136,8 @@ pub(super) struct Connection {
     count: u64,
     payload_max: usize,
     open: bool,
+    /// What the server may still send in this exchange.
+    bytes_left: usize,
 }
 
 impl Connection {
@@ -147,18 +155,24 @@ impl Connection {
             detail: format!("{host}:{port}: {error}"),
         };
         let Stream { mut tcp, remote } = streams.open(host, port, until).await?;
-        // Order: nothing is read beyond this line; what follows may be TLS.
-        let mut line = Vec::new();
-        while line.last() != Some(&b'\n') && (line.len() as u64) < LINE_BYTES_MAX {
-            line.push(tcp.read_u8().await.map_err(broken)?);
-        }
-        let info = line
-            .strip_prefix(b"INFO ")
-            .and_then(|json| serde_json::from_slice::<Info>(json).ok());
-        let info = info.ok_or_else(|| broken(io::Error::other("what answers is no NATS server")))?;
+        let info = greeting(&mut tcp).await.map_err(broken)?;
         let io: Box<dyn Io> = match is_encrypted || info.tls_required {
             true => streams.encrypt(tcp, Tls::Verified, host, until).await?,
             false => Box::new(tcp),
+        };
+        Self::sign_in(io, remote, &format!("{host}:{port}"), &info, proof).await
+    }
+
+    async fn sign_in(
+        io: Box<dyn Io>,
+        remote: String,
+        server: &str,
+        info: &Info,
+        proof: &Proof,
+    ) -> Result<Self, Failed> {
+        let broken = |error: io::Error| Failed {
+            fault: Fault::Broken,
+            detail: format!("{server}: {error}"),
         };
         let inbox = URL_SAFE_NO_PAD.encode(rand::rng().random::<[u8; 12]>());
         let mut connection = Self {
@@ -168,6 +182,7 @@ impl Connection {
             count: 0,
             payload_max: info.max_payload,
             open: true,
+            bytes_left: EXCHANGE_BYTES_MAX,
         };
         let mut options = json!({
             "verbose": false,
@@ -191,7 +206,7 @@ impl Connection {
                 ServerOp::Error(words) => {
                     return Err(Failed {
                         fault: refusal(&words).map_or(Fault::Broken, |code| Fault::Code(code.to_owned())),
-                        detail: format!("{host}:{port}: {words}"),
+                        detail: format!("{server}: {words}"),
                     });
                 }
                 ServerOp::Message { .. } | ServerOp::Ping | ServerOp::Other => {}
@@ -206,6 +221,7 @@ impl Connection {
 
     /// Publishes all, and waits for what the stream says of each, by their places.
     pub(super) async fn publish(&mut self, messages: &[Message]) -> io::Result<BTreeMap<usize, Answer>> {
+        self.bytes_left = EXCHANGE_BYTES_MAX + BYTES_PER_MESSAGE * messages.len();
         let first = self.count;
         self.count += messages.len() as u64;
         let mut answers = BTreeMap::new();
@@ -268,9 +284,9 @@ impl Connection {
         // There may be one for each message of that subject: the next exchange must not hear them.
         self.open = false;
         let quoted = words.split('"').nth(1);
-        let denied = messages.iter().enumerate().filter(|(_, message)| {
-            words.contains("Permissions Violation") && Some(message.subject.as_str()) == quoted
-        });
+        let quoted = quoted.filter(|_| words.contains("Permissions Violation"));
+        let denied = messages.iter().enumerate();
+        let denied = denied.filter(|(_, message)| Some(message.subject.as_str()) == quoted);
         let denied: Vec<usize> = denied.map(|(place, _)| place).collect();
         if denied.is_empty() {
             return Err(io::Error::other(words.to_owned()));
@@ -349,6 +365,7 @@ impl Connection {
         if read == 0 || line.last() != Some(&b'\n') {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
+        self.count_received(read.max(LINE_BYTES_COUNTED_MIN))?;
         let line = String::from_utf8_lossy(&line);
         let words: Vec<&str> = line.split_whitespace().collect();
         let op = match words.as_slice() {
@@ -368,6 +385,16 @@ impl Connection {
         Ok(op)
     }
 
+    fn count_received(&mut self, bytes: usize) -> io::Result<()> {
+        let left = self.bytes_left.checked_sub(bytes);
+        self.bytes_left = left.ok_or_else(|| {
+            io::Error::other(format!(
+                "the server sent more than {EXCHANGE_BYTES_MAX} bytes, plus {BYTES_PER_MESSAGE} for each message"
+            ))
+        })?;
+        Ok(())
+    }
+
     async fn message(&mut self, subject: &str, head: usize, bytes: &str) -> io::Result<ServerOp> {
         let bytes: usize = bytes.parse().map_err(io::Error::other)?;
         if bytes > MESSAGE_BYTES_MAX || head > bytes {
@@ -375,6 +402,7 @@ impl Connection {
                 "the server says more than an acknowledgement has",
             ));
         }
+        self.count_received(bytes)?;
         let mut body = vec![0; bytes + 2];
         self.io.read_exact(&mut body).await?;
         body.truncate(bytes);
@@ -392,3 +420,18 @@ impl Connection {
         })
     }
 }
+
+/// Reads the server's first line and nothing beyond it, since TLS may follow.
+async fn greeting(io: &mut (impl AsyncRead + Unpin)) -> io::Result<Info> {
+    let mut line = Vec::new();
+    while line.last() != Some(&b'\n') && (line.len() as u64) < LINE_BYTES_MAX {
+        line.push(io.read_u8().await?);
+    }
+    let info = line
+        .strip_prefix(b"INFO ")
+        .and_then(|json| serde_json::from_slice(json).ok());
+    info.ok_or_else(|| io::Error::other("what answers is no NATS server"))
+}
+
+#[cfg(test)]
+mod fuzz;

@@ -1,0 +1,46 @@
+//! Fuzzes the parsing of AWS responses, and signing with the keys that they contain.
+
+use http::Version;
+use pushrail_fuzzer::Fuzzer;
+
+use super::*;
+
+#[test]
+fn any_response_is_parsed_within_limits() {
+    let samples = [
+        "<?xml version=\"1.0\"?><Error><Code>NoSuchBucket</Code></Error>",
+        r#"{"__type": "com.amazonaws.sqs#QueueDoesNotExist"}"#,
+        "<AccessKeyId>ASIA</AccessKeyId><SecretAccessKey>secret</SecretAccessKey>\
+         <SessionToken>a token</SessionToken><Expiration>2023-11-14T22:13:50Z</Expiration>",
+    ];
+    let now = Timestamp(1_700_000_000_000_000);
+
+    Fuzzer::new(samples)
+        .bytes_max(ANSWER_BYTES)
+        .memory(64 * 1024, 48)
+        .run(|body| {
+            let code = error_code(&Answer {
+                status: StatusCode::BAD_REQUEST,
+                version: Version::HTTP_11,
+                headers: HeaderMap::new(),
+                excerpt: Bytes::copy_from_slice(body),
+                excerpt_cut: false,
+                remote: String::new(),
+            });
+            assert!(code.unwrap_or_default().chars().count() <= 64);
+            let text = String::from_utf8_lossy(body);
+            let part = |name| element(&text, name);
+            assert!(life(part("Expiration"), now) <= ROLE_TIME);
+            if let (Some(id), Some(secret)) = (part("AccessKeyId"), part("SecretAccessKey")) {
+                let keys = Credentials::new(id, secret, part("SessionToken").map(str::to_owned), None, "");
+                let request = Request {
+                    method: Method::GET,
+                    url: "https://example.com".parse().unwrap(),
+                    headers: HeaderMap::new(),
+                    body: Bytes::new(),
+                };
+                let (service, region) = ("s3", "eu-west-1");
+                drop(sigv4::signed(request, &keys, Scope { service, region }, now));
+            }
+        });
+}

@@ -1,0 +1,116 @@
+//! Fuzzes the parsers of a NATS server's messages and of `.creds` files.
+
+use std::io::Cursor;
+
+use futures::FutureExt as _;
+use pushrail_fuzzer::{Fuzzer, json_within_strings};
+use pushrail_model::limits;
+
+use super::*;
+
+const GREETING: &str =
+    "INFO {\"max_payload\":1024,\"nonce\":\"abc\",\"connect_urls\":[\"a\"]}\r\nPING\r\nPONG\r\n";
+const STORED: &str = r#"{"stream":"events","seq":1}"#;
+const REFUSED: &str = r#"{"error":{"code":400,"err_code":10054,"description":"too large"}}"#;
+
+fn response(number: usize, body: &str) -> String {
+    format!("MSG _INBOX.a.{number} 1 {}\r\n{body}\r\n", body.len())
+}
+
+/// Signs in and publishes two messages to a server that sends these bytes.
+fn publish(server: &[u8]) -> Result<BTreeMap<usize, Answer>, String> {
+    let messages = ["orders", "orders"].map(|subject| Message {
+        subject: subject.to_owned(),
+        headers: "NATS/1.0\r\n\r\n".to_owned(),
+        body: b"{}".to_vec(),
+    });
+    let mut io = tokio::io::join(Cursor::new(server.to_vec()), tokio::io::sink());
+    let exchange = async {
+        let info = greeting(&mut io).await.map_err(|error| error.to_string())?;
+        let connection = Connection::sign_in(Box::new(io), String::new(), "", &info, &Proof::None);
+        let mut connection = connection.await.map_err(|failed| failed.detail)?;
+        connection
+            .publish(&messages)
+            .await
+            .map_err(|error| error.to_string())
+    };
+    exchange.now_or_never().unwrap()
+}
+
+/// A response is kept for each message of a batch, so it must be short.
+fn check(answer: &Answer) {
+    if let Answer::Refused { words, .. } = answer {
+        assert!(words.len() <= limits::DETAIL_BYTES_MAX);
+    }
+}
+
+#[test]
+fn any_exchange_is_parsed_within_limits() {
+    let nobody = |number| format!("HMSG _INBOX.a.{number} 1 16 16\r\nNATS/1.0 503\r\n\r\n\r\n");
+    let samples = [
+        [response(1, STORED), "+OK\r\n".to_owned(), response(0, REFUSED)].concat(),
+        [
+            nobody(0),
+            nobody(1),
+            response(2, r#"{"total":1,"streams":["a"]}"#),
+        ]
+        .concat(),
+        "-ERR 'Permissions Violation for Publish to \"orders\"'\r\n".to_owned(),
+    ];
+    let samples = samples.map(|sample| format!("{GREETING}{sample}"));
+    assert!(samples.iter().all(|sample| publish(sample.as_bytes()).is_ok()));
+
+    Fuzzer::new(samples).memory(2 * 1024 * 1024, 2).run(|server| {
+        if let Ok(answers) = publish(server) {
+            assert!(answers.keys().eq(&[0, 1]));
+            answers.values().for_each(check);
+        }
+    });
+}
+
+#[test]
+fn a_server_that_sends_without_acknowledging_is_disconnected() {
+    for noise in ["\n", "PING\r\n", &response(7, &"x".repeat(50_000))] {
+        let flood = noise.repeat(2 * 1024 * 1024 / noise.len().max(100));
+
+        let error = publish(format!("{GREETING}{flood}").as_bytes()).unwrap_err();
+
+        assert!(error.contains("sent more than"), "{error}");
+    }
+}
+
+#[test]
+fn any_acknowledgement_is_parsed_within_limits() {
+    let deep = json_within_strings(200);
+    let samples = [STORED, REFUSED, r#"{"total":1,"streams":["events"]}"#, &deep];
+
+    Fuzzer::new(samples)
+        .cases(300)
+        .memory(1024 * 1024, 160)
+        .run(|body| {
+            check(&read(0, body));
+            check(&read_names(0, body));
+        });
+}
+
+#[test]
+fn any_creds_file_is_parsed_within_limits() {
+    let seed = KeyPair::new_from_raw(nkeys::KeyPairType::User, [7; 32])
+        .unwrap()
+        .seed()
+        .unwrap();
+    let file = format!(
+        "-----BEGIN NATS USER JWT-----\neyJ0eXAi.e30.sig\n------END NATS USER JWT------\n\n\
+         -----BEGIN USER NKEY SEED-----\n{seed}\n------END USER NKEY SEED------\n"
+    );
+
+    let fuzzer = Fuzzer::new([&file, &seed]).bytes_max(limits::CREDENTIAL_BYTES_MAX);
+    fuzzer.run_text(|text| {
+        for error in [Proof::creds(text).err(), Proof::seed(text).err()]
+            .iter()
+            .flatten()
+        {
+            assert!(!error.contains(&seed));
+        }
+    });
+}

@@ -1,0 +1,60 @@
+//! Fuzzes the settings and credentials of every destination type, and the lookup of fields in payloads.
+
+use bytes::Bytes;
+use pushrail_fuzzer::{Fuzzer, Random, json_within_strings};
+use pushrail_model::limits;
+use serde_json::json;
+
+use super::*;
+use crate::registry;
+use crate::samples::dispatch;
+
+#[test]
+fn any_settings_are_validated_within_limits() {
+    let deep = json_within_strings(200);
+    let samples = [
+        r#"webhook {"url":"https://example.com","headers":{"a":"b"}}"#.to_owned(),
+        r#"nats {"url":"nats://ann:hunter2@a,b?user=ann","batch":{"events":5}}"#.to_owned(),
+        format!(r#"webhook {{"url":{deep}}}"#),
+        format!("webhook {}", json!({ "headers": format!(r#"{{"a":{deep}}}"#) })),
+    ];
+    let generate = |random: &mut Random| {
+        let spec = random.pick(registry::all()).spec();
+        let fields: Vec<_> = spec.settings.iter().chain(spec.credential).collect();
+        let field = random.pick(&fields);
+        format!("{} {}", spec.kind, json!({ field.name: field.example })).into_bytes()
+    };
+
+    let fuzzer = Fuzzer::new(samples)
+        .generator(generate)
+        .bytes_max(limits::SETTINGS_BYTES_MAX);
+    fuzzer.memory(1024 * 1024, 512).run_text(|text| {
+        let (kind, json) = text.split_once(' ').unwrap_or_default();
+        drop(registry::separate(kind, json, ""));
+        if let (Some(adapter), Ok(given)) = (registry::adapter(kind), Settings::parse(json.as_bytes())) {
+            drop(values::read("settings", adapter.spec().settings, given.object()));
+            drop(values::read(
+                "credential",
+                adapter.spec().credential,
+                given.object(),
+            ));
+        }
+    });
+}
+
+#[test]
+fn any_payload_is_searched_within_limits() {
+    let samples = [
+        r#"{"customer":{"id":4711,"tags":["a"]}}"#.to_owned(),
+        json_within_strings(200),
+    ];
+
+    Fuzzer::new(samples)
+        .cases(200)
+        .memory(1024 * 1024, 160)
+        .run(|payload| {
+            let mut event = dispatch("evt_1", b"");
+            event.body = Bytes::copy_from_slice(payload);
+            assert_ne!(place::found(&event, "payload.customer.id").as_deref(), Some(""));
+        });
+}
