@@ -1,6 +1,6 @@
 //! Who may call which method, as the contract says it (`access.proto`), and which tenants a request is about.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::LazyLock;
 
 use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
@@ -63,20 +63,21 @@ pub fn method(path: &str) -> Option<&'static Method> {
 }
 
 impl Method {
-    /// The tenants that an encoded request names; an empty one where it should name one and does not. `None`: it is no request.
+    /// Returns the distinct tenants of an encoded request, with an empty string for a missing one. `None`: it is invalid.
     ///
     /// Invariant: no tenant is left out that a service could find in it, whichever of repeated fields counts there.
     pub fn tenants(&self, request: &[u8]) -> Option<Vec<String>> {
-        let mut tenants = Vec::new();
+        let mut tenants = BTreeSet::new();
         if let Some(way) = &self.tenant {
             collect(request, way, &mut tenants)?;
         }
-        Some(tenants)
+        let names = tenants.into_iter().map(String::from_utf8_lossy);
+        Some(names.map(String::from).collect())
     }
 }
 
-fn collect(mut message: &[u8], way: &[u32], tenants: &mut Vec<String>) -> Option<()> {
-    let before = tenants.len();
+fn collect<'a>(mut message: &'a [u8], way: &[u32], tenants: &mut BTreeSet<&'a [u8]>) -> Option<()> {
+    let mut is_named = false;
     while !message.is_empty() {
         let (number, wire_type) = decode_key(&mut message).ok()?;
         if way.first() != Some(&number) || wire_type != WireType::LengthDelimited {
@@ -86,13 +87,14 @@ fn collect(mut message: &[u8], way: &[u32], tenants: &mut Vec<String>) -> Option
         let length = usize::try_from(decode_varint(&mut message).ok()?).ok()?;
         let (value, rest) = message.split_at_checked(length)?;
         message = rest;
+        is_named = true;
         match way.get(1..) {
-            None | Some([]) => tenants.push(String::from_utf8_lossy(value).into_owned()),
+            None | Some([]) => drop(tenants.insert(value)),
             Some(deeper) => collect(value, deeper, tenants)?,
         }
     }
-    if tenants.len() == before {
-        tenants.push(String::new());
+    if !is_named {
+        tenants.insert(b"");
     }
     Some(())
 }
@@ -147,7 +149,7 @@ mod tests {
         let named = |path: &str, request: &[u8]| method(path).unwrap().tenants(request);
         assert_eq!(
             named("/pushrail.v1.Publisher/PublishBatch", &batch).unwrap(),
-            ["acme", "globex", ""]
+            ["", "acme", "globex"]
         );
         assert_eq!(named("/pushrail.v1.Tenants/Get", &twice).unwrap(), ["acme", "x"]);
         assert_eq!(named("/pushrail.v1.Tenants/Get", &[]).unwrap(), [""]);

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use pushrail_model::limits;
+use pushrail_model::{json, limits};
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
@@ -76,8 +77,8 @@ struct Parts<'a> {
     text: Option<&'a RawValue>,
     #[serde(borrow)]
     base64: Option<&'a RawValue>,
-    #[serde(default)]
-    attributes: Option<BTreeMap<String, String>>,
+    #[serde(borrow)]
+    attributes: Option<&'a RawValue>,
     #[serde(borrow)]
     ordering_key: Option<&'a RawValue>,
     #[serde(borrow)]
@@ -90,6 +91,15 @@ struct Parts<'a> {
 
 fn present<'de, D: Deserializer<'de>>(json: D) -> Result<Option<&'de RawValue>, D::Error> {
     <&RawValue>::deserialize(json).map(Some)
+}
+
+/// Counts the events up to the first syntax error, without storing them.
+pub fn count(text: &str) -> usize {
+    if text.trim_start().starts_with('[') {
+        return json::length(text.as_bytes());
+    }
+    let values = serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>();
+    values.map_while(Result::ok).count()
 }
 
 /// Parses the whole file before anything is sent, so that an invalid line stops everything.
@@ -173,12 +183,20 @@ fn event(json: &str, defaults: Defaults<'_>) -> Result<NewEvent, String> {
             .unwrap_or_else(|| defaults.content_type.to_owned()),
         payload: payload.into(),
         idempotency_key: idempotency_key.unwrap_or_default(),
-        attributes: parts.attributes.unwrap_or_default(),
+        attributes: parts.attributes.map(attributes).transpose()?.unwrap_or_default(),
         ordering_key: string("ordering_key", parts.ordering_key)?.unwrap_or_default(),
         time: moment("time", parts.time)?,
         deliver_at: moment("deliver_at", parts.deliver_at)?,
         expires_at: moment("expires_at", parts.expires_at)?,
     })
+}
+
+fn attributes(object: &RawValue) -> Result<BTreeMap<String, String>, String> {
+    let count = json::length(object.get().as_bytes());
+    if count > limits::JSON_MEMBERS_MAX {
+        return Err(format!("{count} attributes; at most {}", limits::TEXTS_MAX));
+    }
+    serde_json::from_str(object.get()).map_err(|error| format!("attributes: {}", without_place(&error)))
 }
 
 /// Parses a time.

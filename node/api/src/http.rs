@@ -8,6 +8,7 @@ use bytes::Bytes;
 use percent_encoding::percent_decode_str;
 use prost::Message as _;
 use prost_reflect::{DynamicMessage, MessageDescriptor, MethodDescriptor, Value};
+use pushrail_model::limits::{QUERY_NAME_PARTS_MAX, QUERY_PARAMETERS_MAX};
 use serde_json::{Map, Value as Json};
 
 use crate::json::read::{self, Unreadable};
@@ -156,6 +157,15 @@ impl Binding {
         query: &[(String, String)],
         fields: impl IntoIterator<Item = (&'a str, String)>,
     ) -> Result<Bytes, Unreadable> {
+        if query.len() > QUERY_PARAMETERS_MAX {
+            return Err(Unreadable {
+                field: String::new(),
+                why: format!(
+                    "the query has {} parameters; at most {QUERY_PARAMETERS_MAX}",
+                    query.len()
+                ),
+            });
+        }
         let mut all = Json::Object(body);
         for (name, text) in query {
             add(place(&mut all, name)?, text.clone());
@@ -185,6 +195,16 @@ fn place<'a>(all: &'a mut Json, name: &str) -> Result<&'a mut Json, Unreadable> 
         Some(name) => name.split('[').map(|part| part.trim_end_matches(']')).collect(),
         None => name.split('.').collect(),
     };
+    // Invariant: the depth is bounded, since dropping or printing a value recurses once for each level.
+    if parts.len() > QUERY_NAME_PARTS_MAX {
+        return Err(Unreadable {
+            field: name.to_owned(),
+            why: format!(
+                "the name has {} parts; at most {QUERY_NAME_PARTS_MAX}",
+                parts.len()
+            ),
+        });
+    }
     for part in parts {
         if place.is_null() {
             *place = Json::Object(Map::new());
@@ -326,6 +346,27 @@ mod tests {
         let request = crate::v1::ListDeliveriesRequest::decode(request).unwrap();
         assert_eq!((request.tenant.as_str(), request.page_size), ("acme", 5));
         assert!(request.consistency.is_some());
+    }
+
+    #[test]
+    fn a_query_that_is_too_deep_or_too_long_is_rejected_with_the_limit() {
+        let Found::Method(binding, _) = find("GET", "/v1/kinds") else {
+            panic!("not found");
+        };
+        let why = |name: &str, times: usize| {
+            let query = vec![(name.to_owned(), "1".to_owned()); times];
+            binding.request(Map::new(), &query, []).unwrap_err().why
+        };
+
+        assert_eq!(
+            why(&".".repeat(16_000), 1),
+            "the name has 16001 parts; at most 16"
+        );
+        assert_eq!(
+            why(&"[]".repeat(16_000), 1),
+            "the name has 16001 parts; at most 16"
+        );
+        assert_eq!(why("a", 513), "the query has 513 parameters; at most 512");
     }
 
     #[test]

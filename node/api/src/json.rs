@@ -171,7 +171,9 @@ fn of_field(message: &DynamicMessage, field: &FieldDescriptor) -> Json {
     let value = message.get_field(field);
     match (form(field), value.as_ref()) {
         (v1::Json::EmptyIsNull, value) if *value == Value::default_value_for_field(field) => Json::Null,
-        (v1::Json::Parsed, Value::String(text)) => serde_json::from_str(text).unwrap_or_else(|_| json!(text)),
+        (v1::Json::Parsed, Value::String(text)) => {
+            pushrail_model::json::parse(text).unwrap_or_else(|_| json!(text))
+        }
         (v1::Json::Text, Value::Bytes(bytes)) => json!(String::from_utf8_lossy(bytes)),
         (_, value) => of_value(value, &field.kind()),
     }

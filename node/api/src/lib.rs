@@ -15,6 +15,9 @@ pub mod origin;
 pub mod private;
 pub mod reasons;
 
+#[cfg(test)]
+mod fuzz;
+
 pub use client::{Client, ClientError, ClientOptions, Lost, Patience, TlsProblem, Trust, Try, random_id};
 pub use failure::{Accepted, Violation};
 

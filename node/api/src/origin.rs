@@ -5,6 +5,9 @@ use hyper::header::{HOST, ORIGIN};
 use hyper::{HeaderMap, Uri};
 use url::{Host, Url};
 
+/// No origin with a DNS name is longer. Parsing an international name takes many times its size in memory.
+const ORIGIN_BYTES_MAX: usize = 512;
+
 /// Refuses a request of a page of another origin, and on a port of this machine alone one for another host: its name was
 /// made to point here.
 pub fn check(headers: &HeaderMap, uri: &Uri, is_local: bool) -> Result<(), &'static str> {
@@ -12,10 +15,10 @@ pub fn check(headers: &HeaderMap, uri: &Uri, is_local: bool) -> Result<(), &'sta
     let host = uri.authority().map(|authority| authority.as_str()).or(text(HOST));
     let host = host.unwrap_or_default();
     if let Some(origin) = headers.get(ORIGIN) {
-        let origin = origin.to_str().ok().and_then(|origin| Url::parse(origin).ok());
+        let origin = origin.to_str().ok().and_then(parse);
         let own = ["http", "https"]
             .iter()
-            .filter_map(|scheme| Url::parse(&format!("{scheme}://{host}")).ok());
+            .filter_map(|scheme| parse(&format!("{scheme}://{host}")));
         let same = origin.is_some_and(|origin| own.into_iter().any(|own| own.origin() == origin.origin()));
         if !same {
             return Err("requests of web pages of other origins are refused");
@@ -31,12 +34,16 @@ pub fn check(headers: &HeaderMap, uri: &Uri, is_local: bool) -> Result<(), &'sta
 }
 
 fn is_this_machine(host: &str) -> bool {
-    let url = Url::parse(&format!("http://{host}")).ok();
+    let url = parse(&format!("http://{host}"));
     match url.as_ref().and_then(Url::host) {
         Some(Host::Domain(name)) => name == "localhost" || name.ends_with(".localhost"),
         Some(Host::Ipv4(_) | Host::Ipv6(_)) => true,
         None => false,
     }
+}
+
+fn parse(origin: &str) -> Option<Url> {
+    (origin.len() <= ORIGIN_BYTES_MAX).then(|| Url::parse(origin).ok())?
 }
 
 #[cfg(test)]

@@ -358,3 +358,6 @@ pub(crate) async fn authorize(State(guard): State<Guard>, request: Request, next
         }
     }
 }
+
+#[cfg(test)]
+mod fuzz;

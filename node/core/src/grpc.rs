@@ -18,6 +18,8 @@ mod destinations;
 mod events;
 mod filter;
 mod format;
+#[cfg(test)]
+mod fuzz;
 mod kinds;
 mod maintenance;
 mod membership;

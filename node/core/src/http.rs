@@ -163,9 +163,10 @@ fn object(body: &[u8]) -> Result<Map<String, Value>, Problem> {
     if body.trim_ascii().is_empty() {
         return Ok(Map::new());
     }
-    match serde_json::from_slice(body) {
+    match pushrail_model::json::parse(body) {
         Ok(Value::Object(object)) => Ok(object),
         Ok(_) => Err(Problem::invalid("", "the body must be a JSON object")),
+        Err(error) if error.is_data() => Err(Problem::invalid("", &format!("the body has {error}"))),
         Err(error) => Err(Problem::invalid("", &format!("the body is no JSON: {error}"))),
     }
 }
@@ -239,5 +240,7 @@ pub(crate) fn caller(parts: &Parts) -> Option<SocketAddr> {
         .map(|ConnectInfo(address)| *address)
 }
 
+#[cfg(test)]
+mod fuzz;
 #[cfg(test)]
 mod tests;

@@ -89,7 +89,7 @@ fn target(spec: &DestinationSpec) -> Target {
     if spec.kind != WEBHOOK {
         return Target::default();
     }
-    let settings: serde_json::Value = serde_json::from_slice(&spec.settings).unwrap_or_default();
+    let settings = pushrail_model::json::parse(&spec.settings).unwrap_or_default();
     let text = |name: &str, default: &str| settings[name].as_str().unwrap_or(default).to_owned();
     Target {
         url: text("url", ""),

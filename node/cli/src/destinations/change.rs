@@ -114,7 +114,7 @@ impl Update {
         if self.set.is_empty() {
             return settings;
         }
-        let read = |text: &str| serde_json::from_str::<Map<String, Value>>(text).unwrap_or_default();
+        let read = |text: &str| pushrail_model::json::parse_object(text).unwrap_or_default();
         let mut changed = read(settings.as_deref().unwrap_or_default());
         let stands = read(&present.settings);
         for (name, value) in &self.set {

@@ -83,7 +83,7 @@ pub(super) fn set(settings: &mut Map<String, Value>, kind: &str, name: &str, val
     let mut members = match settings.remove(object) {
         Some(Value::Object(members)) => members,
         // An object that was given as text.
-        Some(Value::String(text)) => serde_json::from_str(&text).unwrap_or_default(),
+        Some(Value::String(text)) => pushrail_model::json::parse_object(&text).unwrap_or_default(),
         None | Some(_) => registry::default_members(kind, object),
     };
     members.insert(member.to_owned(), json!(value));
@@ -108,7 +108,7 @@ pub(super) fn credential(whole: Option<&Path>, secret: Option<&Path>) -> Result<
 
 /// Parses a JSON object.
 pub(super) fn object(text: &str, what: &str) -> Result<Map<String, Value>, CliError> {
-    match serde_json::from_str(text) {
+    match pushrail_model::json::parse(text) {
         Ok(Value::Object(map)) => Ok(map),
         Ok(_) => Err(CliError::usage(
             format!("read the {what}"),
@@ -141,7 +141,7 @@ pub(super) fn once(
         None if credential.is_empty() => String::new(),
         None => "as given".to_owned(),
     };
-    let whole = serde_json::from_str::<Value>(credential).unwrap_or_default();
+    let whole = pushrail_model::json::parse(credential).unwrap_or_default();
     session.show_change_with(answer, &[("credential", text, whole)])?;
     if made.is_some() {
         session.note("the credential is shown this once: keep it");

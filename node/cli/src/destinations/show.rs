@@ -110,7 +110,7 @@ fn sealed(destination: &Destination, times: &Times) -> String {
 
 /// Returns a destination's URL, or its settings.
 pub(crate) fn target(destination: &Destination) -> String {
-    let settings: Value = serde_json::from_str(&destination.settings).unwrap_or_default();
+    let settings = pushrail_model::json::parse(&destination.settings).unwrap_or_default();
     match settings.get("url").and_then(Value::as_str) {
         Some(url) => url.to_owned(),
         None => destination.settings.clone(),

@@ -81,6 +81,10 @@ fn mac(key_hash: u128, claims: &str) -> Hmac<Sha256> {
 
 /// Reads an origin that is safe to write into a content security policy.
 pub(crate) fn origin(text: &str) -> Option<String> {
+    // Parsing an international name takes many times its size in memory.
+    if text.len() > 4 * ORIGIN_BYTES_MAX {
+        return None;
+    }
     let url = Url::parse(text).ok()?;
     let origin = url.origin().ascii_serialization();
     let is_bare = matches!(url.scheme(), "http" | "https") && url.as_str() == format!("{origin}/");

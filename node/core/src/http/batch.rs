@@ -11,10 +11,13 @@ use pushrail_api::event_lines::{self, Defaults, Fault, Numbered};
 use pushrail_api::failure;
 use pushrail_api::json;
 use pushrail_api::v1::{PublishBatchRequest, PublishBatchResponse, PublishResult, publish_result};
+use pushrail_model::limits;
 use tonic::Status;
 
 use crate::http::problem::Problem;
 use crate::http::{HttpApi, IDEMPOTENCY_KEY, text_of};
+use crate::operations::error::ApiError;
+use crate::operations::status;
 
 const NDJSON: &str = "application/x-ndjson";
 
@@ -50,8 +53,14 @@ pub(super) async fn publish(
     Ok(([(CONTENT_TYPE, NDJSON)], lines).into_response())
 }
 
-fn read(tenant: &str, key: Option<&str>, body: &[u8]) -> Result<Vec<Numbered>, Problem> {
+pub(super) fn read(tenant: &str, key: Option<&str>, body: &[u8]) -> Result<Vec<Numbered>, Problem> {
     let text = std::str::from_utf8(body).map_err(|_| Problem::invalid("", "the body must be UTF-8"))?;
+    check_size(tenant, event_lines::count(text))?;
+    check_length(
+        IDEMPOTENCY_KEY.as_str(),
+        key.unwrap_or_default(),
+        limits::IDEMPOTENCY_KEY_BYTES_MAX,
+    )?;
     let defaults = Defaults {
         tenant: Some(tenant),
         content_type: "application/json",
@@ -69,6 +78,27 @@ fn read(tenant: &str, key: Option<&str>, body: &[u8]) -> Result<Vec<Numbered>, P
             Err(Problem::invalid(&format!("{} {}", batch.unit, one.number), &why))
         }
     }
+}
+
+/// Checks a batch before its events are parsed. Each event gets a copy of the tenant.
+pub(super) fn check_size(tenant: &str, events: usize) -> Result<(), Problem> {
+    let max = limits::PUBLISH_BATCH_EVENTS_MAX;
+    if events > max {
+        return Err(invalid("events", format!("{events} events; 1 to {max}")));
+    }
+    check_length("tenant", tenant, limits::NAME_BYTES_MAX)
+}
+
+fn check_length(field: &str, text: &str, max: usize) -> Result<(), Problem> {
+    if text.len() > max {
+        return Err(invalid(field, format!("{} bytes; at most {max}", text.len())));
+    }
+    Ok(())
+}
+
+/// Returns the same error as the service would.
+fn invalid(field: &str, why: String) -> Problem {
+    Problem::of(&status::write(ApiError::invalid(field, why)))
 }
 
 fn line(numbered: &Numbered, index: usize, result: Option<PublishResult>) -> serde_json::Value {

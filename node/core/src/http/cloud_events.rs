@@ -9,8 +9,10 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use percent_encoding::percent_decode_str;
 use pushrail_api::v1::NewEvent;
+use pushrail_model::{json, limits};
 use serde_json::value::RawValue;
 
+use crate::http::batch;
 use crate::http::problem::Problem;
 use crate::http::publish::{JSON, moment};
 
@@ -23,8 +25,30 @@ pub(super) type CloudEvent = BTreeMap<String, Box<RawValue>>;
 
 /// Reads an object.
 pub(super) fn object(body: &[u8]) -> Result<CloudEvent, Problem> {
+    let members = json::length(body);
+    if members > limits::JSON_MEMBERS_MAX {
+        let why = format!(
+            "a CloudEvent has {members} members; at most {} attributes",
+            limits::TEXTS_MAX
+        );
+        return Err(Problem::invalid("", &why));
+    }
     serde_json::from_slice(body)
         .map_err(|error| Problem::invalid("", &format!("the body is no CloudEvent: {error}")))
+}
+
+/// Converts an array of CloudEvents to events of this tenant.
+pub(super) fn of_batch(tenant: &str, body: &[u8]) -> Result<Vec<NewEvent>, Problem> {
+    batch::check_size(tenant, json::length(body))?;
+    let events: Vec<&RawValue> = serde_json::from_slice(body)
+        .map_err(|error| Problem::invalid("", &format!("the body is no list of CloudEvents: {error}")))?;
+    let events = events.into_iter().map(|event| {
+        Ok(NewEvent {
+            tenant: tenant.to_owned(),
+            ..of_object(object(event.get().as_bytes())?)?
+        })
+    });
+    events.collect()
 }
 
 /// All but the data stands in headers.

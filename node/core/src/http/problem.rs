@@ -9,6 +9,10 @@ use serde::Serialize;
 use tonic::Status;
 use tonic_types::StatusExt as _;
 
+/// An error quotes at most this much of a field's name, and its description has at most this size.
+const FIELD_BYTES_MAX: usize = 256;
+const WHY_BYTES_MAX: usize = 1024;
+
 /// An error.
 #[derive(Debug)]
 pub(crate) struct Problem(Box<Content>);
@@ -79,14 +83,15 @@ impl Problem {
 
     /// A field that is wrong; without a name, the whole.
     pub(super) fn invalid(field: &str, why: &str) -> Self {
-        let detail = match field {
-            "" => why.to_owned(),
+        let (field, why) = (shortened(field, FIELD_BYTES_MAX), shortened(why, WHY_BYTES_MAX));
+        let detail = match field.as_str() {
+            "" => why.clone(),
             field => format!("{field}: {why}"),
         };
         let mut problem = Self::new(StatusCode::BAD_REQUEST, "INVALID_ARGUMENT", detail);
         problem.0.violations.push(Violation {
-            field: field.to_owned(),
-            description: why.to_owned(),
+            field,
+            description: why,
         });
         problem
     }
@@ -148,5 +153,12 @@ impl Problem {
             headers.insert(RETRY_AFTER, seconds.into());
         }
         response
+    }
+}
+
+fn shortened(text: &str, bytes_max: usize) -> String {
+    match text.split_at(text.floor_char_boundary(bytes_max)) {
+        (whole, "") => whole.to_owned(),
+        (start, _) => format!("{start}…"),
     }
 }

@@ -14,7 +14,7 @@ use pushrail_api::v1::{NewEvent, PublishBatchRequest, PublishRequest};
 use serde_json::value::RawValue;
 use url::form_urlencoded;
 
-use crate::http::cloud_events::{self, CloudEvent};
+use crate::http::cloud_events;
 use crate::http::problem::Problem;
 use crate::http::{HttpApi, IDEMPOTENCY_KEY, respond, text_of};
 
@@ -62,19 +62,8 @@ pub(super) async fn event(
     let event = match media.as_str() {
         CLOUD_EVENT => cloud_events::of_object(cloud_events::object(&body)?)?,
         CLOUD_EVENTS => {
-            let events: Vec<CloudEvent> = serde_json::from_slice(&body).map_err(|error| {
-                Problem::invalid("", &format!("the body is no list of CloudEvents: {error}"))
-            })?;
-            let events = events.into_iter().map(cloud_events::of_object);
-            let events = events.map(|event| {
-                Ok(NewEvent {
-                    tenant: tenant.to_owned(),
-                    ..event?
-                })
-            });
-            let request = PublishBatchRequest {
-                events: events.collect::<Result<_, Problem>>()?,
-            };
+            let events = cloud_events::of_batch(tenant, &body)?;
+            let request = PublishBatchRequest { events };
             return call(
                 operations,
                 "/v1/events:publish",
@@ -115,7 +104,12 @@ async fn call(operations: &HttpApi, path: &str, message: Bytes, parts: &Parts) -
 }
 
 /// The payload as it is; the query says the rest.
-fn plain(parts: &Parts, content_type: &str, media: &str, body: Bytes) -> Result<NewEvent, Problem> {
+pub(super) fn plain(
+    parts: &Parts,
+    content_type: &str,
+    media: &str,
+    body: Bytes,
+) -> Result<NewEvent, Problem> {
     let query = parts.uri.query().unwrap_or_default().as_bytes();
     let mut event = NewEvent::default();
     let mut named = BTreeSet::new();

@@ -1,0 +1,276 @@
+//! Fuzzes the parsers of requests: paths, queries, JSON bodies, lines of events, and the tenants in protobuf.
+
+use hyper::header::{HOST, HeaderValue, ORIGIN};
+use hyper::{HeaderMap, Uri};
+use prost::Message as _;
+use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, ReflectMessage as _, Value};
+use pushrail_fuzzer::{Fuzzer, Random, json_within_strings, oracle};
+use pushrail_model::limits;
+use serde_json::{Map, Value as Json, json};
+use url::form_urlencoded;
+
+use crate::event_lines::{self, Defaults};
+use crate::http::{Found, bindings, find};
+use crate::json::read;
+use crate::{access, origin, v1};
+
+const MIB: usize = 1024 * 1024;
+
+/// Generates JSON that is valid for a message, with some of its fields.
+fn message(descriptor: &MessageDescriptor, random: &mut Random) -> Json {
+    match descriptor.full_name() {
+        "google.protobuf.Timestamp" => return json!("2026-03-01T09:30:00.5+01:00"),
+        "google.protobuf.Duration" => return json!("1.5s"),
+        _ => {}
+    }
+    let mut fields: Vec<FieldDescriptor> = descriptor.fields().collect();
+    match crate::json::is_choice(descriptor) {
+        Some(_) => fields = vec![random.pick(&fields).clone()],
+        None => fields.retain(|_| !random.one_in(3)),
+    }
+    let members = fields
+        .iter()
+        .map(|one| (one.name().to_owned(), field(one, random)));
+    Json::Object(members.collect())
+}
+
+fn field(field: &FieldDescriptor, random: &mut Random) -> Json {
+    let kind = field.kind();
+    match kind.as_message().filter(|_| field.is_map()) {
+        Some(entry) => json!({ "1": value(&entry.map_entry_value_field().kind(), random) }),
+        None if field.is_list() => json!([value(&kind, random), value(&kind, random)]),
+        None => value(&kind, random),
+    }
+}
+
+fn value(kind: &Kind, random: &mut Random) -> Json {
+    if let Some(descriptor) = kind.as_message() {
+        message(descriptor, random)
+    } else if let Some(choice) = kind.as_enum() {
+        json!(random.pick(&choice.values().collect::<Vec<_>>()).name())
+    } else if matches!(kind, Kind::String | Kind::Bytes) {
+        json!(random.pick(&["acme", "globex", "", r#"{"url":["x"]}"#]))
+    } else if *kind == Kind::Bool {
+        json!(true)
+    } else {
+        json!(random.below(1000))
+    }
+}
+
+/// Writes JSON as query parameters.
+fn parameters(name: &str, json: &Json, query: &mut Vec<String>) {
+    if let Some(object) = json.as_object() {
+        for (member, json) in object {
+            parameters(format!("{name}.{member}").trim_start_matches('.'), json, query);
+        }
+    } else if let Some(array) = json.as_array() {
+        array.iter().for_each(|json| parameters(name, json, query));
+    } else {
+        query.push(format!(
+            "{name}={}",
+            json.as_str().map_or(json.to_string(), str::to_owned)
+        ));
+    }
+}
+
+#[test]
+fn any_path_and_query_is_parsed_within_limits() {
+    let samples = [
+        "GET /v1/kinds?a.b=1",
+        "GET /v1/tenants/acme/destinations?labels[team]=pay&labels.tier=1&page_size=5",
+        "GET /v1/tenants/a%2Eb/events?event_types=a&event_types=b&consistency.at_least=x",
+    ];
+    let generate = |random: &mut Random| {
+        let (binding, mut query) = (random.pick(bindings()), Vec::new());
+        parameters("", &message(&binding.input(), random), &mut query);
+        let path = binding.path.replace(['{', '}'], "");
+        format!("{} {path}?{}", binding.method, query.join("&")).into_bytes()
+    };
+
+    let fuzzer = Fuzzer::new(samples).generator(generate).cases(2000);
+    fuzzer.memory(6 * MIB, 80).run_text(|line| {
+        let (method, target) = line.split_once(' ').unwrap_or(("GET", line));
+        let (path, query) = target.split_once('?').unwrap_or((target, ""));
+        if let Found::Method(binding, fields) = find(method, path) {
+            let query: Vec<_> = form_urlencoded::parse(query.as_bytes()).into_owned().collect();
+            if let Ok(request) = binding.request(Map::new(), &query, fields) {
+                oracle(|| drop(DynamicMessage::decode(binding.input(), request).unwrap()));
+            }
+        }
+    });
+}
+
+#[test]
+fn any_json_is_parsed_as_serde_json_does() {
+    let samples = [
+        r#"{"a":[1,-2,3.5e1,true,null,{"":"\u00e9\n"}],"b":{},"b":18446744073709551615}"#.to_owned(),
+        "[{},[]]".to_owned(),
+        json_within_strings(1),
+        json_within_strings(200),
+    ];
+
+    Fuzzer::new(samples).cases(400).memory(MIB, 160).run(|input| {
+        let (parsed, length) = (
+            pushrail_model::json::parse(input),
+            pushrail_model::json::length(input),
+        );
+        if let Ok(Json::Array(array)) = &parsed {
+            assert_eq!(array.len(), length);
+        }
+        if !input.contains(&b'$') {
+            oracle(|| assert_eq!(parsed.ok(), serde_json::from_slice::<Json>(input).ok()));
+        }
+    });
+}
+
+#[test]
+fn any_body_is_converted_within_limits() {
+    let samples = [
+        r#"pushrail.v1.PublishBatchRequest {"events":[{},{"payload":{"base64":"AAE="},"attributes":{"a":"b"}}]}"#,
+        r#"pushrail.v1.UpdateDestinationRequest {"settings":{"a":[{"b":1}]},"labels":null,"retry":null}"#,
+    ];
+    let generate = |random: &mut Random| {
+        let input = random.pick(bindings()).input();
+        format!("{} {}", input.full_name(), message(&input, random)).into_bytes()
+    };
+
+    let fuzzer = Fuzzer::new(samples).generator(generate).cases(2000);
+    fuzzer.bytes_max(32 * 1024).memory(MIB, 200).run_text(|line| {
+        let (name, body) = line.split_once(' ').unwrap_or_default();
+        if let (Some(input), Ok(body)) = (crate::json::descriptor(name), pushrail_model::json::parse(body))
+            && let Ok(message) = read::message(&input, &body)
+        {
+            DynamicMessage::decode(input, message.encode_to_vec().as_slice()).unwrap();
+        }
+    });
+}
+
+#[test]
+fn any_stored_settings_are_shown_within_limits() {
+    let samples = [
+        r#"{"url":"x","headers":{"a":["b"]}}"#.to_owned(),
+        json_within_strings(200),
+    ];
+
+    Fuzzer::new(samples)
+        .cases(200)
+        .memory(MIB, 160)
+        .run_text(|settings| {
+            let destination = v1::Destination {
+                settings: settings.to_owned(),
+                ..v1::Destination::default()
+            };
+            assert!(crate::json::of(&destination).to_string().contains("settings"));
+        });
+}
+
+/// The conversion from JSON recurses only as deep as the messages of a request nest.
+#[test]
+fn requests_nest_less_deeply_than_a_query_may() {
+    fn check(message: &MessageDescriptor, depth: usize) {
+        assert!(depth < limits::QUERY_NAME_PARTS_MAX, "{}", message.full_name());
+        for field in message.fields() {
+            field.kind().as_message().inspect(|inner| check(inner, depth + 1));
+        }
+    }
+
+    for binding in bindings() {
+        check(&binding.input(), 1);
+    }
+}
+
+/// Returns the tenants that a service finds in a decoded request.
+fn decoded_tenants(request: &DynamicMessage) -> Vec<String> {
+    let tenant = |message: &DynamicMessage| Some(message.get_field_by_name("tenant")?.as_str()?.to_owned());
+    if let Some(tenant) = tenant(request) {
+        return vec![tenant];
+    }
+    let fields = request.descriptor().fields().collect::<Vec<_>>();
+    let values = fields.iter().map(|field| request.get_field(field).into_owned());
+    let values = values.flat_map(|value| value.as_list().map_or(vec![value.clone()], <[Value]>::to_vec));
+    values.filter_map(|value| tenant(value.as_message()?)).collect()
+}
+
+#[test]
+fn every_tenant_that_a_service_would_decode_is_found() {
+    // The first byte selects the method.
+    let encoded = |index: usize, random: &mut Random| {
+        let input = bindings()[index].input();
+        read::message(&input, &message(&input, random))
+            .unwrap()
+            .encode_to_vec()
+    };
+    let generate = |random: &mut Random| {
+        let index = random.below(bindings().len());
+        // Protobuf merges messages that follow each other.
+        let (first, second) = (encoded(index, random), encoded(index, random));
+        [vec![u8::try_from(index).unwrap()], first, second].concat()
+    };
+    let index_of = |name: &str| {
+        bindings()
+            .iter()
+            .position(|one| one.descriptor.name() == name)
+            .unwrap()
+    };
+    let sample = |name: &str, bytes: &[u8]| [&[u8::try_from(index_of(name)).unwrap()], bytes].concat();
+    let samples = [
+        sample("PublishBatch", b"\n\x06\n\x04acme\n\0\n\0\n\x08\n\x06globex"),
+        sample("Publish", b"\n\x06\n\x04acme\x7b\n\x01x\x7c\n\x03\n\x01y"),
+    ];
+
+    let fuzzer = Fuzzer::new(samples).generator(generate).cases(2000);
+    fuzzer.bytes_max(32 * 1024).memory(64 * 1024, 16).run(|input| {
+        let Some((index, request)) = input.split_first() else {
+            return;
+        };
+        let binding = &bindings()[usize::from(*index) % bindings().len()];
+        let found = access::method(&binding.grpc_path).unwrap().tenants(request);
+        oracle(|| {
+            if let Ok(decoded) = DynamicMessage::decode(binding.input(), request) {
+                let found = found.as_ref().expect("a request that decodes is accepted");
+                for tenant in decoded_tenants(&decoded) {
+                    assert!(found.contains(&tenant), "{tenant:?} is not in {found:?}");
+                }
+            }
+        });
+    });
+}
+
+#[test]
+fn any_lines_of_events_are_parsed_within_limits() {
+    let samples = [
+        "{\"type\":\"a\",\"data\":{\"n\":[1.10]}}\n\n{\"type\":\"b\",\"base64\":\"AAE=\",\"tenant\":\"x\"}\n",
+        r#"[{"type":"a","text":"x","attributes":{"k":"v","l":"w"},"time":"2026-03-01T09:30:00Z"},{"type":"b","data":null}]"#,
+    ];
+    let defaults = Defaults {
+        tenant: Some("acme"),
+        content_type: "application/json",
+        key: Some("key"),
+    };
+
+    Fuzzer::new(samples).memory(64 * 1024, 80).run_text(|text| {
+        if let Ok(batch) = event_lines::read(text, defaults) {
+            assert!(batch.events.is_sorted_by(|one, next| one.number < next.number));
+            assert!(batch.events.last().unwrap().line <= text.lines().count());
+        }
+    });
+}
+
+#[test]
+fn any_host_and_origin_is_checked_within_limits() {
+    let samples = [
+        "localhost:7402 http://localhost:7402",
+        "[::1]:80 https://xn--bcher-kva.example",
+    ];
+
+    Fuzzer::new(samples)
+        .cases(500)
+        .memory(128 * 1024, 6)
+        .run_text(|text| {
+            let (host, origin) = text.split_once(' ').unwrap_or((text, text));
+            let headers = [(HOST, host), (ORIGIN, origin)].into_iter();
+            let headers =
+                headers.filter_map(|(name, value)| Some((name, HeaderValue::from_str(value).ok()?)));
+            origin::check(&headers.collect::<HeaderMap>(), &Uri::from_static("/"), true).ok();
+        });
+}

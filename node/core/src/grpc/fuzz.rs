@@ -1,0 +1,175 @@
+//! Fuzzes page tokens, the positions in them, which a caller can forge, and the ids in requests.
+
+use std::fmt::{Debug, Display};
+use std::str::FromStr;
+
+use pushrail_fuzzer::Fuzzer;
+use pushrail_machine::query::page::Budget;
+use pushrail_machine::query::{
+    api_keys, attempts, changes, dead_letters, deliveries, events, recorded, replays,
+};
+use pushrail_machine::store::Direction;
+use pushrail_model::event::EventType;
+use pushrail_model::ids::{DeliveryId, DestinationNo, EventId, JobId, TenantId, TenantNo};
+use pushrail_model::route::Pattern;
+use pushrail_model::shard::Partition;
+use pushrail_model::time::Timestamp;
+use pushrail_model::token::Token;
+use pushrail_model::units::{parse_duration, parse_size};
+
+use crate::grpc::page::PageRequest;
+use crate::grpc::test_state::State;
+
+#[test]
+fn a_page_token_is_accepted_only_as_it_was_written() {
+    let first = PageRequest::read(0, "", &["events"]).unwrap();
+
+    Fuzzer::new([first.next(Some(b"position"))])
+        .cases(500)
+        .run_text(|token| {
+            if let Ok(page) = PageRequest::read(0, token, &["events"]) {
+                assert_eq!(page.next(page.after.as_deref()), token);
+            }
+        });
+}
+
+/// Reads one row of each list of a tenant. Returns the number of rows and the next positions.
+fn list_all(state: &State, of: (Partition, TenantNo), from: Option<&[u8]>) -> (usize, Vec<Vec<u8>>) {
+    let (read, budget) = (&state.store, || Budget { rows: 1, reads: 100 });
+    let (mut rows, mut positions) = (0, Vec::new());
+    macro_rules! add {
+        ($page:expr) => {
+            let page = $page.unwrap();
+            rows += page.rows.len();
+            positions.extend(page.next);
+        };
+    }
+    let (since, until) = (Timestamp::ZERO, Timestamp::MAX);
+    for destination in [None, Some(DestinationNo(1))] {
+        let of_deliveries = deliveries::Filter {
+            destination,
+            ..Default::default()
+        };
+        let of_attempts = attempts::Filter {
+            destination,
+            ..Default::default()
+        };
+        let of_letters = dead_letters::Filter {
+            destination,
+            ..Default::default()
+        };
+        for direction in [Direction::Ascending, Direction::Descending] {
+            add!(events::list(
+                read,
+                of,
+                &Default::default(),
+                direction,
+                from,
+                &mut budget(),
+                Some
+            ));
+            add!(deliveries::list(
+                read,
+                of,
+                &of_deliveries,
+                direction,
+                from,
+                &mut budget()
+            ));
+            add!(attempts::list(
+                read,
+                of,
+                &of_attempts,
+                direction,
+                from,
+                &mut budget()
+            ));
+            add!(dead_letters::list(
+                read,
+                of,
+                &of_letters,
+                direction,
+                from,
+                &mut budget()
+            ));
+            let wanted = changes::Wanted {
+                tenant: None,
+                since,
+                until,
+                direction,
+            };
+            changes::list(read, &wanted, from, |_| true, |_| true).unwrap();
+        }
+        add!(recorded::list(read, of, &of_attempts, from, &mut budget()));
+        add!(dead_letters::causes(read, of, destination, from, 1));
+        let wanted = replays::Wanted {
+            since,
+            until,
+            failed_only: false,
+            cancelled_too: false,
+        };
+        positions.extend(
+            replays::count(read, of, destination, wanted, 2, from, 1)
+                .unwrap()
+                .next,
+        );
+    }
+    api_keys::denied(read, state.time, from, 1).unwrap();
+    (rows, positions)
+}
+
+#[test]
+fn no_forged_position_fails_a_list_or_shows_rows_of_another_tenant() {
+    let mut state = State::new();
+    for _ in 0..3 {
+        let event = state.publish("order.paid");
+        state.deliver(event, &"order.paid".parse().unwrap());
+    }
+    let tenant = state.tenant();
+    let own = (Partition::of(&tenant.id), tenant.number);
+    let (_, positions) = list_all(&state, own, None);
+
+    Fuzzer::new(positions)
+        .cases(500)
+        .memory(256 * 1024, 32)
+        .run(|position| {
+            list_all(&state, own, Some(position));
+            for other in [own.1.0 - 1, own.1.0 + 1] {
+                assert_eq!(list_all(&state, (own.0, TenantNo(other)), Some(position)).0, 0);
+            }
+        });
+}
+
+#[test]
+fn any_id_that_is_accepted_is_the_same_after_printing() {
+    fn check<T: FromStr + Display + PartialEq + Debug>(text: &str) {
+        if let Ok(id) = text.parse::<T>() {
+            assert_eq!(id.to_string().parse::<T>().ok(), Some(id));
+        }
+    }
+    let event: EventId = "evt_00gg0000000004k7000000g".parse().unwrap();
+    let ids = [event.to_string(), DeliveryId { event, place: 1 }.to_string()];
+    let others = [
+        "order.paid",
+        "order.*",
+        "acme",
+        "job_17",
+        "tok_00000000000000000000000000000",
+        "30m",
+        "4MiB",
+    ]
+    .map(str::to_owned);
+
+    Fuzzer::new(ids.iter().chain(&others))
+        .memory(64 * 1024, 32)
+        .run_text(|text| {
+            check::<EventId>(text);
+            check::<DeliveryId>(text);
+            check::<JobId>(text);
+            check::<TenantId>(text);
+            check::<EventType>(text);
+            check::<Pattern>(text);
+            check::<Token>(text);
+            assert!(parse_duration(text).is_none() || parse_size(text).is_none());
+        });
+}

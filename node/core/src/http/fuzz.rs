@@ -1,0 +1,115 @@
+//! Fuzzes the parsers of HTTP bodies and headers. A large body must take little more memory than its bytes.
+
+use pushrail_fuzzer::{Fuzzer, json_within_strings};
+use pushrail_model::limits;
+
+use super::*;
+
+const MIB: usize = 1024 * 1024;
+const LINE: &str =
+    "{\"type\":\"a\",\"data\":{\"n\":[1]},\"attributes\":{\"k\":\"v\",\"l\":\"w\",\"m\":\"\"}}\n";
+const CLOUD_EVENT: &str = r#"{"specversion":"1.0","id":"7","source":"/shop","type":"a","n":1,"time":"2026-03-01T09:30:00Z","data":{"a":[1]}}"#;
+
+/// Returns JSON members with distinct names, each followed by a comma.
+fn members(count: usize) -> String {
+    (0..count).map(|number| format!("\"{number:x}\":\"\",")).collect()
+}
+
+/// Requires that an error is short, however long the input that it quotes.
+fn checked<T>(result: Result<T, Problem>) -> Option<T> {
+    let check = |problem: Problem| assert!(problem.into_http().body().len() < 20_000);
+    result.map_err(check).ok()
+}
+
+#[test]
+fn any_json_body_is_parsed_within_limits() {
+    let samples = [
+        r#"{"a":[{"":0},{"":0},"x"],"b":null}"#.to_owned(),
+        format!(r#"{{"a":[{}0]}}"#, r#"{"":0},"#.repeat(100_000)),
+        format!(r#"{{"a":{}}}"#, json_within_strings(200)),
+    ];
+
+    let fuzzer = Fuzzer::new(samples).cases(60).bytes_max(256 * 1024);
+    fuzzer.memory(34 * MIB, 4).run(|body| drop(checked(object(body))));
+}
+
+#[test]
+fn any_batch_of_lines_is_parsed_within_limits() {
+    // The tenant and the key are copied into each event.
+    let samples = [
+        format!("acme key {LINE}{LINE}"),
+        format!("acme key [{LINE},{LINE}]"),
+        "acme key {}{}{}".to_owned(),
+        format!(
+            "acme key {}",
+            LINE.replace("\"k\"", &format!("{}\"k\"", members(300)))
+        ),
+        format!("acme {} {}", "k".repeat(20_000), LINE.repeat(200)),
+        format!("{} key {}", "t".repeat(20_000), LINE.repeat(200)),
+    ];
+
+    let fuzzer = Fuzzer::new(samples).cases(300).bytes_max(256 * 1024);
+    fuzzer.memory(MIB, 8).run_text(|text| {
+        let (tenant, rest) = text.split_once(' ').unwrap_or(("acme", text));
+        let (key, body) = rest.split_once(' ').unwrap_or(("key", rest));
+        let events = checked(batch::read(tenant, Some(key), body.as_bytes())).unwrap_or_default();
+        assert!(events.len() <= limits::PUBLISH_BATCH_EVENTS_MAX);
+        for numbered in events {
+            assert_eq!(numbered.event.tenant, tenant);
+            assert!(numbered.event.attributes.len() <= limits::JSON_MEMBERS_MAX);
+        }
+    });
+}
+
+#[test]
+fn any_cloud_events_are_parsed_within_limits() {
+    let samples = [
+        CLOUD_EVENT.to_owned(),
+        format!("[{CLOUD_EVENT},{CLOUD_EVENT}]"),
+        r#"[{"":0},{"":0},{"":0}]"#.to_owned(),
+        r#"{"specversion":"0.3","id":"7","source":"/","type":"a","datacontentencoding":"base64","data":"aGk="}"#.to_owned(),
+        CLOUD_EVENT.replacen('{', &format!("{{{}", members(300)), 1),
+    ];
+
+    let fuzzer = Fuzzer::new(samples).tokens(["data_base64", "datacontenttype", "null"]);
+    fuzzer
+        .cases(400)
+        .bytes_max(256 * 1024)
+        .memory(MIB, 10)
+        .run(|body| {
+            let one = checked(cloud_events::object(body).and_then(cloud_events::of_object));
+            let many = checked(cloud_events::of_batch("acme", body)).unwrap_or_default();
+            assert!(many.len() <= limits::PUBLISH_BATCH_EVENTS_MAX);
+            for event in many.iter().chain(&one) {
+                assert!(event.attributes.len() <= limits::JSON_MEMBERS_MAX);
+            }
+        });
+}
+
+#[test]
+fn any_query_and_headers_of_an_event_are_parsed_within_limits() {
+    let samples = [
+        "/v1/tenants/a%2Eb/events?type=a&attribute[k]=v&attribute.l=w&time=2026-03-01T09:30:00Z\nif-match:W/\"7\"",
+        "/v1/tenants/acme/events:batch\nce-specversion:0.3\nce-id:7\nce-source:%2Fshop\nce-type:a\n\
+         ce-datacontentencoding:base64\naccept-encoding:gzip;q=0.5, *\nidempotency-key:k",
+    ];
+    let Found::Method(binding, _) = http::find("PATCH", "/v1/tenants/acme") else {
+        panic!("a tenant can be updated");
+    };
+
+    Fuzzer::new(samples).memory(128 * 1024, 48).run_text(|head| {
+        let mut lines = head.lines();
+        let request = axum::http::Request::post(lines.next().unwrap_or_default());
+        // The server accepts 100 headers.
+        let headers = lines.filter_map(|line| line.split_once(':')).take(100);
+        let request = headers.fold(request, |request, (name, value)| request.header(name, value));
+        let Ok((parts, ())) = request.body(()).map(axum::http::Request::into_parts) else {
+            return;
+        };
+        drop(publish::form_of(parts.uri.path()));
+        compress::accepts_gzip(&parts.headers);
+        checked(fields_of(binding, &parts.headers, &Map::new()));
+        checked(publish::plain(&parts, "", "", Bytes::new()));
+        checked(cloud_events::of_headers(&parts, "", Bytes::from_static(b"aGk=")));
+    });
+}
