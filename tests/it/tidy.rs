@@ -186,6 +186,29 @@ fn modules_named(text: &str, depth: usize) -> impl Iterator<Item = &str> {
 }
 
 #[test]
+fn outside_json_becomes_a_value_only_through_the_bounded_parser() {
+    let mut broken = Vec::new();
+    for (path, text) in with_extension("rs") {
+        let is_product = ["adapters/", "node/"]
+            .iter()
+            .any(|folder| path.starts_with(folder));
+        if !is_product || path.contains("tests") || path.ends_with("fuzz.rs") {
+            continue;
+        }
+        let code = text.split("\nmod tests {").next().unwrap();
+        for (number, line) in code.lines().enumerate() {
+            let names_value = line
+                .split(|c: char| !c.is_alphanumeric())
+                .any(|word| word == "Value");
+            if line.contains("serde_json::from_") && names_value && !line.contains("Value::") {
+                broken.push(format!("{path}:{}: {}", number + 1, line.trim()));
+            }
+        }
+    }
+    none("use pushrail_model::json instead", broken);
+}
+
+#[test]
 fn ring_is_the_only_crypto_provider() {
     let lock = fs::read_to_string(root().join("Cargo.lock")).unwrap();
     let is_locked = |name: &&str| lock.contains(&format!("name = \"{name}\""));

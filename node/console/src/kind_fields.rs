@@ -14,7 +14,7 @@ pub(super) type Object = Map<String, Value>;
 
 /// Reads settings or a credential as the API shows them.
 pub(super) fn object(json: &str) -> Object {
-    serde_json::from_str(json).unwrap_or_default()
+    pushrail_model::json::parse_object(json).unwrap_or_default()
 }
 
 /// A value as people type it.
@@ -89,7 +89,7 @@ pub(super) fn read(prefix: &str, fields: &[KindField], form: &Params) -> Result<
             (_, "") => None,
             (FieldType::Map, given) => {
                 // The parser's own message may repeat a secret.
-                let map = serde_json::from_str(given).map_err(|error: serde_json::Error| {
+                let map = pushrail_model::json::parse_object(given).map_err(|error| {
                     let (line, column) = (error.line(), error.column());
                     invalid(
                         &path,

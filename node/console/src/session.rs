@@ -3,8 +3,8 @@
 //! Invariant: a portal cookie is valid only under its tenant's path, so opening a link never changes the visitor's
 //! identity on other pages.
 
-use axum::http::HeaderValue;
 use axum::http::header::{COOKIE, SET_COOKIE};
+use axum::http::{HeaderMap, HeaderValue};
 use axum::response::{AppendHeaders, IntoResponse, Redirect};
 use pushrail_api::ACTOR;
 use tonic::Status;
@@ -16,12 +16,17 @@ use crate::visit::{Visit, base_of};
 
 const CONSOLE: &str = "pushrail-console";
 const PORTAL: &str = "pushrail-portal";
+/// Cookies of one name that are checked, since each check reads a key. A browser sends at most two.
+const COOKIES_MAX: usize = 8;
 /// Browsers keep such a cookie in a frame of another site, and for that site alone.
 const EMBEDDED: &str = "SameSite=None; Secure; Partitioned";
 
 /// Finds the visitor's session, and says whether the visitor may come in.
 pub(super) fn admit(visit: &mut Visit) -> Result<bool, Status> {
-    for token in [cookies(visit, PORTAL), cookies(visit, CONSOLE)].concat() {
+    for token in [PORTAL, CONSOLE]
+        .map(|name| cookies(&visit.parts.headers, name))
+        .concat()
+    {
         if let Some(session) = visit.console.backend.session(&token)? {
             visit.ancestors.clone_from(&session.origins);
             visit.session = Some(session);
@@ -39,7 +44,7 @@ pub(super) fn admit(visit: &mut Visit) -> Result<bool, Status> {
 
 /// Answers a visitor without a session.
 pub(super) fn turn_away(visit: &mut Visit) -> Outcome {
-    if visit.header("sec-fetch-dest") == "iframe" || !cookies(visit, PORTAL).is_empty() {
+    if visit.header("sec-fetch-dest") == "iframe" || !cookies(&visit.parts.headers, PORTAL).is_empty() {
         return ended(visit);
     }
     let wanted = visit.parts.uri.path_and_query().filter(|_| !visit.is_post());
@@ -113,9 +118,9 @@ fn ended(visit: &mut Visit) -> Outcome {
     ))
 }
 
-fn cookies(visit: &Visit, name: &str) -> Vec<String> {
+fn cookies(headers: &HeaderMap, name: &str) -> Vec<String> {
     let mut found = Vec::new();
-    for header in visit.parts.headers.get_all(COOKIE) {
+    for header in headers.get_all(COOKIE) {
         let header = String::from_utf8_lossy(header.as_bytes());
         let pairs = header.split(';').filter_map(|pair| pair.trim().split_once('='));
         found.extend(
@@ -124,6 +129,7 @@ fn cookies(visit: &Visit, name: &str) -> Vec<String> {
                 .map(|(_, value)| value.to_owned()),
         );
     }
+    found.truncate(COOKIES_MAX);
     found
 }
 
@@ -151,3 +157,6 @@ fn with_cookies(to: &str, cookies: Vec<String>) -> Outcome {
     let cookies = AppendHeaders(cookies.into_iter().map(|cookie| (SET_COOKIE, cookie)));
     Ok(Reply::Bare((cookies, Redirect::to(to)).into_response()))
 }
+
+#[cfg(test)]
+mod fuzz;

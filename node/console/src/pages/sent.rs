@@ -35,13 +35,13 @@ impl<'a> Sent<'a> {
         let overrides = transformed
             .and_then(|one| one.sent_request.as_deref())
             .unwrap_or_default();
-        let overrides: Value = serde_json::from_slice(overrides).unwrap_or_default();
+        let overrides: Value = pushrail_model::json::parse(overrides).unwrap_or_default();
         let webhook = delivery
             .destination
             .as_ref()
             .filter(|destination| destination.kind == "webhook");
         let settings: Value = webhook
-            .and_then(|webhook| serde_json::from_str(&webhook.settings).ok())
+            .and_then(|webhook| pushrail_model::json::parse(&webhook.settings).ok())
             .unwrap_or_default();
         let text = |name: &str| overrides[name].as_str().or(settings[name].as_str());
         let target = text("url").map(|url| (text("method").unwrap_or("POST").to_owned(), url.to_owned()));

@@ -1,0 +1,43 @@
+//! Fuzzes the parsers of cookies and forms.
+
+use pushrail_fuzzer::{Fuzzer, json_within_strings};
+
+use super::*;
+use crate::kind_fields;
+
+#[test]
+fn any_cookie_header_gives_few_tokens() {
+    let sample = "theme=dark; pushrail-portal=a.b; pushrail-console=c.d;pushrail-portal=; x";
+
+    Fuzzer::new([sample]).run(|input| {
+        let value = HeaderValue::from_bytes(input).ok();
+        let tokens = cookies(&value.map(|value| (COOKIE, value)).into_iter().collect(), PORTAL);
+        assert!(tokens.len() <= COOKIES_MAX);
+        assert!(tokens.iter().all(|token| !token.contains(';')));
+    });
+}
+
+#[test]
+fn any_form_is_parsed_within_limits() {
+    let sample = "n=17&ttl=30m&cause=auth&page=x&script=a%0D%0Ab+c";
+
+    Fuzzer::new([sample])
+        .cases(500)
+        .memory(64 * 1024, 48)
+        .run(|input| {
+            let params = Params::parse(input);
+            drop((params.time("n"), params.duration("ttl"), params.cause()));
+            assert!(params.at_page("next").bytes().all(|byte| byte.is_ascii_graphic()));
+        });
+}
+
+#[test]
+fn any_settings_are_parsed_within_limits() {
+    let samples = [
+        r#"{"a":[{"b":1}]}"#.to_owned(),
+        format!(r#"{{"a":{}}}"#, json_within_strings(200)),
+    ];
+
+    let fuzzer = Fuzzer::new(samples).cases(100).memory(1024 * 1024, 160);
+    fuzzer.run_text(|json| drop(kind_fields::object(json)));
+}
