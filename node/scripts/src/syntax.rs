@@ -8,6 +8,7 @@ use rquickjs::{Ctx, Value};
 use super::failure::Failure;
 use super::messages::ScriptKind;
 use super::runtime::{describe, evaluate, new_context, position};
+use super::watchdog;
 
 /// Says what a source is.
 pub(crate) enum Form<'a> {
@@ -55,6 +56,8 @@ fn find_expression<'a, 'js>(ctx: &Ctx<'js>, source: &'a str) -> Result<&'a str, 
     };
     // Only the parser knows whether a semicolon is part of a string or a comment.
     let splits = source.match_indices(';').map(|(index, _)| source.split_at(index));
+    // Each semicolon costs a pass over the source, and the engine does not check the time meanwhile.
+    let splits = splits.take_while(|_| !watchdog::is_expired());
     let mut candidates = splits.filter(|(_, rest)| skip_filler(rest).is_empty());
     check(source).or_else(|error| candidates.find_map(|(text, _)| check(text).ok()).ok_or(error))
 }
@@ -82,3 +85,6 @@ fn skip_filler(mut text: &str) -> &str {
         }
     }
 }
+
+#[cfg(test)]
+mod fuzz;

@@ -1,0 +1,34 @@
+//! Fuzzes the classification of scripts. The engine limits its own memory, which the fuzzer does not see.
+
+use pushrail_fuzzer::Fuzzer;
+
+use super::*;
+use crate::limits::{SOURCE_BYTES_MAX, cpu_time_max};
+use crate::watchdog::within;
+
+fn check(source: &str) {
+    let kind = [ScriptKind::Filter, ScriptKind::Transform][source.len() % 2];
+    if let Ok(Form::Expression(text)) = within(cpu_time_max(0), || classify(kind, source)) {
+        assert_eq!(skip_filler(source.strip_prefix(text).unwrap()), "");
+    }
+}
+
+#[test]
+fn any_source_is_classified_within_limits() {
+    let samples = [
+        "data.total > 1 && type == 'a;b'; // why; /* not */\n;",
+        "/* a */ ({ id, items: [data.a, `${time}`, /;/] });;",
+        "function handler(webhook) { return webhook; }",
+        "1 +; /*; x",
+    ];
+
+    let fuzzer = Fuzzer::new(samples).cases(300).bytes_max(SOURCE_BYTES_MAX);
+    fuzzer.run_text(check);
+}
+
+#[test]
+fn the_search_for_a_final_semicolon_stops_at_the_time_limit() {
+    let source = format!("1 +{} x", ";".repeat(10_000));
+
+    Fuzzer::new([source]).cases(0).run_text(check);
+}
