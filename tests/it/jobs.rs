@@ -21,11 +21,11 @@ fn refused_once() -> Behaviour {
     Behaviour::first(1, 401)
 }
 
-/// Creates dead letters at one destination.
+/// Creates dead letters at one destination. At its concurrency a job takes full steps, however slow the receiver was.
 async fn dead(world: &mut World, events: usize) -> Endpoint {
     let hook = world
         .webhook_with("acme", "orders", refused_once(), |webhook| {
-            webhook.concurrency = 64
+            webhook.concurrency = 256
         })
         .await;
     let plan = World::plan("dead", std::slice::from_ref(&hook), events);
