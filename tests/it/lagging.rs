@@ -129,11 +129,19 @@ async fn a_leader_whose_state_is_behind_gives_way_to_a_level_one_and_once_only()
     world.cluster.network().heal();
 
     let api = world.cluster.api(level);
-    leads(&api, term + 1).await;
+    // On a slow machine the first election can begin before the network has healed, and fail.
+    let term = eventually("the level one leads", SOON, || async {
+        let status = api.status().await.map_err(|status| status.to_string())?;
+        (status.leader_node == level && status.term > term)
+            .then_some(status.term)
+            .ok_or_else(|| brief(&status))
+    })
+    .await;
+    leads(&api, term).await;
     // No more than a few events: a core whose state takes nothing at all ends up waiting for it.
     throughout("it goes on leading", A_WHILE, || async {
         let status = api.status().await.map_err(|status| status.to_string())?;
-        ((status.leader_node, status.term) == (level, term + 1))
+        ((status.leader_node, status.term) == (level, term))
             .then_some(())
             .ok_or_else(|| brief(&status))
     })

@@ -198,6 +198,7 @@ async fn a_listener_says_why_an_event_was_refused_and_the_next_one_goes_on_behin
     let after = ["--type", "order.*", "--after", &last];
     let second = Terminal::listen(&mut world, &nodes, "second", &after).await;
     let requests = forwarded(&world, 3).await;
+    second.shows(&missed[1]).await;
 
     assert!(told.contains("order.made") && told.contains("  500  "), "{told}");
     assert!(took < Duration::from_secs(1), "{took:?}");
