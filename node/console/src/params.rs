@@ -16,12 +16,12 @@ pub(super) struct Params(BTreeMap<String, String>);
 impl Params {
     /// Reads a query or a form. Browsers send each line break as CRLF, which would change a script.
     pub(super) fn parse(encoded: &[u8]) -> Self {
-        let pairs = form_urlencoded::parse(encoded);
-        Self(
-            pairs
-                .map(|(name, value)| (name.into_owned(), value.replace("\r\n", "\n")))
-                .collect(),
-        )
+        // `collect` would first hold every repetition of a name.
+        let mut fields = BTreeMap::new();
+        for (name, value) in form_urlencoded::parse(encoded) {
+            fields.insert(name.into_owned(), value.replace("\r\n", "\n"));
+        }
+        Self(fields)
     }
 
     pub(super) fn set(&mut self, name: &str, value: impl ToString) {
