@@ -42,7 +42,7 @@ impl Transport for LeaderTransport {
         let (node, boot) = (self.peers.me(), self.peers.start().boot);
         self.peers.mark_superseded(format!(
             "the cluster knows a later start of node {node} than start {boot}; if the directory is new, it was created \
-             while the clock was behind, so correct the clock or use a new node id"
+             while the clock was behind, so correct the clock before you empty it, or use a new node id"
         ));
     }
 
