@@ -2,6 +2,7 @@
 //! reports what it saw; what that means is decided by its table, in [`crate::rules`].
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -44,6 +45,11 @@ pub trait Link: Send + Sync {
     /// How many events go together here.
     fn batch(&self) -> Batch {
         Batch::SINGLE
+    }
+
+    /// How much longer than the time limits of [`Net`] a request may take, because it waits for a driver process.
+    fn extra_time(&self) -> Duration {
+        Duration::ZERO
     }
 
     /// Exactly one exchange for these events, at most as many as [`Link::batch`] allows. No retry inside: retrying is
@@ -200,6 +206,10 @@ pub enum Fault {
     Unopened,
     /// The adapter failed inside.
     Panicked,
+    /// The driver process crashed or hung while it served only this destination.
+    Crashed,
+    /// The request was cut short for a reason that may not be this destination's. It does not count as an attempt.
+    Interrupted,
 }
 
 /// Makes words fit for the record: one line of at most [`limits::DETAIL_BYTES_MAX`], without control characters.

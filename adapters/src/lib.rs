@@ -19,6 +19,7 @@ pub mod analytics;
 pub mod auth;
 #[cfg(feature = "databases")]
 pub mod databases;
+pub mod drivers;
 pub mod http;
 pub mod net;
 pub mod payload;
@@ -29,6 +30,7 @@ pub mod registry;
 pub mod rules;
 pub mod send;
 pub mod settings;
+pub mod shares;
 pub mod spec;
 #[cfg(feature = "storage")]
 pub mod storage;

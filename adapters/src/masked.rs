@@ -2,6 +2,7 @@
 //! messages, error codes, bodies and headers, all of which are recorded or shown.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -78,6 +79,10 @@ impl Masked {
 impl Link for Masked {
     fn batch(&self) -> Batch {
         self.link.batch()
+    }
+
+    fn extra_time(&self) -> Duration {
+        self.link.extra_time()
     }
 
     async fn send(&self, batch: &[Dispatch<'_>]) -> Reply {

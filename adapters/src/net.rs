@@ -8,13 +8,16 @@ pub mod guard;
 pub(crate) mod idle;
 pub(crate) mod lookups;
 pub(crate) mod names;
+mod open_files;
 pub mod proxy;
+pub(crate) mod records;
 pub(crate) mod relay;
 pub(crate) mod stream;
 pub(crate) mod trust;
 pub(crate) mod wire;
 
 use std::error::Error;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -27,6 +30,8 @@ use tokio::time::{Instant, timeout_at};
 use url::Url;
 
 use crate::adapter::Fault;
+use crate::drivers::DriverConfig;
+use crate::drivers::placement::Drivers;
 use crate::http::endpoint;
 use crate::http::excerpt;
 use crate::http::exchange::{Answered, Asking, Wanted, find};
@@ -35,8 +40,11 @@ use crate::net::dial::{DialError, Dialler, Remote};
 use crate::net::guard::{Guard, Unclear};
 use crate::net::names::{NoAddress, Resolver};
 use crate::net::proxy::Proxy;
+use crate::net::relay::Relay;
+use crate::net::relay::calls::RelayClient;
 use crate::net::stream::Streams;
 use crate::net::trust::tls;
+use crate::shares::Shares;
 
 pub use crate::net::names::{Answers, Names};
 
@@ -44,9 +52,6 @@ pub use crate::net::names::{Answers, Names};
 const DRAIN_BYTES_MAX: usize = 64 * 1024;
 /// How long a response's body may take: the status has decided already, only the excerpt is still wanted.
 const BODY_TIME_MAX: Duration = Duration::from_secs(5);
-/// Open connections beyond which no more are kept for later, over all links: half of the files that a node wants to be
-/// able to open (8192). The others are for exchanges under way, callers, peers and the store.
-const KEPT_MAX: usize = 4096;
 
 /// What a node's configuration says about the way out.
 #[derive(Clone, Debug)]
@@ -65,6 +70,8 @@ pub struct NetConfig {
     pub extra_roots: Vec<Vec<u8>>,
     /// Through which every connection goes; `None`: direct.
     pub proxy: Option<Proxy>,
+    /// The processes for [third-party drivers](crate::drivers). Without them, drivers run in this process, unconfined.
+    pub drivers: Option<DriverConfig>,
 }
 
 impl Default for NetConfig {
@@ -77,6 +84,7 @@ impl Default for NetConfig {
             names: Names::System,
             extra_roots: Vec::new(),
             proxy: None,
+            drivers: None,
         }
     }
 }
@@ -98,6 +106,9 @@ pub struct Net {
     connector: Connector,
     streams: Streams,
     total_timeout: Duration,
+    drivers: Option<Arc<Drivers>>,
+    /// Set in a driver process.
+    parent: Option<RelayClient>,
 }
 
 /// A link's connections: nobody else's exchanges are on them, so that a receiver which hangs holds up its own alone.
@@ -137,7 +148,7 @@ pub(crate) struct Failed {
 impl Net {
     /// Sets up names, guard and TLS; connects nowhere.
     pub fn new(config: NetConfig) -> Result<Self, NetError> {
-        Self::keeping(KEPT_MAX, config)
+        Self::keeping(open_files::idle_http_max(), config)
     }
 
     /// With another bound of open connections beyond which no more are kept; for tests.
@@ -155,11 +166,14 @@ impl Net {
             tls: tls.clone(),
             extra_roots: config.extra_roots,
             total_timeout: config.total_timeout,
+            relayed: Shares::new(open_files::relayed_max()),
         };
         Ok(Self {
             connector: Connector::new(dialler, &tls, kept_max),
             streams,
             total_timeout: config.total_timeout,
+            drivers: config.drivers.map(Drivers::new),
+            parent: None,
         })
     }
 
@@ -171,8 +185,27 @@ impl Net {
         Ok(Self {
             connector: self.connector.with_tls(streams.dialler.clone(), &streams.tls),
             streams,
-            total_timeout: self.total_timeout,
+            ..self.clone()
         })
+    }
+
+    /// Makes drivers use the relay of the parent process.
+    pub(crate) fn through(self, parent: RelayClient) -> Self {
+        Self {
+            parent: Some(parent),
+            ..self
+        }
+    }
+
+    /// Returns the relay for one link with a third-party driver.
+    pub(crate) fn relay(&self) -> RelayClient {
+        let own = || RelayClient(Arc::new(Relay::new(self.streams(), "", || {})));
+        self.parent.clone().unwrap_or_else(own)
+    }
+
+    /// Returns the driver processes, unless drivers run in this process.
+    pub(crate) fn drivers(&self) -> Option<Arc<Drivers>> {
+        self.drivers.clone()
     }
 
     /// For links that do not speak HTTP.

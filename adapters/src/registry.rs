@@ -8,6 +8,7 @@ use serde_json::{Map, Value};
 
 use crate::adapter::{Adapter, Link};
 use crate::auth::overlap::Overlap;
+use crate::drivers::link::DriverLink;
 use crate::masked::{self, Masked};
 use crate::net::Net;
 use crate::net::trust;
@@ -79,6 +80,7 @@ pub fn open_with(
     let settings = Settings::parse(&spec.settings).map_err(|invalid| vec![invalid]);
     let settings = settings.and_then(|given| values::read("settings", declared.settings, given.object()));
     let credential = credential_of(declared, &spec.credential);
+    let stored_previous = previous;
     let previous = previous
         .iter()
         .map(|credential| credential_of(declared, credential));
@@ -93,25 +95,27 @@ pub fn open_with(
                     vec![Invalid::new(field, error.to_string())]
                 })?,
             };
-            let open = |credential, previous| {
+            let open = |credential, stored: &Bytes, previous| {
                 let given = Given {
                     settings: settings.clone(),
                     credential,
                     previous,
                 };
-                adapter.open(&given, &net)
+                let link = adapter.open(&given, &net)?;
+                Ok::<_, Vec<Invalid>>(DriverLink::wrap(link, spec, stored, &net))
             };
             let secrets = std::iter::once(&credential).chain(&previous);
             let secrets: Vec<String> = secrets.flat_map(|one| masked::secrets(adapter, one)).collect();
             let link = if previous.is_empty() || declared.family == Family::Webhooks {
-                open(credential, previous)?
+                open(credential, &spec.credential, previous)?
             } else {
                 let previous = previous
                     .into_iter()
-                    .map(|credential| open(credential, Vec::new()));
+                    .zip(stored_previous)
+                    .map(|(credential, stored)| open(credential, stored, Vec::new()));
                 Arc::new(Overlap {
                     spec: declared,
-                    newest: open(credential, Vec::new())?,
+                    newest: open(credential, &spec.credential, Vec::new())?,
                     previous: previous.collect::<Result<_, _>>()?,
                 })
             };
@@ -183,15 +187,28 @@ pub fn check_separated(kind: &str, settings: &str) -> Result<(), Vec<Invalid>> {
     let fields = adapter(kind).map_or(&[][..], |adapter| adapter.spec().credential);
     let settings = Settings::parse(settings.as_bytes()).unwrap_or_default();
     let url = settings.object().get("url").and_then(Value::as_str);
-    let (_, query) = url.and_then(|url| url.split_once('?')).unwrap_or_default();
-    let mut options = url::form_urlencoded::parse(query.as_bytes());
-    if fields.iter().any(|field| field.name == "password")
-        && options.any(|(name, value)| name.eq_ignore_ascii_case("password") && !value.is_empty())
-    {
-        let why = "must not have the option `password`; give the password once, in the credential";
-        return Err(vec![Invalid::new("settings.url", why)]);
+    let (before, query) = url.and_then(|url| url.split_once('?')).unwrap_or_default();
+    if !fields.iter().any(|field| field.name == "password") {
+        return Ok(());
     }
-    Ok(())
+    let is_password = |name: &str| {
+        ["password", "passwd", "pwd"]
+            .iter()
+            .any(|word| name.to_lowercase().ends_with(word))
+    };
+    let mut options = url::form_urlencoded::parse(query.as_bytes());
+    // A `?` in a password ends the host, so that the rest of the password becomes the query.
+    let has_path = before
+        .split_once("://")
+        .is_some_and(|(_, rest)| rest.contains('/'));
+    let why = if options.any(|(name, value)| is_password(&name) && !value.is_empty()) {
+        "must not have a password among its options; give the password once, in the credential"
+    } else if !has_path && query.contains('@') {
+        "has an `@` after the host: write `/`, `?`, `#` and `@` of a password as %2F, %3F, %23 and %40"
+    } else {
+        return Ok(());
+    };
+    Err(vec![Invalid::new("settings.url", why)])
 }
 
 /// Of a credential, the fields that Pushrail makes for such a destination: the others its caller knows.
@@ -298,6 +315,17 @@ mod tests {
         assert_eq!(given["secret"], "whsec_new");
         assert_eq!(given["headers"]["authorization"], "Bearer 3f0a");
         assert_eq!(without["headers"], serde_json::json!({}));
+    }
+
+    #[test]
+    #[cfg(feature = "databases")]
+    fn no_form_of_a_password_stays_in_a_url() {
+        let check = |url: &str| check_separated("postgres", &format!(r#"{{"url":"postgres://{url}"}}"#));
+
+        for url in ["a/x?sslpassword=s", "a/x?PWD=s", "u:123?s@a/x", "u:123?s=t@a"] {
+            assert!(check(url).is_err(), "{url}");
+        }
+        assert_eq!(check("a/x?application_name=me@shop&sslmode=require"), Ok(()));
     }
 
     #[test]

@@ -66,6 +66,8 @@ pub enum On {
     Unopened,
     /// The adapter failed inside.
     Panicked,
+    /// The driver process crashed or hung.
+    Crashed,
     /// Whatever no rule before it has met.
     Else,
 }
@@ -91,6 +93,13 @@ pub enum Effects {
     /// Without a wait named by the receiver, at least the policy's floor applies.
     Floors,
 }
+
+/// The rule of the types whose drivers run in a child process.
+pub const DRIVER: &[Rule] = &[rule(
+    On::Crashed,
+    Class::Transient(Cause::Server),
+    "the server's response made the driver crash, hang or exceed its memory limit",
+)];
 
 /// The rules that every kind ends with.
 pub const BASE: &[Rule] = &[
@@ -284,6 +293,7 @@ impl On {
             Self::Expired => fault == Some(&Fault::Expired),
             Self::Unopened => fault == Some(&Fault::Unopened),
             Self::Panicked => fault == Some(&Fault::Panicked),
+            Self::Crashed => matches!(fault, Some(Fault::Crashed | Fault::Interrupted)),
             Self::Else => true,
         }
     }
@@ -315,6 +325,7 @@ impl fmt::Display for On {
             Self::Expired => f.write_str("event expired"),
             Self::Unopened => f.write_str("settings not accepted"),
             Self::Panicked => f.write_str("adapter failed"),
+            Self::Crashed => f.write_str("driver crashed"),
             Self::Else => f.write_str("anything else"),
         }
     }

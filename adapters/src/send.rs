@@ -18,6 +18,7 @@ pub async fn send(link: &dyn Link, batch: &[Dispatch<'_>], within: Duration) -> 
         .first()
         .map(|first| first.event_id.as_str())
         .unwrap_or_default();
+    let within = within + link.extra_time();
     let sent = AssertUnwindSafe(link.send(batch)).catch_unwind();
     match tokio::time::timeout(within, sent).await {
         Ok(Ok(reply)) => reply,

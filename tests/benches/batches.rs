@@ -8,17 +8,13 @@
     reason = "a bench measures and tells"
 )]
 
-use std::time::{Duration, Instant};
-
-use harness::api_client::{ApiClient, Webhook};
+use harness::api_client::Webhook;
 use harness::cluster::Cluster;
-use harness::eventually::eventually;
-use harness::load::{Load, Plan};
+use harness::drain::drained;
 use harness::receiver::Receiver;
 use pushrail_api::v1;
 
 const ROUNDS: usize = 3;
-const LONG: Duration = Duration::from_secs(300);
 
 fn main() {
     // Answers a test runner that lists tests: there are none.
@@ -52,47 +48,11 @@ async fn measure() {
     );
     for round in 1..=ROUNDS {
         let before = receiver.count("/many");
-        let one = drained(&cluster, &api, "one", round, events).await;
-        let many = drained(&cluster, &api, "many", round, events).await;
+        let one = drained(&cluster, &api, "one", round, events, 300).await;
+        let many = drained(&cluster, &api, "many", round, events, 300).await;
         println!(
             "{round:>6} {one:>12.0} {many:>14.0} {:>9}",
             receiver.count("/many") - before
         );
     }
-}
-
-/// Returns deliveries per second after the resumption of a destination with waiting events.
-async fn drained(cluster: &Cluster, api: &ApiClient, destination: &str, round: usize, events: usize) -> f64 {
-    api.create_route("acme", &format!("{destination}.*"), destination)
-        .await
-        .unwrap();
-    let delivered = delivered(api, destination).await;
-    api.pause("acme", destination).await.unwrap();
-    let plan = Plan {
-        tenants: vec!["acme".to_owned()],
-        event_types: vec![format!("{destination}.made")],
-        events,
-        batch: 100,
-        callers: 6,
-        payload_bytes: 300,
-        name: format!("{destination}-{round}"),
-    };
-    Load::start(cluster.apis(), plan).finish(LONG).await.unwrap();
-
-    api.resume("acme", destination).await.unwrap();
-    let began = Instant::now();
-    let wanted = delivered + u64::try_from(events).unwrap();
-    eventually("all are delivered", LONG, || async {
-        let now = self::delivered(api, destination).await;
-        (now >= wanted)
-            .then_some(())
-            .ok_or_else(|| format!("{now} of {wanted}"))
-    })
-    .await;
-    events as f64 / began.elapsed().as_secs_f64()
-}
-
-async fn delivered(api: &ApiClient, destination: &str) -> u64 {
-    let found = api.destination("acme", destination).await.unwrap();
-    found.counts.unwrap_or_default().delivered
 }

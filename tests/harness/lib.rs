@@ -12,6 +12,7 @@ pub mod behaviour;
 pub mod brake;
 pub mod clickhouse;
 pub mod cluster;
+pub mod drain;
 pub mod fairness;
 pub mod http;
 pub mod load;

@@ -3,6 +3,7 @@
 //! do not need this, because they are signed with both the new and the previous secret.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use pushrail_model::outcome::{Cause, Failure, Outcome};
@@ -24,6 +25,10 @@ pub(crate) struct Overlap {
 impl Link for Overlap {
     fn batch(&self) -> Batch {
         self.newest.batch()
+    }
+
+    fn extra_time(&self) -> Duration {
+        self.newest.extra_time()
     }
 
     async fn send(&self, batch: &[Dispatch<'_>]) -> Reply {

@@ -2,26 +2,25 @@
 //! is.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 use mongodb::Client;
-use mongodb::bson::{Bson, Document, doc};
+use mongodb::bson::{Bson, Document, RawArrayBuf, RawDocumentBuf, rawdoc};
 use mongodb::error::{Error, ErrorKind};
-use mongodb::options::{ClientOptions, ConnectionString, Socks5Proxy};
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use pushrail_model::outcome::Observed;
+use mongodb::options::{ClientOptions, ServerMonitoringMode, Socks5Proxy};
 use pushrail_model::time::Span;
 use tokio::sync::Mutex;
-use tokio::time::timeout_at;
+use tokio::time::timeout;
 
 use crate::adapter::{Adapter, Dispatch, EventReply, Fault, Link, Reply};
 use crate::databases;
-use crate::http::endpoint;
+use crate::databases::mongodb::connection_string::Server;
 use crate::http::shown::ShownRequest;
-use crate::net::relay::Relay;
-use crate::net::stream::{Streams, Tls};
+use crate::net::records::{Records, Service};
+use crate::net::relay::calls::RelayClient;
+use crate::net::stream::Streams;
 use crate::net::trust;
 use crate::net::{Failed, Net};
 use crate::settings::Invalid;
@@ -30,6 +29,7 @@ use crate::settings::values::Given;
 use crate::settings::{batch, template};
 use crate::spec::{Batch, Family, Field, Presence, Spec};
 
+mod connection_string;
 mod document;
 mod rules;
 #[cfg(test)]
@@ -41,10 +41,11 @@ const BATCH: Batch = Batch {
     wait: Duration::ZERO,
     by_type: false,
 };
-/// How long the driver's connections live on without use: it asks its servers how they are all the time.
-const IDLE_TIME_MAX: Duration = Duration::from_secs(60);
-/// Characters that stand for nothing else in a URL's user and password.
-const USERINFO: &percent_encoding::AsciiSet = NON_ALPHANUMERIC;
+/// The most connections in the pool of one server, and to all servers together including their monitors.
+const POOL_SIZE_MAX: u32 = 16;
+const CONNECTIONS_MAX: u32 = 200;
+/// How often the SRV records are read again, as in MongoDB's specification.
+const RECORDS_FRESH_FOR: Duration = Duration::from_secs(60);
 
 /// The type.
 pub struct MongoDb;
@@ -106,7 +107,7 @@ static SPEC: Spec = Spec {
     batch: BATCH,
     rate: 0,
     repeat: "`_id` is the event's id: a document that is there already stays as it is",
-    own_rules: &[rules::RULES],
+    own_rules: &[rules::RULES, crate::rules::DRIVER],
 };
 
 impl Adapter for MongoDb {
@@ -118,157 +119,129 @@ impl Adapter for MongoDb {
         let settings = &given.settings;
         let wrong = |why| vec![Invalid::new("settings.url", why)];
         let server = Server::parse(settings.text("url")).map_err(wrong)?;
-        let (user, password) = (given.credential.text("user"), given.credential.text("password"));
         Ok(Arc::new(Collection {
-            connection_string: server.with_user(user, password),
             server,
+            user: given.credential.text("user").to_owned(),
+            password: given.credential.text("password").to_owned(),
+            relay: net.relay(),
             streams: net.streams(),
             name: settings.text("collection").to_owned(),
             as_text: settings.text("payload") == "text",
             batch: batch::of(settings, BATCH),
-            connected: Arc::default(),
+            client: Mutex::default(),
         }))
-    }
-}
-
-/// A connection string without its user.
-struct Server {
-    text: String,
-    database: String,
-    tls: Tls,
-}
-
-impl Server {
-    fn parse(text: &str) -> Result<Self, String> {
-        let rest = text
-            .strip_prefix("mongodb://")
-            .or_else(|| text.strip_prefix("mongodb+srv://"));
-        let rest = rest.ok_or_else(|| "must begin with mongodb:// or mongodb+srv://".to_owned())?;
-        let (hosts, path) = rest.split_once('/').unwrap_or((rest, ""));
-        if hosts.contains('@') {
-            return Err(
-                "must not hold a user name or password here; they stand in the credential, which `destinations rotate` changes".to_owned(),
-            );
-        }
-        let (database, options) = path.split_once('?').unwrap_or((path, ""));
-        if database.is_empty() {
-            return Err("must name a database: mongodb://host:27017/database".to_owned());
-        }
-        endpoint::check_options(options)?;
-        // The driver's words may repeat options that prove something.
-        ConnectionString::parse(text).map_err(|_| {
-            "is no connection string that MongoDB's drivers take: look at its hosts and options".to_owned()
-        })?;
-        let options: BTreeMap<String, String> = options
-            .split('&')
-            .filter_map(|option| option.split_once('='))
-            .map(|(name, value)| (name.to_ascii_lowercase(), value.to_ascii_lowercase()))
-            .collect();
-        let is = |name: &str, value: &str| options.get(name).is_some_and(|given| given == value);
-        let unchecked = ["tlsinsecure", "tlsallowinvalidcertificates"]
-            .iter()
-            .any(|name| is(name, "true"));
-        let encrypted = is("tls", "true") || is("ssl", "true") || unchecked;
-        let plain = is("tls", "false") || is("ssl", "false");
-        let tls = match (unchecked, encrypted || text.starts_with("mongodb+srv")) {
-            (true, _) => Tls::Unchecked,
-            (false, true) if !plain => Tls::Verified,
-            (false, _) => Tls::Off,
-        };
-        Ok(Self {
-            text: text.to_owned(),
-            database: database.to_owned(),
-            tls,
-        })
-    }
-
-    fn with_user(&self, user: &str, password: &str) -> String {
-        if user.is_empty() {
-            return self.text.clone();
-        }
-        let encoded = |text| utf8_percent_encode(text, USERINFO);
-        let proof = format!("://{}:{}@", encoded(user), encoded(password));
-        self.text.replacen("://", &proof, 1)
     }
 }
 
 /// A collection, configured.
 struct Collection {
     server: Server,
-    connection_string: String,
+    user: String,
+    password: String,
     streams: Streams,
+    relay: RelayClient,
     name: String,
     as_text: bool,
     batch: Batch,
-    connected: Arc<Mutex<Option<Kept>>>,
+    client: Mutex<Option<Cached>>,
 }
 
-/// The driver, and when it was last wanted.
-type Kept = (Arc<Connected>, Instant);
-
-/// The driver, and the way out that it uses.
-struct Connected {
+/// A driver, and for `mongodb+srv` the records that it was created from.
+struct Cached {
     client: Client,
-    relay: Relay,
+    records: Records,
+    fresh_until: Instant,
 }
 
 /// What came of single events, where the server says it.
 type Refused = BTreeMap<usize, EventReply>;
 
 impl Collection {
-    async fn connected(&self) -> Result<Arc<Connected>, Failed> {
-        let mut present = self.connected.lock().await;
-        if let Some((connected, used)) = &mut *present {
-            *used = Instant::now();
-            return Ok(Arc::clone(connected));
+    async fn client(&self) -> Result<Client, Failed> {
+        let mut cached = self.client.lock().await;
+        let (records, server) = match (&self.server.service, cached.as_mut()) {
+            (None, Some(cached)) => return Ok(cached.client.clone()),
+            (Some(_), Some(cached)) if Instant::now() < cached.fresh_until => {
+                return Ok(cached.client.clone());
+            }
+            (None, None) => (Records::default(), self.server.clone()),
+            (Some(service), cached) => match (self.discover(service).await, cached) {
+                (Ok(found), None) => found,
+                (Ok(found), Some(cached)) if found.0 != cached.records => found,
+                (Err(failed), None) => return Err(failed),
+                // The known servers stay in use while the DNS fails.
+                (Ok(_) | Err(_), Some(cached)) => {
+                    cached.fresh_until = Instant::now() + RECORDS_FRESH_FOR;
+                    return Ok(cached.client.clone());
+                }
+            },
+        };
+        let client = self.new_client(&server).await?;
+        *cached = Some(Cached {
+            client: client.clone(),
+            records,
+            fresh_until: Instant::now() + RECORDS_FRESH_FOR,
+        });
+        Ok(client)
+    }
+
+    async fn discover(&self, service: &Service) -> Result<(Records, Server), Failed> {
+        let records = self.relay.discover(service.clone()).await?;
+        match self.server.with_records(service, records.clone()) {
+            Ok(server) => Ok((records, server)),
+            Err(detail) => Err(Failed {
+                fault: Fault::Dns,
+                detail,
+            }),
         }
-        let relay = Relay::start(self.streams.clone(), self.server.tls).await?;
-        let options = ClientOptions::parse(&self.connection_string).await;
-        let mut options = options.map_err(|error| failed(&error, None))?;
-        // The relay speaks TLS.
-        options.tls = None;
+    }
+
+    async fn new_client(&self, server: &Server) -> Result<Client, Failed> {
+        let options = ClientOptions::parse(server.for_driver(&self.user, &self.password)).await;
+        let mut options = options.map_err(|error| failed(&error))?;
         options.app_name = Some("pushrail".to_owned());
         options.retry_writes = Some(false);
+        options.max_pool_size = Some(pool_size(options.hosts.len()));
+        // Streaming would take a second connection to each server.
+        options.server_monitoring_mode = Some(ServerMonitoringMode::Poll);
         options.server_selection_timeout = Some(self.streams.total_timeout / 2);
         options.connect_timeout = Some(self.streams.dialler.limit);
+        // The relay adds TLS.
+        let proxy = self.relay.socks(server.tls).await?;
         options.socks5_proxy = Some(
             Socks5Proxy::builder()
-                .host(relay.address.ip().to_string())
-                .port(relay.address.port())
-                .authentication((relay.user.clone(), relay.password.clone()))
+                .host(proxy.address().ip().to_string())
+                .port(proxy.address().port())
+                .authentication((proxy.user, proxy.password))
                 .build(),
         );
-        let client = Client::with_options(options).map_err(|error| failed(&error, None))?;
-        let connected = Arc::new(Connected { client, relay });
-        *present = Some((Arc::clone(&connected), Instant::now()));
-        tokio::spawn(end_when_idle(Arc::downgrade(&self.connected)));
-        Ok(connected)
+        Client::with_options(options).map_err(|error| failed(&error))
     }
 
-    async fn run(&self, command: Document) -> (String, Result<Document, Failed>) {
-        let until = tokio::time::Instant::now() + self.streams.total_timeout;
-        let late = || Failed {
-            fault: Fault::Timeout,
-            detail: format!("no answer within {:?}", self.streams.total_timeout),
+    async fn run(&self, command: RawDocumentBuf) -> Result<Document, Failed> {
+        let running = async {
+            let database = self.client().await?.database(&self.server.database);
+            let response = database.run_raw_command(command).await;
+            response.map_err(|error| failed(&error))
         };
-        let connected = match timeout_at(until, self.connected()).await {
-            Ok(Ok(connected)) => connected,
-            Ok(Err(failed)) => return (String::new(), Err(failed)),
-            Err(_) => return (String::new(), Err(late())),
-        };
-        let database = connected.client.database(&self.server.database);
-        let outcome = match timeout_at(until, database.run_command(command)).await {
-            Ok(outcome) => outcome.map_err(|error| failed(&error, Some(&connected.relay))),
-            Err(_) => Err(late()),
-        };
-        (connected.relay.remote(), outcome)
+        let within = self.streams.total_timeout;
+        timeout(within, running).await.unwrap_or_else(|_| {
+            Err(Failed {
+                fault: Fault::Timeout,
+                detail: format!("no answer within {within:?}"),
+            })
+        })
     }
 
-    fn command(&self, batch: &[Dispatch<'_>]) -> Result<Document, Fault> {
-        let documents = batch.iter().map(|dispatch| document::of(dispatch, self.as_text));
-        let documents = documents.collect::<Result<Vec<_>, Fault>>()?;
+    /// Encodes one event at a time, because a parsed payload can be fifty times the size of its text.
+    fn command(&self, batch: &[Dispatch<'_>]) -> Result<RawDocumentBuf, Fault> {
+        let mut documents = RawArrayBuf::new();
+        for dispatch in batch {
+            let document = RawDocumentBuf::try_from(&document::of(dispatch, self.as_text)?);
+            documents.push(document.map_err(|_| Fault::Unsendable)?);
+        }
         let wait = i64::try_from(self.streams.total_timeout.as_millis() / 2).unwrap_or(i64::MAX);
-        Ok(doc! {
+        Ok(rawdoc! {
             "insert": template::table(&self.name, batch),
             "documents": documents,
             "ordered": false,
@@ -277,20 +250,21 @@ impl Collection {
     }
 }
 
-fn failed(error: &Error, relay: Option<&Relay>) -> Failed {
+/// A sharded cluster has a pool for each host of the connection string. A replica set uses only its primary's.
+fn pool_size(hosts: usize) -> u32 {
+    let hosts = u32::try_from(hosts).unwrap_or(u32::MAX).max(1);
+    (CONNECTIONS_MAX / hosts)
+        .saturating_sub(1)
+        .clamp(1, POOL_SIZE_MAX)
+}
+
+fn failed(error: &Error) -> Failed {
     let (fault, detail) = if let ErrorKind::Command(said) = error.kind.as_ref() {
         (Fault::Code(said.code.to_string()), said.message.clone())
     } else {
         (fault_of(&error.kind), error.kind.to_string())
     };
-    // The relay knows why there is no connection.
-    match relay
-        .filter(|_| fault == Fault::Connect)
-        .and_then(Relay::take_failure)
-    {
-        Some(failed) => failed,
-        None => Failed { fault, detail },
-    }
+    Failed { fault, detail }
 }
 
 #[allow(
@@ -311,22 +285,6 @@ fn fault_of(kind: &ErrorKind) -> Fault {
             Fault::Unsendable
         }
         _ => Fault::Broken,
-    }
-}
-
-/// Drops the driver once nobody has used it for a while.
-async fn end_when_idle(connected: Weak<Mutex<Option<Kept>>>) {
-    loop {
-        tokio::time::sleep(IDLE_TIME_MAX).await;
-        let Some(connected) = connected.upgrade() else {
-            return;
-        };
-        let mut present = connected.lock().await;
-        let is_used = |(_, used): &Kept| used.elapsed() < IDLE_TIME_MAX;
-        if !present.as_ref().is_some_and(is_used) {
-            *present = None;
-            return;
-        }
     }
 }
 
@@ -373,21 +331,18 @@ impl Link for Collection {
             Ok(command) => command,
             Err(fault) => return Reply::failed(fault, "the event does not fit into a document"),
         };
-        let (remote, outcome) = self.run(command).await;
-        match outcome.and_then(|answer| refused(&answer)) {
+        let mut reply = match self.run(command).await.and_then(|answer| refused(&answer)) {
             Ok(refused) if !refused.is_empty() => Reply {
-                observed: Observed {
-                    remote,
-                    ..Observed::default()
-                },
                 took: Span::from_duration(began.elapsed()),
                 events: (0..batch.len())
                     .map(|place| refused.get(&place).cloned().unwrap_or_default())
                     .collect(),
                 ..Reply::default()
             },
-            outcome => databases::reply(began, remote, outcome.map(drop)),
-        }
+            outcome => databases::reply(began, String::new(), outcome.map(drop)),
+        };
+        self.relay.0.explain(&mut reply);
+        reply
     }
 
     fn show(&self, batch: &[Dispatch<'_>]) -> Option<ShownRequest> {
@@ -395,13 +350,16 @@ impl Link for Collection {
             method: "insert".to_owned(),
             url: self.server.text.clone(),
             headers: Vec::new(),
-            body: self.command(batch).ok()?.to_string().into(),
+            body: Document::try_from(self.command(batch).ok()?)
+                .ok()?
+                .to_string()
+                .into(),
         })
     }
 
     async fn probe(&self) -> Reply {
         let began = Instant::now();
-        let (remote, outcome) = self.run(doc! { "find": self.name.as_str(), "limit": 1 }).await;
-        databases::reply(began, remote, outcome.map(drop))
+        let outcome = self.run(rawdoc! { "find": self.name.as_str(), "limit": 1 }).await;
+        databases::reply(began, String::new(), outcome.map(drop))
     }
 }

@@ -13,9 +13,10 @@ use crate::adapter::{Adapter, Dispatch, Fault, Link, Reply};
 use crate::databases;
 use crate::http::shown::ShownRequest;
 use crate::net::idle::Idle;
+use crate::net::relay::calls::RelayClient;
 use crate::net::stream::{Streams, Tls};
+use crate::net::trust;
 use crate::net::{Failed, Net, innermost};
-use crate::net::{relay, trust};
 use crate::settings::Invalid;
 use crate::settings::columns::{Columns, Part};
 use crate::settings::form::Form;
@@ -91,7 +92,7 @@ static SPEC: Spec = Spec {
     batch: BATCH,
     rate: 0,
     repeat: "the column that gets the event's id is the table's key: a row that is there already stays as it is",
-    own_rules: &[rules::RULES],
+    own_rules: &[rules::RULES, crate::rules::DRIVER],
 };
 
 impl Adapter for MySql {
@@ -131,6 +132,7 @@ impl Adapter for MySql {
             password: given.credential.text("password").to_owned(),
             tls,
             streams: net.streams(),
+            relay: net.relay(),
             name: settings.text("table").to_owned(),
             columns: columns::read(&settings.map("columns"))?,
             batch: batch::of(settings, BATCH),
@@ -158,6 +160,7 @@ struct Table {
     password: String,
     tls: Tls,
     streams: Streams,
+    relay: RelayClient,
     name: String,
     columns: Columns,
     batch: Batch,
@@ -201,8 +204,8 @@ impl Table {
     }
 
     async fn connect(&self, until: tokio::time::Instant) -> Result<Kept, Failed> {
-        let (address, remote) =
-            relay::connection(&self.streams, Tls::Off, &self.host, self.port, until).await?;
+        let endpoint = self.relay.connect(Tls::Off, &self.host, self.port, until).await?;
+        let (address, remote) = (endpoint.address(), endpoint.remote);
         let roots = self.streams.extra_roots.iter().cloned().map(Into::into);
         let tls = SslOpts::default()
             .with_root_certs(roots.collect())
@@ -227,6 +230,11 @@ impl Table {
             .init(vec![SESSION]);
         match timeout_at(until, Conn::new(options)).await {
             Ok(Ok(connection)) => Ok(Kept { connection, remote }),
+            // No event was sent yet, so the packet that is too large is the server's.
+            Ok(Err(error @ Error::Io(IoError::Io(_)))) => Err(Failed {
+                fault: Fault::Broken,
+                ..self.failed(&error)
+            }),
             Ok(Err(error)) => Err(self.failed(&error)),
             Err(_) => Err(Failed {
                 fault: Fault::ConnectTimeout,

@@ -18,7 +18,8 @@ use crate::databases;
 use crate::databases::postgres::text::AsText;
 use crate::http::shown::ShownRequest;
 use crate::net::idle::Idle;
-use crate::net::stream::Streams;
+use crate::net::relay::calls::{RelayClient, loopback_failed};
+use crate::net::stream::{Streams, Tls};
 use crate::net::trust;
 use crate::net::{Failed, Net, innermost};
 use crate::settings::Invalid;
@@ -92,7 +93,7 @@ static SPEC: Spec = Spec {
     batch: BATCH,
     rate: 0,
     repeat: "the column that gets the event's id is the table's key: a row that is there already stays as it is",
-    own_rules: &[rules::RULES],
+    own_rules: &[rules::RULES, crate::rules::DRIVER],
 };
 
 impl Adapter for Postgres {
@@ -143,6 +144,7 @@ impl Adapter for Postgres {
             config,
             tls: MakeRustlsConnect::new(tls),
             streams,
+            relay: net.relay(),
             name: settings.text("table").to_owned(),
             columns,
             batch: batch::of(settings, BATCH),
@@ -168,6 +170,7 @@ struct Table {
     config: Config,
     tls: MakeRustlsConnect,
     streams: Streams,
+    relay: RelayClient,
     name: String,
     columns: Columns,
     batch: Batch,
@@ -215,21 +218,24 @@ impl Table {
     }
 
     async fn connect(&self, until: tokio::time::Instant) -> Result<(Client, String), Failed> {
-        let stream = self.streams.open(&self.host, self.port, until).await?;
+        let endpoint = self.relay.connect(Tls::Off, &self.host, self.port, until).await?;
+        let stream = tokio::net::TcpStream::connect(endpoint.address()).await;
+        let stream = stream.map_err(loopback_failed)?;
+        stream.set_nodelay(true).ok();
         let mut tls = self.tls.clone();
         let broken = |detail: String| Failed {
             fault: Fault::Tls,
             detail,
         };
         let client = match self.config.get_ssl_mode() == SslMode::Disable {
-            true => self.handshake(stream.tcp, NoTls, until).await?,
+            true => self.handshake(stream, NoTls, until).await?,
             false => {
                 let tls = MakeTlsConnect::<tokio::net::TcpStream>::make_tls_connect(&mut tls, &self.host);
-                self.handshake(stream.tcp, tls.map_err(|error| broken(error.to_string()))?, until)
+                self.handshake(stream, tls.map_err(|error| broken(error.to_string()))?, until)
                     .await?
             }
         };
-        Ok((client, stream.remote))
+        Ok((client, endpoint.remote))
     }
 
     async fn handshake<T>(

@@ -1,10 +1,13 @@
 //! A pool of idle connections for the drivers of non-HTTP protocols. Connections are kept only briefly, because each
 //! one uses memory or a process on its server.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use pushrail_model::limits;
+use tokio::sync::{Semaphore, SemaphorePermit};
+
+use crate::net::open_files;
 
 /// How long an unused connection is kept.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(30);
@@ -12,8 +15,11 @@ const IDLE_TIME_MAX: Duration = Duration::from_secs(30);
 /// otherwise add more by naming new brokers.
 const KEPT_MAX: usize = limits::DESTINATION_CONCURRENCY_MAX as usize;
 
+/// Limits the idle connections of all destinations together.
+static SLOTS: LazyLock<Semaphore> = LazyLock::new(|| Semaphore::new(open_files::idle_streams_max()));
+
 /// Connections of one destination.
-pub(crate) struct Idle<T>(Mutex<Vec<(T, Instant)>>);
+pub(crate) struct Idle<T>(Mutex<Vec<(T, Instant, SemaphorePermit<'static>)>>);
 
 impl<T> Default for Idle<T> {
     fn default() -> Self {
@@ -25,24 +31,25 @@ impl<T: Send + 'static> Idle<T> {
     /// One that fits, the last used first.
     pub(crate) fn take(&self, fits: impl Fn(&T) -> bool) -> Option<T> {
         let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        kept.retain(|(_, since)| since.elapsed() < IDLE_TIME_MAX);
-        let place = kept.iter().rposition(|(one, _)| fits(one))?;
+        kept.retain(|(_, since, _)| since.elapsed() < IDLE_TIME_MAX);
+        let place = kept.iter().rposition(|(one, ..)| fits(one))?;
         Some(kept.remove(place).0)
     }
 
-    /// Keeps it for a while.
+    /// Keeps a connection for a while, or closes it if the process keeps too many already.
     pub(crate) fn put(self: &Arc<Self>, connection: T) {
+        let Ok(slot) = SLOTS.try_acquire() else { return };
         let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if kept.len() >= KEPT_MAX {
-            kept.remove(0);
+            drop(kept.remove(0));
         }
-        kept.push((connection, Instant::now()));
+        kept.push((connection, Instant::now(), slot));
         let this = Arc::downgrade(self);
         tokio::spawn(async move {
             tokio::time::sleep(IDLE_TIME_MAX).await;
             if let Some(idle) = this.upgrade() {
                 let mut kept = idle.0.lock().unwrap_or_else(PoisonError::into_inner);
-                kept.retain(|(_, since)| since.elapsed() < IDLE_TIME_MAX);
+                kept.retain(|(_, since, _)| since.elapsed() < IDLE_TIME_MAX);
             }
         });
     }

@@ -1,190 +1,249 @@
-//! A local relay for drivers that cannot be given an existing connection. The driver connects to the relay in this
-//! process, which forwards to the destination through [`crate::net::stream`], so the guard and the proxy still apply.
+//! The node's relay, through which third-party drivers reach their servers. A driver connects to a loopback port, and
+//! the relay forwards to the server through [`crate::net::stream`], so the address guard and the proxy apply.
+//!
+//! Invariant: the relay trusts neither side. It limits a tenant's connections and the size of a server's response.
 
-use std::net::{Ipv4Addr, SocketAddr};
-use std::sync::{Arc, Mutex, PoisonError};
+pub(crate) mod calls;
+mod forward;
+mod socks;
+
+use std::net::Ipv4Addr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use rand::RngExt as _;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, copy_bidirectional};
+use async_trait::async_trait;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::time::{Instant, timeout};
+use tokio::sync::{OnceCell, Semaphore};
+use tokio::time::{Instant, sleep, timeout};
+use tokio_util::sync::{CancellationToken, DropGuard};
 
-use crate::adapter::Fault;
-use crate::net::Failed;
+use crate::adapter::{Fault, Reply, detail_of};
+use crate::net::relay::calls::{Call, Connect, Endpoint, Gateway, Response};
+use crate::net::relay::socks::Login;
 use crate::net::stream::{Io, Streams, Tls};
+use crate::net::{Failed, records};
+use crate::shares::Share;
 
-/// How long a driver has to come for the connection that was made for it.
-const FETCHED_WITHIN: Duration = Duration::from_secs(5);
-/// Bytes of what a relay is told of names and passwords.
-const TEXT_BYTES: usize = 255;
+/// How long a driver has to take up a connection, or to name its server.
+const DRIVER_TIMEOUT: Duration = Duration::from_secs(5);
+/// Connections of a driver that discovers servers by itself: its pools, one to monitor each server, and some that
+/// are closing.
+pub(crate) const SOCKS_CONNECTIONS_MAX: usize = 256;
+/// The pause after a failed `accept`, which usually means that the process has no file descriptors left.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Opens a connection for a driver, which finds it at this address, once; and who is at its other end.
-pub(crate) async fn connection(
-    streams: &Streams,
-    tls: Tls,
-    host: &str,
-    port: u16,
-    until: Instant,
-) -> Result<(SocketAddr, String), Failed> {
-    let (far, remote) = streams.open_as(tls, host, port, until).await?;
-    let listener = listen().await?;
-    let address = listener.local_addr().map_err(own)?;
-    tokio::spawn(async move {
-        if let Ok(Ok((near, _))) = timeout(FETCHED_WITHIN, listener.accept()).await {
-            // It ends as either end wants it to.
-            join(near, far).await;
-        }
-    });
-    Ok((address, remote))
-}
-
-/// A relay for drivers that dial several servers and can use a SOCKS proxy (RFC 1928). It ends with this.
+/// The relay of one destination. Dropping it closes all of its connections.
 pub(crate) struct Relay {
-    pub(crate) address: SocketAddr,
-    /// Without these nobody is served: others on this machine could reach the relay, too.
-    pub(crate) user: String,
-    pub(crate) password: String,
-    last: Arc<Mutex<Last>>,
-    task: tokio::task::JoinHandle<()>,
+    inner: Arc<Inner>,
+    socks: OnceCell<Endpoint>,
+    _close_on_drop: DropGuard,
 }
 
-/// What came of the connections that were asked for.
+struct Inner {
+    streams: Streams,
+    tenant: String,
+    closed: CancellationToken,
+    on_flood: Box<dyn Fn() + Send + Sync>,
+    last: Mutex<Last>,
+}
+
+/// What happened to the most recent connection. The driver sees only that it was closed.
 #[derive(Default)]
 struct Last {
     remote: String,
-    failed: Option<Failed>,
+    failure: Option<Failed>,
 }
 
-impl Drop for Relay {
-    fn drop(&mut self) {
-        self.task.abort();
-    }
+/// A connection to a server.
+struct Upstream {
+    io: Box<dyn Io>,
+    remote: String,
+    _share: Share,
 }
 
 impl Relay {
-    /// Serves from now on.
-    pub(crate) async fn start(streams: Streams, tls: Tls) -> Result<Self, Failed> {
-        let listener = listen().await?;
-        let address = listener.local_addr().map_err(own)?;
-        let [user, password] = [(); 2].map(|()| URL_SAFE_NO_PAD.encode(rand::rng().random::<[u8; 16]>()));
-        let last = Arc::<Mutex<Last>>::default();
-        let serving = Serving {
-            streams,
-            tls,
-            user: user.clone(),
-            password: password.clone(),
-            last: Arc::clone(&last),
+    /// Creates a relay. It calls `on_flood` if the driver exceeds [`SOCKS_CONNECTIONS_MAX`].
+    pub(crate) fn new(streams: Streams, tenant: &str, on_flood: impl Fn() + Send + Sync + 'static) -> Self {
+        let closed = CancellationToken::new();
+        Self {
+            _close_on_drop: closed.clone().drop_guard(),
+            socks: OnceCell::new(),
+            inner: Arc::new(Inner {
+                streams,
+                tenant: tenant.to_owned(),
+                closed,
+                on_flood: Box::new(on_flood),
+                last: Mutex::default(),
+            }),
+        }
+    }
+
+    /// Connects to a server, and offers that connection once on a loopback port.
+    async fn connect(&self, connect: Connect) -> Result<Endpoint, Failed> {
+        let within = Duration::from_micros(connect.within_micros).min(self.inner.streams.total_timeout);
+        let port = u16::try_from(connect.port).unwrap_or_default();
+        let upstream = self
+            .inner
+            .open(connect.tls(), &connect.host, port, within)
+            .await?;
+        let (listener, port) = listen().await?;
+        let endpoint = Endpoint {
+            port,
+            remote: upstream.remote.clone(),
+            ..Endpoint::default()
         };
-        let serving = Arc::new(serving);
-        let task = tokio::spawn(async move {
-            while let Ok((near, _)) = listener.accept().await {
-                let serving = Arc::clone(&serving);
-                tokio::spawn(async move { serving.serve(near).await });
+        let inner = Arc::clone(&self.inner);
+        self.inner.spawn(async move {
+            let accepted = timeout(DRIVER_TIMEOUT, listener.accept()).await;
+            drop(listener);
+            if let Ok(Ok((driver, _))) = accepted {
+                inner.forward(driver, upstream).await;
             }
         });
-        Ok(Self {
-            address,
-            user,
-            password,
-            last,
-            task,
+        Ok(endpoint)
+    }
+
+    /// Starts a SOCKS proxy. It needs a password, because other processes on this machine can reach it too.
+    async fn start_socks(&self, tls: Tls) -> Result<Endpoint, Failed> {
+        let share = self.inner.share()?;
+        let (listener, port) = listen().await?;
+        let login = Arc::new(Login::random());
+        let endpoint = Endpoint {
+            port,
+            user: login.user.clone(),
+            password: login.password.clone(),
+            ..Endpoint::default()
+        };
+        let inner = Arc::clone(&self.inner);
+        self.inner.spawn(async move {
+            let _share = share;
+            let slots = Arc::new(Semaphore::new(SOCKS_CONNECTIONS_MAX));
+            loop {
+                let Ok((driver, _)) = listener.accept().await else {
+                    sleep(ACCEPT_PAUSE).await;
+                    continue;
+                };
+                let Ok(slot) = Arc::clone(&slots).try_acquire_owned() else {
+                    (inner.on_flood)();
+                    continue;
+                };
+                let (serving, login) = (Arc::clone(&inner), Arc::clone(&login));
+                inner.spawn(async move {
+                    serving.serve_socks(driver, &login, tls).await;
+                    drop(slot);
+                });
+            }
+        });
+        Ok(endpoint)
+    }
+}
+
+#[async_trait]
+impl Gateway for Relay {
+    fn explain(&self, reply: &mut Reply) {
+        let mut last = self.inner.last();
+        if reply.observed.remote.is_empty() && !last.remote.is_empty() {
+            reply.observed.remote.clone_from(&last.remote);
+        }
+        let explains = |failure: &mut Failed| {
+            reply.fault == Some(Fault::Connect) || reply.fault.as_ref() == Some(&failure.fault)
+        };
+        if let Some(Failed { fault, detail }) = last.failure.take_if(explains) {
+            reply.fault = Some(fault);
+            reply.observed.detail = detail_of(&detail);
+        }
+    }
+
+    async fn call(&self, call: Call) -> Result<Response, Failed> {
+        match call {
+            Call::Connect(connect) => self.connect(connect).await.map(Response::Endpoint),
+            Call::Socks(tls) => {
+                let start = || self.start_socks(Tls::try_from(tls).unwrap_or(Tls::Verified));
+                let endpoint = self.socks.get_or_try_init(start).await?;
+                Ok(Response::Endpoint(endpoint.clone()))
+            }
+            Call::Discover(service) => {
+                let _share = self.inner.share()?;
+                let streams = &self.inner.streams;
+                let found = records::look_up(&service, streams.dialler.limit).await;
+                found.map(Response::Records)
+            }
+        }
+    }
+}
+
+impl Inner {
+    async fn serve_socks(&self, mut driver: TcpStream, login: &Login, tls: Tls) {
+        let Ok(Ok(Some((host, port)))) = timeout(DRIVER_TIMEOUT, socks::accept(&mut driver, login)).await
+        else {
+            return;
+        };
+        let upstream = match self.open(tls, &host, port, self.streams.total_timeout).await {
+            Ok(upstream) => {
+                *self.last() = Last {
+                    remote: upstream.remote.clone(),
+                    failure: None,
+                };
+                Some(upstream)
+            }
+            Err(failed) => {
+                self.last().failure = Some(failed);
+                None
+            }
+        };
+        let confirmed = socks::confirm(&mut driver, upstream.is_some()).await;
+        if let (Some(upstream), Ok(())) = (upstream, confirmed) {
+            self.forward(driver, upstream).await;
+        }
+    }
+
+    async fn open(&self, tls: Tls, host: &str, port: u16, within: Duration) -> Result<Upstream, Failed> {
+        let share = self.share()?;
+        let (io, remote) = self
+            .streams
+            .open_as(tls, host, port, Instant::now() + within)
+            .await?;
+        Ok(Upstream {
+            io,
+            remote,
+            _share: share,
         })
     }
 
-    /// Who is at the other end of the newest connection.
-    pub(crate) fn remote(&self) -> String {
-        let last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
-        last.remote.clone()
-    }
-
-    /// Why there is no connection: the driver itself only hears that there is none.
-    pub(crate) fn take_failure(&self) -> Option<Failed> {
-        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
-        last.failed.take()
-    }
-}
-
-struct Serving {
-    streams: Streams,
-    tls: Tls,
-    user: String,
-    password: String,
-    last: Arc<Mutex<Last>>,
-}
-
-impl Serving {
-    async fn serve(&self, mut near: TcpStream) {
-        let Ok(Some((host, port))) = self.asked(&mut near).await else {
-            return;
+    async fn forward(&self, driver: TcpStream, mut upstream: Upstream) {
+        let too_large = || {
+            self.last().failure = Some(Failed {
+                fault: Fault::Broken,
+                detail: format!(
+                    "{} sent a response of more than {} bytes",
+                    upstream.remote,
+                    forward::RESPONSE_BYTES_MAX
+                ),
+            });
         };
-        let until = Instant::now() + self.streams.total_timeout;
-        let opened = self.streams.open_as(self.tls, &host, port, until).await;
-        let (far, reply) = {
-            let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
-            match opened {
-                Ok((far, remote)) => {
-                    (last.remote, last.failed) = (remote, None);
-                    (Some(far), 0)
-                }
-                Err(failed) => {
-                    last.failed = Some(failed);
-                    (None, 1)
-                }
-            }
-        };
-        // The address that a driver is told is of no use to it.
-        let said = near.write_all(&[5, reply, 0, 1, 0, 0, 0, 0, 0, 0]).await;
-        if let (Some(far), Ok(())) = (far, said) {
-            join(near, far).await;
-        }
+        forward::both_ways(driver, &mut upstream.io, too_large).await;
     }
 
-    /// Whom the driver wants; `None`: it is none of ours.
-    async fn asked(&self, near: &mut TcpStream) -> std::io::Result<Option<(String, u16)>> {
-        let (_version, methods) = (near.read_u8().await?, near.read_u8().await?);
-        let mut offered = vec![0; methods.into()];
-        near.read_exact(&mut offered).await?;
-        near.write_all(&[5, 2]).await?;
-        let _version = near.read_u8().await?;
-        let (user, password) = (text(near).await?, text(near).await?);
-        let known = user == self.user.as_bytes() && password == self.password.as_bytes();
-        near.write_all(&[1, u8::from(!known)]).await?;
-        if !known {
-            return Ok(None);
-        }
-        let mut head = [0; 4];
-        near.read_exact(&mut head).await?;
-        let host = match head {
-            [5, 1, _, 1] => Ipv4Addr::from(near.read_u32().await?).to_string(),
-            [5, 1, _, 4] => std::net::Ipv6Addr::from(near.read_u128().await?).to_string(),
-            [5, 1, _, 3] => String::from_utf8_lossy(&text(near).await?).into_owned(),
-            _ => return Ok(None),
-        };
-        Ok(Some((host, near.read_u16().await?)))
+    fn share(&self) -> Result<Share, Failed> {
+        self.streams.relayed.take(&self.tenant, 1).ok_or_else(|| Failed {
+            fault: Fault::Connect,
+            detail: "the tenant has used up its share of this node's connections to databases and brokers"
+                .to_owned(),
+        })
+    }
+
+    fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        tokio::spawn(self.closed.clone().run_until_cancelled_owned(task));
+    }
+
+    fn last(&self) -> MutexGuard<'_, Last> {
+        self.last.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-async fn text(near: &mut TcpStream) -> std::io::Result<Vec<u8>> {
-    let mut text = vec![0; usize::from(near.read_u8().await?).min(TEXT_BYTES)];
-    near.read_exact(&mut text).await?;
-    Ok(text)
-}
-
-async fn join(mut near: TcpStream, mut far: Box<dyn Io>) {
-    near.set_nodelay(true).ok();
-    copy_bidirectional(&mut near, &mut far).await.ok();
-}
-
-async fn listen() -> Result<TcpListener, Failed> {
-    TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.map_err(own)
-}
-
-fn own(error: std::io::Error) -> Failed {
-    Failed {
-        fault: Fault::Connect,
-        detail: format!("this node could not open a connection to itself: {error}"),
-    }
+async fn listen() -> Result<(TcpListener, u32), Failed> {
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await;
+    let listener = listener.map_err(calls::loopback_failed)?;
+    let port = listener.local_addr().map_err(calls::loopback_failed)?.port();
+    Ok((listener, port.into()))
 }

@@ -14,6 +14,7 @@ use crate::adapter::Fault;
 use crate::net::dial::{DialError, Dialler};
 use crate::net::trust;
 use crate::net::{Failed, fault_of};
+use crate::shares::Shares;
 
 /// What a connection is, with TLS or without.
 pub(crate) trait Io: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -21,14 +22,14 @@ pub(crate) trait Io: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Io for T {}
 
 /// Whether a connection is encrypted, and whom it believes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
 pub(crate) enum Tls {
     /// It is not.
-    Off,
+    Off = 0,
     /// The other end shows a certificate for its name.
-    Verified,
+    Verified = 1,
     /// Whoever answers is believed.
-    Unchecked,
+    Unchecked = 2,
 }
 
 /// An open connection, and who is at its other end.
@@ -46,6 +47,8 @@ pub(crate) struct Streams {
     pub(crate) extra_roots: Vec<Vec<u8>>,
     /// For the whole exchange.
     pub(crate) total_timeout: Duration,
+    /// The connections that the node's relays may have together.
+    pub(crate) relayed: Shares,
 }
 
 impl Streams {

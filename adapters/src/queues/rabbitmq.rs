@@ -20,9 +20,10 @@ use crate::adapter::{Adapter, Dispatch, Fault, Link, Reply};
 use crate::envelope;
 use crate::http::shown::ShownRequest;
 use crate::net::idle::Idle;
+use crate::net::relay::calls::RelayClient;
 use crate::net::stream::{Streams, Tls};
+use crate::net::trust;
 use crate::net::{Failed, Net};
-use crate::net::{relay, trust};
 use crate::queues::{CONTENT, in_turn};
 use crate::settings::Invalid;
 use crate::settings::form::Form;
@@ -100,7 +101,7 @@ static SPEC: Spec = Spec {
     batch: BATCH,
     rate: 0,
     repeat: "`message_id` is the event's id, the same over all attempts and replays",
-    own_rules: &[answers::RULES],
+    own_rules: &[answers::RULES, crate::rules::DRIVER],
 };
 
 impl Adapter for RabbitMq {
@@ -123,6 +124,7 @@ impl Adapter for RabbitMq {
             user: given.credential.text("user").to_owned(),
             password: given.credential.text("password").to_owned(),
             streams: net.streams(),
+            relay: net.relay(),
             name: exchange
                 .map_err(|_| vec![Invalid::new("settings.exchange", "must have at most 255 bytes")])?,
             routing_key: settings.text("routing_key").to_owned(),
@@ -140,6 +142,7 @@ struct Exchange {
     user: String,
     password: String,
     streams: Streams,
+    relay: RelayClient,
     name: ShortString,
     routing_key: String,
     is_enveloped: bool,
@@ -217,7 +220,8 @@ impl Exchange {
         };
         let host = server.host_str().unwrap_or_default();
         let port = server.port().unwrap_or(port);
-        let (address, remote) = relay::connection(&self.streams, tls, host, port, until).await?;
+        let endpoint = self.relay.connect(tls, host, port, until).await?;
+        let (address, remote) = (endpoint.address(), endpoint.remote);
         let uri = AMQPUri {
             // The relay speaks TLS.
             scheme: AMQPScheme::AMQP,

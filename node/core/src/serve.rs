@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use metrics_exporter_prometheus::PrometheusHandle;
+use pushrail_adapters::drivers::DriverConfig;
 use pushrail_adapters::net::{Names, Net, NetConfig, NetError};
 use pushrail_console::{self, Console};
 use pushrail_raft::config::{LogLimits, OpenFilter, PeerFilter, ReplicaConfig, ScrubPolicy, Timings};
@@ -158,6 +159,11 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
         names: environment.names,
         proxy: config.egress.open()?,
         extra_roots: config.egress.roots()?,
+        drivers: Some(DriverConfig {
+            // This path names the running version even after an upgrade has replaced the file.
+            program: "/proc/self/exe".into(),
+            attempts_max: config.delivery.concurrency,
+        }),
     })?;
     let replica = Replica::start(
         ReplicaConfig {

@@ -1,5 +1,4 @@
-//! The entry point of the `pushrail` binary. It runs the command line or, when a node starts it as a child process, the
-//! script worker.
+//! The entry point of the `pushrail` binary.
 
 use std::process::ExitCode;
 
@@ -9,11 +8,5 @@ use pushrail_server::commands;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    if std::env::args_os()
-        .nth(1)
-        .is_some_and(|first| first == pushrail_scripts::WORKER_ARGUMENT)
-    {
-        return pushrail_scripts::work();
-    }
     commands::main()
 }

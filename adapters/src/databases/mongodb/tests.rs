@@ -1,6 +1,9 @@
 //! The command of a batch, connection strings, and what an answer says of single events.
 
+use mongodb::bson::doc;
+
 use super::*;
+use crate::net::stream::Tls;
 use crate::registry;
 use crate::samples::{dispatch, golden};
 
@@ -68,9 +71,83 @@ fn connection_strings_are_taken_as_they_are_copied() {
     }
     let server = Server::parse("mongodb://a,b/shop").unwrap();
     assert_eq!(
-        server.with_user("me", "p@ss/word"),
-        "mongodb://me:p%40ss%2Fword@a,b/shop"
+        server.for_driver("me", "p@ss/word"),
+        "mongodb://me:p%40ss%2Fword@a,b/shop?"
     );
+}
+
+#[test]
+fn options_that_use_the_nodes_files_identity_or_sockets_are_rejected() {
+    for (rest, expected) in [
+        ("a/x?authMechanism=MONGODB-OIDC", "SCRAM-SHA-256"),
+        ("a/x?AUTHMECHANISM=MONGODB%2DAWS", "SCRAM-SHA-256"),
+        ("a/x?authMechanism=MONGODB-X509", "SCRAM-SHA-256"),
+        ("a/x?authMechanism=PLAIN&authMechanism=PLAIN", "repeated"),
+        ("a/x?authMechanismProperties=ENVIRONMENT:k8s", "not allowed"),
+        ("a/x?auth%4dechanism=GSSAPI", "not allowed"),
+        ("a/x?proxyHost=hunter2", "not allowed"),
+        ("a/x?tlsCAFile=/etc/shadow", "names a file"),
+        ("%2Frun%2Fmongo.sock/x", "Unix sockets"),
+        ("a,mongo.SOCK/x", "Unix sockets"),
+    ] {
+        let why = Server::parse(&format!("mongodb://{rest}")).unwrap_err();
+
+        assert!(
+            why.contains(expected) && !why.contains("hunter2"),
+            "{rest}: {why}"
+        );
+    }
+}
+
+#[test]
+fn harmless_options_are_accepted_and_only_allowed_ones_reach_the_driver() {
+    let url = "mongodb://a/x?minPoolSize=200&maxPoolSize=200&maxConnecting=200&appName=shop&w=1&\
+               authSource=a%26minPoolSize%3D9&authMechanism=SCRAM-SHA-1&replicaSet=rs0&tls=true";
+
+    let written = Server::parse(url).unwrap().for_driver("me", "secret");
+
+    assert_eq!(
+        written,
+        "mongodb://me:secret@a/x?authmechanism=SCRAM%2DSHA%2D1&authsource=a%26minPoolSize%3D9&replicaset=rs0"
+    );
+}
+
+#[test]
+fn the_pools_and_monitors_of_any_cluster_fit_the_relays_limit() {
+    for hosts in 1..=100 {
+        let connections = hosts * (1 + pool_size(hosts) as usize);
+
+        assert!(
+            connections < crate::net::relay::SOCKS_CONNECTIONS_MAX,
+            "{hosts} hosts"
+        );
+    }
+}
+
+#[test]
+fn dns_records_supply_hosts_of_the_same_domain_and_three_options() {
+    let server = Server::parse("mongodb+srv://db.example.com/x?replicaSet=own").unwrap();
+    let resolved = |servers: &[&str], texts: &[&str]| {
+        let owned = |all: &[&str]| all.iter().map(|one| (*one).to_owned()).collect();
+        let records = Records {
+            servers: owned(servers),
+            texts: owned(texts),
+        };
+        let resolved = server.with_records(server.service.as_ref().unwrap(), records);
+        resolved.map(|resolved| resolved.for_driver("me", "secret"))
+    };
+    let good = ["a.example.com:1", "b.example.com:2"];
+
+    assert_eq!(
+        resolved(&good, &["authSource=admin&replicaSet=dns"]).unwrap(),
+        "mongodb://me:secret@a.example.com:1,b.example.com:2/x?authsource=admin&replicaset=own"
+    );
+    assert!(resolved(&good, &["authMechanism=MONGODB-OIDC"]).is_err());
+    assert!(resolved(&good, &["authSource=a", "authSource=b"]).is_err());
+    for foreign in ["a.badexample.com:1", "example.com:1", "a/x?w=0#.example.com:1"] {
+        assert!(resolved(&[foreign], &[]).is_err(), "{foreign}");
+    }
+    assert!(resolved(&[], &[]).is_err());
 }
 
 #[test]
@@ -89,4 +166,63 @@ fn only_the_events_own_id_makes_a_repeat() {
     assert_eq!(other, Some(Fault::EventCode("11000".to_owned())));
     let late = refused(&doc! { "writeConcernError": { "code": 64, "errmsg": "late" } });
     assert_eq!(late.unwrap_err().fault, Fault::Code(rules::NOT_COPIED.to_owned()));
+}
+
+#[test]
+fn fuzz_no_connection_string_or_dns_record_gives_the_driver_more_than_is_allowed() {
+    use mongodb::options::{AuthMechanism, ConnectionString, HostInfo, ServerAddress};
+
+    // The connection string, an SRV target and a TXT record.
+    let samples = [
+        "mongodb://a.example.com:1,[::1]/shop?authSource=admin&authMechanism=PLAIN&tls=true&minPoolSize=9  ",
+        "mongodb+srv://db.example.com/shop?srvMaxHosts=1 a.example.com:1 authSource=admin&replicaSet=rs0",
+    ];
+    let tokens = [
+        "MONGODB-OIDC",
+        "&proxyHost=a",
+        "&maxPoolSize=9",
+        "%26",
+        "%2F",
+        ".sock",
+        "@",
+        "?",
+        "#",
+        ";",
+    ];
+
+    let fuzzer = pushrail_fuzzer::Fuzzer::new(samples).tokens(tokens);
+    fuzzer
+        .bytes_max(16 * 1024)
+        .memory(128 * 1024, 64)
+        .run_text(|text| {
+            let mut parts = text.split(' ').map(str::to_owned);
+            let Ok(mut server) = Server::parse(&parts.next().unwrap()) else {
+                return;
+            };
+            if let Some(service) = server.service.clone() {
+                let records = Records {
+                    servers: parts.next().into_iter().collect(),
+                    texts: parts.next().into_iter().collect(),
+                };
+                server = server.with_records(&service, records).unwrap_or(server);
+            }
+            let Ok(parsed) = ConnectionString::parse(server.for_driver("me", "secret")) else {
+                return;
+            };
+            let HostInfo::HostIdentifiers(hosts) = &parsed.host_info else {
+                panic!("the driver would use the DNS");
+            };
+            let credential = parsed.credential.unwrap();
+            assert!(hosts.iter().all(|host| matches!(host, ServerAddress::Tcp { .. })));
+            assert!(matches!(
+                credential.mechanism,
+                None | Some(AuthMechanism::Plain | AuthMechanism::ScramSha1 | AuthMechanism::ScramSha256)
+            ));
+            assert!(
+                credential.mechanism_properties.is_none()
+                    && parsed.socks5_proxy.is_none()
+                    && parsed.tls.is_none()
+            );
+            assert_eq!((parsed.min_pool_size, parsed.max_pool_size), (None, None));
+        });
 }

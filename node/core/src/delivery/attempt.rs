@@ -82,8 +82,15 @@ fn number(due: &DueDelivery) -> AttemptNumber {
     AttemptNumber(due.delivery.attempts_made.saturating_add(1))
 }
 
+fn requeued(due: &DueDelivery) -> ReturnedDelivery {
+    ReturnedDelivery {
+        seq: due.event.id.seq,
+        refused: None,
+    }
+}
+
 /// Makes one attempt for each delivery. Returned deliveries had none: the lease was over before anything was sent,
-/// or their batch was refused because of another event.
+/// their driver process was replaced, or their batch was refused because of another event.
 pub(crate) async fn make(
     context: &AttemptContext,
     job: Job,
@@ -100,11 +107,7 @@ pub(crate) async fn make(
     };
     let lease = context.replica.lease_at(fence_guard.index());
     if !lease.is_held() || !unchanged {
-        let returned = job.due.iter().map(|due| ReturnedDelivery {
-            seq: due.event.id.seq,
-            refused: None,
-        });
-        return (Vec::new(), returned.collect());
+        return (Vec::new(), job.due.iter().map(requeued).collect());
     }
     let start = lease.state_now().max(job.decided);
     // Order: from here on the attempt counts as started, and the fence may pass it.
@@ -158,6 +161,9 @@ async fn exchange(
         .collect();
     let began = Instant::now();
     let reply = send(ready.link.as_ref(), &batch, context.attempt_timeout + GRACE).await;
+    if reply.fault == Some(Fault::Interrupted) {
+        return (Vec::new(), sent.iter().map(|(due, _)| requeued(due)).collect());
+    }
     let sent_batch = SentBatch {
         sent: sent.iter().map(|(due, _)| *due).collect(),
         start,

@@ -8,9 +8,10 @@
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use pushrail_adapters::adapter::{Dispatch, Reply};
+use pushrail_adapters::adapter::{Dispatch, Fault, Reply};
 use pushrail_adapters::http::shown::ShownRequest;
 use pushrail_adapters::send::{GRACE, send};
+use pushrail_adapters::shares::Shares;
 use pushrail_adapters::spec::Family;
 use pushrail_adapters::{registry, rules};
 use pushrail_machine::command::{Command, Rewrap, RewrapCredentials};
@@ -26,14 +27,15 @@ use pushrail_model::tenant::Tenant;
 use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::token::Token;
 use pushrail_raft::state::view::Freshness;
-use tokio::sync::Semaphore;
 use tracing::debug;
 
 use crate::operations::Operations;
 use crate::operations::error::{ApiError, ObjectType};
 
-/// Largest number of concurrent tests on one node: each holds a connection until the receiver answers.
-const TRIALS_MAX: usize = 16;
+/// Concurrent tests on one node, each of which holds a connection. One tenant gets at most half.
+const TESTS_MAX: usize = 32;
+/// How often a test is sent if a driver process is replaced meanwhile, or no spare one is free.
+const TRIES_MAX: usize = 5;
 /// Prefix of a test event's id; no other event has it.
 const ID_PREFIX: &str = "test_";
 /// Type of a test event, unless the caller names one.
@@ -42,7 +44,7 @@ const EVENT_TYPE: &str = "pushrail.test";
 /// Limits tests on this node.
 pub(crate) struct DestinationTester {
     attempt_timeout: Duration,
-    places: Semaphore,
+    places: Shares,
 }
 
 impl DestinationTester {
@@ -50,7 +52,7 @@ impl DestinationTester {
     pub(crate) fn new(attempt_timeout: Duration) -> Self {
         Self {
             attempt_timeout,
-            places: Semaphore::new(TRIALS_MAX),
+            places: Shares::new(TESTS_MAX),
         }
     }
 }
@@ -86,9 +88,9 @@ impl Operations {
         id: DestinationId,
         event_type: Option<&EventType>,
     ) -> Result<TestResult, ApiError> {
-        let Ok(_place) = self.tester().places.try_acquire() else {
+        let Some(_place) = self.tester().places.take(tenant.as_str(), 1) else {
             return Err(ApiError::Busy {
-                with: "tests of destinations under way",
+                with: "tests of destinations under way (at most 16 for one tenant)",
             });
         };
         let wanted = id.clone();
@@ -119,6 +121,11 @@ impl Operations {
             body,
         };
         let (request, reply, took) = self.sent(plain, &tenant, event, now).await;
+        if reply.fault == Some(Fault::Interrupted) {
+            return Err(ApiError::Busy {
+                with: "isolated driver processes",
+            });
+        }
         // Some say of each event what became of it.
         let reply = reply.of(0);
         let outcome = match registry::adapter(&destination.spec.kind) {
@@ -199,7 +206,13 @@ impl Operations {
         let request = link.show(std::slice::from_ref(&dispatch));
         let began = Instant::now();
         let within: Duration = self.tester().attempt_timeout + GRACE;
-        let reply = send(link.as_ref(), &[dispatch], within).await;
+        let mut reply = Reply::default();
+        for _ in 0..TRIES_MAX {
+            reply = send(link.as_ref(), std::slice::from_ref(&dispatch), within).await;
+            if reply.fault != Some(Fault::Interrupted) {
+                break;
+            }
+        }
         (request, reply, Span::from_duration(began.elapsed()))
     }
 }

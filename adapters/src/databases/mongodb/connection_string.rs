@@ -1,0 +1,251 @@
+//! Parses a MongoDB connection string, and writes the one that the driver gets. The functions are pure.
+//!
+//! Invariant: the driver sees only TCP hosts and the options in [`DRIVER_OPTIONS`], whether they come from the tenant
+//! or from the DNS. Other options could make it read files, use the node's identity or open many connections.
+
+use std::collections::BTreeMap;
+
+use mongodb::options::ConnectionString;
+use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use rand::seq::SliceRandom as _;
+
+use crate::http::endpoint;
+use crate::net::records::{Records, Service};
+use crate::net::stream::Tls;
+
+/// The most hosts in a connection string.
+const HOSTS_MAX: usize = 100;
+/// The mechanisms that need nothing but the destination's user and password.
+const MECHANISMS: [&str; 3] = ["SCRAM-SHA-256", "SCRAM-SHA-1", "PLAIN"];
+/// The options that are passed to the driver.
+const DRIVER_OPTIONS: &[&str] = &[
+    "authmechanism",
+    "authsource",
+    "directconnection",
+    "loadbalanced",
+    "replicaset",
+];
+/// The options that a TXT record may set, as in MongoDB's specification.
+const TXT_OPTIONS: &[&str] = &["authsource", "loadbalanced", "replicaset"];
+/// The options that Pushrail applies itself, with `true` or `false` as their value.
+const TLS_OPTIONS: &[&str] = &["ssl", "tls", "tlsallowinvalidcertificates", "tlsinsecure"];
+const SRV_OPTIONS: &[&str] = &["srvmaxhosts", "srvservicename"];
+/// The options that are common in copied strings and have no effect: Pushrail sets the pool, the timeouts, the write
+/// concern and the retries itself.
+const IGNORED_OPTIONS: &[&str] = &[
+    "appname",
+    "compressors",
+    "connecttimeoutms",
+    "enableoverloadretargeting",
+    "heartbeatfrequencyms",
+    "journal",
+    "localthresholdms",
+    "maxadaptiveretries",
+    "maxconnecting",
+    "maxidletimems",
+    "maxpoolsize",
+    "maxstalenessseconds",
+    "minpoolsize",
+    "readconcernlevel",
+    "readpreference",
+    "readpreferencetags",
+    "retryreads",
+    "retrywrites",
+    "servermonitoringmode",
+    "serverselectiontimeoutms",
+    "sockettimeoutms",
+    "timeoutms",
+    // Only with the value `system`, which is the default.
+    "tlscafile",
+    "uuidrepresentation",
+    "w",
+    "waitqueuetimeoutms",
+    "wtimeoutms",
+    "zlibcompressionlevel",
+];
+
+/// A valid connection string without a user.
+#[derive(Clone, Debug)]
+pub(super) struct Server {
+    pub(super) text: String,
+    pub(super) database: String,
+    pub(super) tls: Tls,
+    /// Set for `mongodb+srv`.
+    pub(super) service: Option<Service>,
+    hosts: Vec<String>,
+    hosts_max: usize,
+    /// Decoded values by lower-case name.
+    options: BTreeMap<String, String>,
+}
+
+impl Server {
+    /// Errors never repeat a value, because it could be a secret.
+    pub(super) fn parse(text: &str) -> Result<Self, String> {
+        let (rest, is_srv) = match text.split_once("://") {
+            Some(("mongodb", rest)) => (rest, false),
+            Some(("mongodb+srv", rest)) => (rest, true),
+            _ => return Err("must begin with mongodb:// or mongodb+srv://".to_owned()),
+        };
+        let (hosts, path) = rest.split_once('/').unwrap_or((rest, ""));
+        if hosts.contains('@') {
+            return Err(
+                "must not contain a user name or password; they belong in the credential, which `destinations rotate` \
+                 changes"
+                    .to_owned(),
+            );
+        }
+        let (database, query) = path.split_once('?').unwrap_or((path, ""));
+        if database.is_empty() {
+            return Err("must name a database: mongodb://host:27017/database".to_owned());
+        }
+        endpoint::check_options(query)?;
+        let mut options = options(query)?;
+        let hosts: Vec<String> = hosts.split(',').map(str::to_ascii_lowercase).collect();
+        check_hosts(&hosts)?;
+        let is = |name: &str, value: &str| options.get(name).is_some_and(|given| given == value);
+        let is_off = is("tls", "false") || is("ssl", "false");
+        let tls = if is("tlsinsecure", "true") || is("tlsallowinvalidcertificates", "true") {
+            Tls::Unchecked
+        } else if !is_off && (is_srv || is("tls", "true") || is("ssl", "true")) {
+            Tls::Verified
+        } else {
+            Tls::Off
+        };
+        let service = match hosts.as_slice() {
+            _ if !is_srv => None,
+            [domain] if !domain.contains(':') => Some(Service {
+                name: options.remove("srvservicename").unwrap_or("mongodb".to_owned()),
+                domain: domain.clone(),
+            }),
+            _ => return Err("mongodb+srv:// takes one host name and no port".to_owned()),
+        };
+        let hosts_max = match options.get("srvmaxhosts").map(|given| given.parse()) {
+            None | Some(Ok(0)) => HOSTS_MAX,
+            Some(Ok(hosts_max)) => hosts_max,
+            Some(Err(_)) => return Err("`srvMaxHosts` must be a whole number".to_owned()),
+        };
+        options.retain(|name, _| DRIVER_OPTIONS.contains(&name.as_str()));
+        let server = Self {
+            text: text.to_owned(),
+            database: database.to_owned(),
+            tls,
+            service,
+            hosts,
+            hosts_max,
+            options,
+        };
+        ConnectionString::parse(server.for_driver("", "")).map_err(|_| {
+            "is not a valid connection string: check its hosts, database and options".to_owned()
+        })?;
+        Ok(server)
+    }
+
+    /// Returns this server with the hosts and options of its DNS records.
+    pub(super) fn with_records(&self, service: &Service, records: Records) -> Result<Self, String> {
+        let domain = service.domain.trim_end_matches('.');
+        let parent = match domain.split_once('.') {
+            Some((_, parent)) if parent.contains('.') => parent,
+            _ => domain,
+        };
+        check_hosts(&records.servers).map_err(|why| format!("the SRV records of {domain} {why}"))?;
+        let suffix = format!(".{parent}");
+        for server in &records.servers {
+            if !server
+                .rsplit_once(':')
+                .is_some_and(|(host, _)| host.ends_with(&suffix))
+            {
+                return Err(format!(
+                    "an SRV record of {domain} names {server}, which is not in {parent}"
+                ));
+            }
+        }
+        let mut resolved = self.clone();
+        resolved.hosts = records.servers;
+        if resolved.hosts.len() > self.hosts_max {
+            resolved.hosts.shuffle(&mut rand::rng());
+            resolved.hosts.truncate(self.hosts_max);
+        }
+        let text = match records.texts.as_slice() {
+            [] => return Ok(resolved),
+            [text] => text,
+            _ => return Err(format!("{domain} has more than one TXT record")),
+        };
+        for option in text.split('&') {
+            let (name, value) = option.split_once('=').unwrap_or_default();
+            let name = name.to_ascii_lowercase();
+            if !TXT_OPTIONS.contains(&name.as_str()) {
+                return Err(format!(
+                    "the TXT record of {domain} may set only authSource, replicaSet and loadBalanced"
+                ));
+            }
+            resolved.options.entry(name).or_insert_with(|| value.to_owned());
+        }
+        Ok(resolved)
+    }
+
+    /// Writes the connection string for the driver.
+    pub(super) fn for_driver(&self, user: &str, password: &str) -> String {
+        let encoded = |text: &str| utf8_percent_encode(text, NON_ALPHANUMERIC).to_string();
+        let login = match user {
+            "" => String::new(),
+            user => format!("{}:{}@", encoded(user), encoded(password)),
+        };
+        let options = self.options.iter();
+        let options = options.filter(|(name, _)| !user.is_empty() || !name.starts_with("auth"));
+        let options: Vec<String> = options
+            .map(|(name, value)| format!("{name}={}", encoded(value)))
+            .collect();
+        let (hosts, options) = (self.hosts.join(","), options.join("&"));
+        format!("mongodb://{login}{hosts}/{}?{options}", self.database)
+    }
+}
+
+fn options(query: &str) -> Result<BTreeMap<String, String>, String> {
+    let mut options = BTreeMap::new();
+    for option in query.split('&').filter(|option| !option.is_empty()) {
+        let (given, value) = option
+            .split_once('=')
+            .ok_or("each option must be written as name=value")?;
+        let name = given.to_ascii_lowercase();
+        let mut value = percent_decode_str(value).decode_utf8_lossy().into_owned();
+        let is_in = |names: &[&str]| names.contains(&name.as_str());
+        if is_in(IGNORED_OPTIONS) {
+            continue;
+        }
+        if is_in(TLS_OPTIONS) {
+            value.make_ascii_lowercase();
+            if value != "true" && value != "false" {
+                return Err(format!("`{given}` must be true or false"));
+            }
+        } else if !is_in(DRIVER_OPTIONS) && !is_in(SRV_OPTIONS) {
+            let shown: String = given.chars().take(40).collect();
+            return Err(format!(
+                "the option `{shown}` is not allowed; Pushrail uses authMechanism, authSource, directConnection, \
+                 loadBalanced, replicaSet, srvMaxHosts, srvServiceName, tls and tlsInsecure"
+            ));
+        }
+        if name == "authmechanism" && !MECHANISMS.contains(&value.as_str()) {
+            return Err(format!(
+                "`authMechanism` must be one of {}",
+                MECHANISMS.join(", ")
+            ));
+        }
+        if options.insert(name, value).is_some() {
+            return Err(format!("the option `{given}` is repeated"));
+        }
+    }
+    Ok(options)
+}
+
+fn check_hosts(hosts: &[String]) -> Result<(), String> {
+    if !(1..=HOSTS_MAX).contains(&hosts.len()) {
+        return Err(format!("must name 1 to {HOSTS_MAX} hosts, not {}", hosts.len()));
+    }
+    let is_plain = |letter: char| letter.is_alphanumeric() || "-._:[]".contains(letter);
+    // The driver takes a host that ends in `.sock` for the path of a Unix socket.
+    let is_tcp = |host: &String| host.chars().all(is_plain) && !host.ends_with(".sock");
+    match hosts.iter().all(is_tcp) {
+        true => Ok(()),
+        false => Err("must name hosts by name or IP address; Unix sockets are not allowed".to_owned()),
+    }
+}

@@ -1,0 +1,348 @@
+//! The node's handle to a driver process, and the sessions that destinations have in it.
+//!
+//! Invariant: the node limits the size of every message from a child, and the time that it waits for one.
+
+use std::collections::HashMap;
+use std::io;
+use std::os::unix::process::ExitStatusExt as _;
+use std::path::Path;
+use std::process::{ExitStatus, Stdio};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use bytes::Bytes;
+use prost::Message as _;
+use pushrail_model::time::Span;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::process::{ChildStderr, ChildStdin, ChildStdout, Command};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
+use tokio::time::timeout;
+use tokio_util::sync::{CancellationToken, DropGuard};
+
+use super::confinement::OUT_OF_MEMORY;
+use super::limits::{RELAY_CALLS_MAX, REPLY_BYTES_MAX, SILENCE_MAX, START_TIMEOUT};
+use super::messages::{Event, Events, Failure, FromChild, Open, Order, Report, ToChild, frame};
+use super::placement::DestinationKey;
+use crate::adapter::{Dispatch, Reply};
+use crate::net::relay::calls::{Call, Gateway as _, loopback_failed};
+use crate::net::relay::{Relay, SOCKS_CONNECTIONS_MAX};
+use crate::net::stream::Streams;
+
+/// This first argument makes the binary a child that runs drivers.
+pub const WORKER_ARGUMENT: &str = "run-drivers";
+/// How long the node waits for the exit status of a child that has closed its pipe.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
+/// How much of the end of a child's standard error is kept to explain its exit.
+const STDERR_BYTES_MAX: usize = 512;
+const INVALID_MESSAGE: &str = "it sent an invalid message";
+
+/// Why a child no longer runs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Exit {
+    /// It crashed, hung or exceeded a limit, which a server can cause.
+    Crashed(String),
+    /// It failed before it read the first message.
+    NotStarted(String),
+    /// A service manager or an operator terminated it.
+    Terminated,
+}
+
+/// A driver process, which is killed when this is dropped.
+pub(super) struct Child {
+    shared: Arc<Shared>,
+    _kill_on_drop: DropGuard,
+}
+
+struct Shared {
+    outbox: mpsc::UnboundedSender<(Vec<u8>, Option<OwnedSemaphorePermit>)>,
+    /// Makes the node kill the child, for this reason.
+    kill: mpsc::Sender<String>,
+    exit: watch::Sender<Option<Exit>>,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    last_id: u64,
+    sessions: HashMap<u64, (DestinationKey, Arc<Relay>)>,
+    calls: HashMap<u64, oneshot::Sender<Bytes>>,
+}
+
+/// A destination in a child. Dropping it closes the destination's connections.
+pub(super) struct Session {
+    child: Arc<Child>,
+    id: u64,
+    relay: Arc<Relay>,
+}
+
+impl Child {
+    /// Starts a child. `on_exit` gets the destinations that had a session, before their callers learn of the exit.
+    pub(super) fn start(
+        program: &Path,
+        memory_bytes_max: u64,
+        on_exit: impl FnOnce(&Exit, Vec<DestinationKey>) + Send + 'static,
+    ) -> io::Result<Arc<Self>> {
+        let process = Command::new(program)
+            .arg0("pushrail")
+            .args([WORKER_ARGUMENT, &memory_bytes_max.to_string()])
+            .env_clear()
+            // Ctrl-C must not reach the child while the node still finishes its attempts.
+            .process_group(0)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .kill_on_drop(true)
+            .spawn()?;
+        let (outbox, frames) = mpsc::unbounded_channel();
+        let (kill, kill_reason) = mpsc::channel(1);
+        let shared = Arc::new(Shared {
+            outbox,
+            kill,
+            exit: watch::Sender::new(None),
+            state: Mutex::default(),
+        });
+        let (dropped, supervised) = (CancellationToken::new(), Arc::clone(&shared));
+        tokio::spawn(dropped.clone().run_until_cancelled_owned(async move {
+            let exit = supervise(&supervised, process, frames, kill_reason).await;
+            let sessions = std::mem::take(&mut supervised.state().sessions);
+            on_exit(&exit, sessions.into_values().map(|(key, _)| key).collect());
+            supervised.exit.send_replace(Some(exit));
+        }));
+        Ok(Arc::new(Self {
+            shared,
+            _kill_on_drop: dropped.drop_guard(),
+        }))
+    }
+
+    pub(super) fn is_running(&self) -> bool {
+        self.shared.exit.borrow().is_none()
+    }
+
+    /// Opens a destination in this child.
+    pub(super) fn open(self: Arc<Self>, key: &DestinationKey, open: Open, streams: Streams) -> Session {
+        let kill = self.shared.kill.clone();
+        let relay = Arc::new(Relay::new(streams, &key.tenant, move || {
+            let reason =
+                format!("it opened more than {SOCKS_CONNECTIONS_MAX} connections for one destination");
+            // A full channel holds an earlier reason.
+            drop(kill.try_send(reason));
+        }));
+        let id = {
+            let mut state = self.shared.state();
+            let id = state.next_id();
+            state.sessions.insert(id, (key.clone(), Arc::clone(&relay)));
+            id
+        };
+        self.shared.order(id, 0, Order::Open(open));
+        Session {
+            child: self,
+            id,
+            relay,
+        }
+    }
+}
+
+impl Session {
+    pub(super) fn is_in(&self, child: &Arc<Child>) -> bool {
+        Arc::ptr_eq(&self.child, child)
+    }
+
+    /// Sends a batch, and waits for the reply or for the child's exit.
+    pub(super) async fn send(&self, batch: &[Dispatch<'_>]) -> Result<Reply, Exit> {
+        let shared = &self.child.shared;
+        let began = std::time::Instant::now();
+        let (sender, report) = oneshot::channel();
+        let call = {
+            let mut state = shared.state();
+            let call = state.next_id();
+            state.calls.insert(call, sender);
+            call
+        };
+        let events = batch.iter().map(Event::of).collect();
+        shared.order(self.id, call, Order::Send(Events { events }));
+        let mut exit = shared.exit.subscribe();
+        let report = tokio::select! {
+            biased;
+            Ok(report) = report => report,
+            Ok(exit) = exit.wait_for(Option::is_some) => return Err(exit.clone().unwrap_or(Exit::Terminated)),
+        };
+        let Some(mut reply) = Report::read(report, batch.len()) else {
+            drop(shared.kill.try_send(INVALID_MESSAGE.to_owned()));
+            return Err(Exit::Crashed(INVALID_MESSAGE.to_owned()));
+        };
+        self.relay.explain(&mut reply);
+        reply.took = Span::from_duration(began.elapsed());
+        Ok(reply)
+    }
+}
+
+impl Drop for Session {
+    fn drop(&mut self) {
+        self.child.shared.state().sessions.remove(&self.id);
+        self.child.shared.order(self.id, 0, Order::Close(true));
+    }
+}
+
+impl Shared {
+    fn order(&self, session: u64, call: u64, order: Order) {
+        let message = ToChild {
+            session,
+            call,
+            order: Some(order),
+            relay_response: None,
+        };
+        // After an exit nobody reads the outbox, and the caller sees the exit.
+        drop(self.outbox.send((frame(&message), None)));
+    }
+
+    async fn call_relay(self: Arc<Self>, session: u64, call: u64, request: Call, slot: OwnedSemaphorePermit) {
+        let relay = self
+            .state()
+            .sessions
+            .get(&session)
+            .map(|(_, relay)| Arc::clone(relay));
+        let result = match relay {
+            Some(relay) => relay.call(request).await,
+            None => Err(loopback_failed("the destination is closed")),
+        };
+        let mut message = ToChild {
+            session,
+            call,
+            ..ToChild::default()
+        };
+        match result {
+            Ok(response) => message.relay_response = Some(response),
+            Err(failed) => {
+                message.order = Some(Order::RelayFailed(Failure::of(
+                    Some(&failed.fault),
+                    &failed.detail,
+                )));
+            }
+        }
+        // The slot is held until the child has read the response, so the outbox cannot grow without limit.
+        drop(self.outbox.send((frame(&message), Some(slot))));
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl State {
+    fn next_id(&mut self) -> u64 {
+        self.last_id += 1;
+        self.last_id
+    }
+}
+
+/// Exchanges messages with the child until it exits or must be killed.
+async fn supervise(
+    shared: &Arc<Shared>,
+    mut process: tokio::process::Child,
+    frames: mpsc::UnboundedReceiver<(Vec<u8>, Option<OwnedSemaphorePermit>)>,
+    mut kill_reason: mpsc::Receiver<String>,
+) -> Exit {
+    let stdin = process.stdin.take().expect("it is piped");
+    let stdout = BufReader::new(process.stdout.take().expect("it is piped"));
+    let stderr = tokio::spawn(tail(process.stderr.take().expect("it is piped")));
+    let mut has_started = false;
+    let violation = tokio::select! {
+        violation = read(shared, stdout, &mut has_started) => violation,
+        reason = kill_reason.recv() => reason,
+        () = write(stdin, frames) => None,
+    };
+    let reason = match violation {
+        Some(reason) => reason,
+        None => match timeout(EXIT_TIMEOUT, process.wait()).await {
+            Ok(Ok(status)) if is_termination(status) => return Exit::Terminated,
+            Ok(Ok(status)) => describe(status, &stderr.await.unwrap_or_default(), has_started),
+            Ok(Err(_)) | Err(_) => "it closed its pipe".to_owned(),
+        },
+    };
+    match has_started {
+        true => Exit::Crashed(reason),
+        false => Exit::NotStarted(reason),
+    }
+}
+
+async fn write(
+    mut stdin: ChildStdin,
+    mut frames: mpsc::UnboundedReceiver<(Vec<u8>, Option<OwnedSemaphorePermit>)>,
+) {
+    while let Some((frame, _slot)) = frames.recv().await {
+        if stdin.write_all(&frame).await.is_err() {
+            // The child has exited, and its last replies are still to be read.
+            std::future::pending::<()>().await;
+        }
+    }
+}
+
+/// Handles the child's messages. Returns `None` when the pipe closes, or the reason to kill the child.
+async fn read(
+    shared: &Arc<Shared>,
+    mut stdout: BufReader<ChildStdout>,
+    has_started: &mut bool,
+) -> Option<String> {
+    let relay_slots = Arc::new(Semaphore::new(RELAY_CALLS_MAX));
+    loop {
+        let within = if *has_started { SILENCE_MAX } else { START_TIMEOUT };
+        let message = match timeout(within, read_message(&mut stdout)).await {
+            Ok(Ok(Some(message))) => message,
+            Ok(Ok(None)) => return Some(INVALID_MESSAGE.to_owned()),
+            Ok(Err(_)) => return None,
+            Err(_) => return Some(format!("it did not respond for {within:?}")),
+        };
+        *has_started = true;
+        if let Some(report) = message.report
+            && let Some(caller) = shared.state().calls.remove(&message.call)
+        {
+            // The attempt may have been abandoned.
+            drop(caller.send(report));
+        }
+        if let Some(request) = message.relay_call {
+            let Ok(Ok(slot)) = timeout(START_TIMEOUT, Arc::clone(&relay_slots).acquire_owned()).await else {
+                return Some(format!(
+                    "it requested more than {RELAY_CALLS_MAX} connections at a time"
+                ));
+            };
+            tokio::spawn(Arc::clone(shared).call_relay(message.session, message.call, request, slot));
+        }
+    }
+}
+
+async fn read_message(stdout: &mut BufReader<ChildStdout>) -> io::Result<Option<FromChild>> {
+    let length = stdout.read_u32().await? as usize;
+    if length > REPLY_BYTES_MAX {
+        return Ok(None);
+    }
+    let mut bytes = vec![0; length];
+    stdout.read_exact(&mut bytes).await?;
+    Ok(FromChild::decode(Bytes::from(bytes)).ok())
+}
+
+async fn tail(mut stderr: ChildStderr) -> String {
+    let (mut tail, mut chunk) = (Vec::new(), [0; STDERR_BYTES_MAX]);
+    while let Ok(length @ 1..) = stderr.read(&mut chunk).await {
+        tail.extend(&chunk[..length]);
+        tail.drain(..tail.len().saturating_sub(STDERR_BYTES_MAX));
+    }
+    String::from_utf8_lossy(&tail).into_owned()
+}
+
+/// SIGKILL is not among these signals, because the kernel sends it when memory runs out.
+fn is_termination(status: ExitStatus) -> bool {
+    matches!(status.signal(), Some(libc::SIGTERM | libc::SIGINT | libc::SIGHUP))
+}
+
+/// Explains an exit. What a running child printed is never quoted, because it may contain other tenants' data.
+fn describe(status: ExitStatus, stderr: &str, has_started: bool) -> String {
+    if !has_started {
+        format!("{status}: {}", stderr.trim())
+    } else if stderr.contains("stack overflow") {
+        "stack overflow".to_owned()
+    } else if status.code() == Some(OUT_OF_MEMORY) || stderr.contains("memory allocation of") {
+        "it exceeded its memory limit".to_owned()
+    } else {
+        status.to_string()
+    }
+}

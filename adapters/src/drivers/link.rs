@@ -1,0 +1,218 @@
+//! The node's link to a destination whose driver runs in a child process.
+//!
+//! Invariant: a crash is a failed attempt only if the destination was alone in the child that crashed.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use pushrail_model::destination::DestinationSpec;
+use sha2::{Digest as _, Sha256};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::child::{Child, Exit, Session};
+use super::limits::{SESSION_IDLE_MAX, SPARE_WAIT, START_TIMEOUT};
+use super::messages::Open;
+use super::placement::{DestinationKey, Drivers, Place, Standing};
+use crate::adapter::{Dispatch, Fault, Link, Reply};
+use crate::http::shown::ShownRequest;
+use crate::net::Net;
+use crate::net::stream::Streams;
+use crate::send::GRACE;
+use crate::spec::Batch;
+
+/// How much longer than the attempt's own time limit the node waits. A hanging child is noticed sooner.
+const CHILD_TIME: Duration = START_TIMEOUT.saturating_add(GRACE);
+
+/// The session in the shared child, and when it was last used.
+type CachedSession = Mutex<Option<(Arc<Session>, Instant)>>;
+
+pub(crate) struct DriverLink {
+    /// The same destination in this process. It describes requests and never connects.
+    local: Arc<dyn Link>,
+    drivers: Arc<Drivers>,
+    streams: Streams,
+    open: Open,
+    settings_digest: [u8; 32],
+    session: Arc<CachedSession>,
+    /// Concurrent requests in a spare child share a session, and so their connections.
+    spare_session: Mutex<Weak<Session>>,
+    /// Whether the last request that completed delivered an event.
+    has_delivered: AtomicBool,
+}
+
+impl DriverLink {
+    /// Moves the requests of `local` into a child, if the destination's type and `net` call for that.
+    pub(crate) fn wrap(
+        local: Arc<dyn Link>,
+        spec: &DestinationSpec,
+        credential: &Bytes,
+        net: &Net,
+    ) -> Arc<dyn Link> {
+        let Some(drivers) = net
+            .drivers()
+            .filter(|_| super::KINDS.contains(&spec.kind.as_str()))
+        else {
+            return local;
+        };
+        let streams = net.streams();
+        let micros = |limit: Duration| u64::try_from(limit.as_micros()).unwrap_or(u64::MAX);
+        let digest = Sha256::new()
+            .chain_update(&spec.kind)
+            .chain_update(&spec.settings);
+        Arc::new(Self {
+            local,
+            drivers,
+            open: Open {
+                kind: spec.kind.clone(),
+                settings: spec.settings.clone(),
+                credential: credential.clone(),
+                roots: streams.extra_roots.clone(),
+                connect_timeout_micros: micros(streams.dialler.limit),
+                total_timeout_micros: micros(streams.total_timeout),
+            },
+            streams,
+            settings_digest: digest.finalize().into(),
+            session: Arc::default(),
+            spare_session: Mutex::default(),
+            has_delivered: AtomicBool::new(false),
+        })
+    }
+
+    async fn in_shared(&self, key: DestinationKey, child: Arc<Child>, batch: &[Dispatch<'_>]) -> Reply {
+        let session = self.shared_session(&key, child);
+        match self.exchange(&session, batch).await {
+            Ok(reply) => reply,
+            Err(Exit::Crashed(_)) => {
+                self.drivers.mark([key], Standing::Suspected);
+                interrupted()
+            }
+            Err(Exit::NotStarted(reason)) => not_started(&reason),
+            Err(Exit::Terminated) => interrupted(),
+        }
+    }
+
+    async fn alone(&self, key: DestinationKey, child: Arc<Child>, batch: &[Dispatch<'_>]) -> Reply {
+        lock(&self.session).take();
+        let session = self.spare_session(&key, child);
+        match self.exchange(&session, batch).await {
+            Ok(reply) => {
+                self.drivers.completed(&key, delivers(&reply));
+                reply
+            }
+            Err(Exit::Crashed(reason)) => {
+                self.drivers.mark([key], Standing::Isolated);
+                let detail =
+                    format!("the driver crashed while it was connected to this destination only: {reason}");
+                Reply::failed(Fault::Crashed, &detail)
+            }
+            Err(Exit::NotStarted(reason)) => not_started(&reason),
+            Err(Exit::Terminated) => interrupted(),
+        }
+    }
+
+    async fn exchange(&self, session: &Session, batch: &[Dispatch<'_>]) -> Result<Reply, Exit> {
+        let within = self.streams.total_timeout + CHILD_TIME;
+        let late = |_| Err(Exit::Crashed(format!("it did not finish within {within:?}")));
+        let reply = timeout(within, session.send(batch)).await.unwrap_or_else(late)?;
+        self.has_delivered.store(delivers(&reply), Ordering::Relaxed);
+        Ok(reply)
+    }
+
+    fn spare_session(&self, key: &DestinationKey, child: Arc<Child>) -> Arc<Session> {
+        let mut cached = lock(&self.spare_session);
+        let open = cached.upgrade().filter(|session| session.is_in(&child));
+        let session =
+            open.unwrap_or_else(|| Arc::new(child.open(key, self.open.clone(), self.streams.clone())));
+        *cached = Arc::downgrade(&session);
+        session
+    }
+
+    fn shared_session(&self, key: &DestinationKey, child: Arc<Child>) -> Arc<Session> {
+        let mut cached = lock(&self.session);
+        if let Some((session, used)) = cached.as_mut().filter(|(session, _)| session.is_in(&child)) {
+            *used = Instant::now();
+            return Arc::clone(session);
+        }
+        let session = Arc::new(child.open(key, self.open.clone(), self.streams.clone()));
+        *cached = Some((Arc::clone(&session), Instant::now()));
+        tokio::spawn(close_when_idle(
+            Arc::downgrade(&self.session),
+            Arc::downgrade(&session),
+        ));
+        session
+    }
+}
+
+#[async_trait]
+impl Link for DriverLink {
+    fn batch(&self) -> Batch {
+        self.local.batch()
+    }
+
+    fn extra_time(&self) -> Duration {
+        SPARE_WAIT + CHILD_TIME
+    }
+
+    async fn send(&self, batch: &[Dispatch<'_>]) -> Reply {
+        let key = DestinationKey {
+            tenant: batch.first().map_or("", |first| first.tenant).to_owned(),
+            settings: self.settings_digest,
+        };
+        match self
+            .drivers
+            .place(&key, self.has_delivered.load(Ordering::Relaxed))
+            .await
+        {
+            Ok(Some(Place::Shared(child))) => self.in_shared(key, child, batch).await,
+            Ok(Some(Place::Spare(spare))) => self.alone(key, Arc::clone(&spare.child), batch).await,
+            Ok(None) => interrupted(),
+            Err(error) => not_started(&error.to_string()),
+        }
+    }
+
+    fn show(&self, batch: &[Dispatch<'_>]) -> Option<ShownRequest> {
+        self.local.show(batch)
+    }
+
+    async fn probe(&self) -> Reply {
+        self.send(&[]).await
+    }
+}
+
+async fn close_when_idle(cached: Weak<CachedSession>, session: Weak<Session>) {
+    let mut idle = Duration::ZERO;
+    loop {
+        sleep(SESSION_IDLE_MAX - idle).await;
+        let Some(cached) = cached.upgrade() else { return };
+        let mut cached = lock(&cached);
+        idle = match &*cached {
+            Some((current, used)) if Arc::as_ptr(current) == session.as_ptr() => used.elapsed(),
+            Some(_) | None => return,
+        };
+        if idle >= SESSION_IDLE_MAX {
+            *cached = None;
+            return;
+        }
+    }
+}
+
+fn delivers(reply: &Reply) -> bool {
+    let mut events = reply.events.iter();
+    reply.fault.is_none() && (reply.events.is_empty() || events.any(|event| event.fault.is_none()))
+}
+
+fn lock<T>(cached: &Mutex<T>) -> MutexGuard<'_, T> {
+    cached.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn interrupted() -> Reply {
+    Reply::failed(Fault::Interrupted, "the driver process is being replaced")
+}
+
+fn not_started(reason: &str) -> Reply {
+    let detail = format!("this node could not start its driver process: {reason}");
+    Reply::failed(Fault::Panicked, &detail)
+}

@@ -1,0 +1,373 @@
+//! The messages between a node and a driver process: protobuf, each after its length in four bytes. Both sides are
+//! the same binary, so the format can change freely.
+//!
+//! Invariant: the node limits the size of everything in a child's report before it uses it.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use prost::Message;
+use pushrail_model::event::Details;
+use pushrail_model::ids::AttemptNumber;
+use pushrail_model::limits::EXCERPT_FAILED_BYTES_MAX;
+use pushrail_model::outcome::Observed;
+use pushrail_model::time::Timestamp;
+
+use crate::adapter::{Dispatch, EventReply, Fault, Reply, detail_of};
+use crate::net::Failed;
+use crate::net::relay::calls::{Call, Response};
+
+/// The longest error code that is kept.
+const CODE_CHARACTERS_MAX: usize = 64;
+/// The faults that a driver can report besides a server's code, by position.
+const FAULTS: [Fault; 10] = [
+    Fault::Unsendable,
+    Fault::AddressRefused,
+    Fault::Dns,
+    Fault::Connect,
+    Fault::ConnectTimeout,
+    Fault::Tls,
+    Fault::Timeout,
+    Fault::Broken,
+    Fault::Unopened,
+    Fault::Panicked,
+];
+
+/// Encodes a message with its length.
+pub(super) fn frame(message: &impl Message) -> Vec<u8> {
+    let length = message.encoded_len();
+    let mut frame = Vec::with_capacity(4 + length);
+    frame.extend(u32::try_from(length).expect("batches are limited").to_be_bytes());
+    message.encode(&mut frame).expect("a vector grows");
+    frame
+}
+
+/// A message from the node.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct ToChild {
+    /// The destination that it is about.
+    #[prost(uint64, tag = "1")]
+    pub(super) session: u64,
+    /// Matches a response with its request.
+    #[prost(uint64, tag = "2")]
+    pub(super) call: u64,
+    #[prost(oneof = "Order", tags = "3, 4, 5, 6")]
+    pub(super) order: Option<Order>,
+    #[prost(oneof = "Response", tags = "10, 11")]
+    pub(super) relay_response: Option<Response>,
+}
+
+#[derive(Clone, PartialEq, prost::Oneof)]
+pub(super) enum Order {
+    #[prost(message, tag = "3")]
+    Open(Open),
+    #[prost(message, tag = "4")]
+    Send(Events),
+    #[prost(bool, tag = "5")]
+    Close(bool),
+    #[prost(message, tag = "6")]
+    RelayFailed(Failure),
+}
+
+/// A message from the child. An empty one is a heartbeat.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct FromChild {
+    #[prost(uint64, tag = "1")]
+    pub(super) session: u64,
+    #[prost(uint64, tag = "2")]
+    pub(super) call: u64,
+    /// An encoded [`Report`].
+    #[prost(bytes = "bytes", optional, tag = "3")]
+    pub(super) report: Option<Bytes>,
+    #[prost(oneof = "Call", tags = "10, 11, 12")]
+    pub(super) relay_call: Option<Call>,
+}
+
+/// Everything that the child knows about a destination.
+#[derive(Clone, PartialEq, Message)]
+#[prost(skip_debug)]
+pub(super) struct Open {
+    #[prost(string, tag = "1")]
+    pub(super) kind: String,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub(super) settings: Bytes,
+    #[prost(bytes = "bytes", tag = "3")]
+    pub(super) credential: Bytes,
+    /// The certificates that are trusted besides the public authorities, in DER.
+    #[prost(bytes = "vec", repeated, tag = "4")]
+    pub(super) roots: Vec<Vec<u8>>,
+    #[prost(uint64, tag = "5")]
+    pub(super) connect_timeout_micros: u64,
+    #[prost(uint64, tag = "6")]
+    pub(super) total_timeout_micros: u64,
+}
+
+impl std::fmt::Debug for Open {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_tuple("Open").field(&self.kind).finish()
+    }
+}
+
+/// A batch. An empty one requests a probe.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Events {
+    #[prost(message, repeated, tag = "1")]
+    pub(super) events: Vec<Event>,
+}
+
+/// A [`Dispatch`].
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Event {
+    #[prost(string, tag = "1")]
+    id: String,
+    #[prost(string, tag = "2")]
+    delivery: String,
+    #[prost(uint32, tag = "3")]
+    number: u32,
+    #[prost(string, tag = "4")]
+    tenant: String,
+    #[prost(string, tag = "5")]
+    event_type: String,
+    #[prost(string, tag = "6")]
+    content_type: String,
+    #[prost(bytes = "bytes", tag = "7")]
+    body: Bytes,
+    #[prost(btree_map = "string, string", tag = "8")]
+    attributes: BTreeMap<String, String>,
+    #[prost(string, tag = "9")]
+    ordering_key: String,
+    #[prost(uint64, optional, tag = "10")]
+    time: Option<u64>,
+    #[prost(uint64, optional, tag = "11")]
+    deliver_at: Option<u64>,
+    #[prost(uint64, optional, tag = "12")]
+    expires_at: Option<u64>,
+    #[prost(uint64, tag = "13")]
+    created: u64,
+    #[prost(uint64, tag = "14")]
+    now: u64,
+}
+
+impl Event {
+    pub(super) fn of(dispatch: &Dispatch<'_>) -> Self {
+        let Details {
+            attributes,
+            ordering_key,
+            time,
+            deliver_at,
+            expires_at,
+        } = dispatch.details.clone();
+        Self {
+            id: dispatch.event_id.clone(),
+            delivery: dispatch.delivery.to_string(),
+            number: dispatch.number.0,
+            tenant: dispatch.tenant.to_owned(),
+            event_type: dispatch.event_type.to_owned(),
+            content_type: dispatch.content_type.to_owned(),
+            body: dispatch.body.clone(),
+            attributes,
+            ordering_key,
+            time: time.map(|at| at.0),
+            deliver_at: deliver_at.map(|at| at.0),
+            expires_at: expires_at.map(|at| at.0),
+            created: dispatch.created.0,
+            now: dispatch.now.0,
+        }
+    }
+
+    pub(super) fn take_details(&mut self) -> Details {
+        Details {
+            attributes: std::mem::take(&mut self.attributes),
+            ordering_key: std::mem::take(&mut self.ordering_key),
+            time: self.time.map(Timestamp),
+            deliver_at: self.deliver_at.map(Timestamp),
+            expires_at: self.expires_at.map(Timestamp),
+        }
+    }
+
+    pub(super) fn dispatch<'a>(&'a self, details: &'a Details) -> Dispatch<'a> {
+        Dispatch {
+            event_id: self.id.clone(),
+            delivery: self.delivery.parse().expect("the node wrote it"),
+            number: AttemptNumber(self.number),
+            tenant: &self.tenant,
+            event_type: &self.event_type,
+            content_type: &self.content_type,
+            body: self.body.clone(),
+            overrides: None,
+            details,
+            created: Timestamp(self.created),
+            now: Timestamp(self.now),
+        }
+    }
+}
+
+/// A [`Reply`].
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Report {
+    #[prost(message, required, tag = "1")]
+    failure: Failure,
+    #[prost(bytes = "bytes", tag = "2")]
+    excerpt: Bytes,
+    #[prost(bool, tag = "3")]
+    excerpt_cut: bool,
+    #[prost(string, tag = "4")]
+    remote: String,
+    /// Length-delimited [`Failure`]s, which the node decodes only up to the size of the batch.
+    #[prost(bytes = "bytes", tag = "5")]
+    events: Bytes,
+}
+
+impl Report {
+    pub(super) fn of(reply: Reply) -> Self {
+        let events = reply.events.iter();
+        let events = events.map(|event| Failure::of(event.fault.as_ref(), &event.detail));
+        Self {
+            failure: Failure::of(reply.fault.as_ref(), &reply.observed.detail),
+            excerpt: reply.observed.excerpt,
+            excerpt_cut: reply.observed.excerpt_cut,
+            remote: reply.observed.remote,
+            events: events
+                .flat_map(|event| event.encode_length_delimited_to_vec())
+                .collect(),
+        }
+    }
+
+    /// Reads the reply to a batch of this size. Returns `None` if the report is malformed.
+    pub(super) fn read(encoded: Bytes, batch_size: usize) -> Option<Reply> {
+        let mut report = Self::decode(encoded).ok()?;
+        let mut events = Vec::new();
+        for _ in 0..if report.events.is_empty() { 0 } else { batch_size } {
+            let event = Failure::decode_length_delimited(&mut report.events).ok()?;
+            events.push(EventReply {
+                fault: event.fault(),
+                detail: detail_of(&event.detail),
+            });
+        }
+        let kept = report.excerpt.len().min(EXCERPT_FAILED_BYTES_MAX);
+        Some(Reply {
+            observed: Observed {
+                detail: detail_of(&report.failure.detail),
+                excerpt: Bytes::copy_from_slice(&report.excerpt[..kept]),
+                excerpt_cut: report.excerpt_cut || kept < report.excerpt.len(),
+                remote: detail_of(&report.remote),
+                ..Observed::default()
+            },
+            fault: report.failure.fault(),
+            events,
+            ..Reply::default()
+        })
+    }
+}
+
+/// An optional [`Fault`] and its description.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Failure {
+    #[prost(oneof = "Reason", tags = "1, 2, 3")]
+    reason: Option<Reason>,
+    #[prost(string, tag = "4")]
+    detail: String,
+}
+
+#[derive(Clone, PartialEq, prost::Oneof)]
+enum Reason {
+    #[prost(string, tag = "1")]
+    Code(String),
+    #[prost(string, tag = "2")]
+    EventCode(String),
+    /// A position in [`FAULTS`].
+    #[prost(uint64, tag = "3")]
+    Other(u64),
+}
+
+impl Failure {
+    pub(super) fn of(fault: Option<&Fault>, detail: &str) -> Self {
+        let reason = fault.map(|fault| {
+            if let Fault::Code(code) = fault {
+                Reason::Code(short(code))
+            } else if let Fault::EventCode(code) = fault {
+                Reason::EventCode(short(code))
+            } else {
+                let position = FAULTS.iter().position(|known| known == fault);
+                Reason::Other(position.unwrap_or(FAULTS.len()) as u64)
+            }
+        });
+        Self {
+            reason,
+            detail: detail_of(detail),
+        }
+    }
+
+    pub(super) fn into_failed(self) -> Failed {
+        Failed {
+            fault: self.fault().unwrap_or(Fault::Broken),
+            detail: self.detail,
+        }
+    }
+
+    fn fault(&self) -> Option<Fault> {
+        Some(match self.reason.as_ref()? {
+            Reason::Code(code) => Fault::Code(short(code)),
+            Reason::EventCode(code) => Fault::EventCode(short(code)),
+            Reason::Other(position) => {
+                let known = usize::try_from(*position).ok().and_then(|at| FAULTS.get(at));
+                known.cloned().unwrap_or(Fault::Broken)
+            }
+        })
+    }
+}
+
+fn short(code: &str) -> String {
+    code.chars().take(CODE_CHARACTERS_MAX).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn carried(reply: &Reply, batch_size: usize) -> Option<Reply> {
+        Report::read(Report::of(reply.clone()).encode_to_vec().into(), batch_size)
+    }
+
+    #[test]
+    fn a_reply_arrives_unchanged() {
+        let refused = EventReply {
+            fault: Some(Fault::EventCode("11000".to_owned())),
+            detail: "duplicate".to_owned(),
+        };
+        let by_event = Reply {
+            events: vec![EventReply::default(), refused],
+            ..Reply::default()
+        };
+        let failures = FAULTS.map(|fault| Reply::failed(fault, "why"));
+
+        for reply in failures.iter().chain([&by_event, &Reply::default()]) {
+            assert_eq!(carried(reply, 2).as_ref(), Some(reply));
+        }
+        assert_eq!(
+            carried(&by_event, 3),
+            None,
+            "the third event must not count as delivered"
+        );
+    }
+
+    #[test]
+    fn fuzz_any_report_gives_a_reply_within_limits() {
+        let mut reply = Reply::failed(Fault::Code("23505".to_owned()), "why");
+        reply.events = vec![EventReply::default(); 2];
+
+        pushrail_fuzzer::Fuzzer::new([Report::of(reply).encode_to_vec()]).run(|report| {
+            if let Some(reply) = Report::read(Bytes::copy_from_slice(report), 2) {
+                assert!(matches!(reply.events.len(), 0 | 2) && reply.fault != Some(Fault::Interrupted));
+                assert!(reply.observed.excerpt.len() <= EXCERPT_FAILED_BYTES_MAX);
+            }
+        });
+    }
+
+    #[test]
+    fn a_child_cannot_have_its_batch_requeued_for_ever() {
+        let reply = carried(&Reply::failed(Fault::Interrupted, ""), 1).unwrap();
+
+        assert_eq!(reply.fault, Some(Fault::Broken));
+    }
+}

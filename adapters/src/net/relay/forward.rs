@@ -1,0 +1,65 @@
+//! Copies bytes between a driver and its server.
+
+use std::io;
+use std::pin::pin;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+use crate::net::stream::Io;
+
+/// The most that a server may send between two writes of the driver. Drivers buffer whole messages, and the largest
+/// legitimate response is a batch that a broker returns.
+pub(super) const RESPONSE_BYTES_MAX: usize = 32 * 1024 * 1024;
+/// How long one direction stays open after the other has closed, so that a server's last error message arrives.
+const HALF_CLOSED_TIMEOUT: Duration = Duration::from_secs(2);
+/// Requests carry batches of events, and responses are usually a few bytes.
+const REQUEST_BUFFER_BYTES: usize = 64 * 1024;
+const RESPONSE_BUFFER_BYTES: usize = 8 * 1024;
+
+/// Runs until either side closes. Calls `too_large` before it cuts off a response that exceeds the limit.
+pub(super) async fn both_ways(mut driver: TcpStream, server: &mut Box<dyn Io>, too_large: impl Fn()) {
+    driver.set_nodelay(true).ok();
+    let (from_driver, to_driver) = driver.split();
+    let (from_server, to_server) = tokio::io::split(server);
+    let received = AtomicUsize::new(0);
+    let mut requests = pin!(copy(from_driver, to_server, REQUEST_BUFFER_BYTES, |_| {
+        received.store(0, Ordering::Relaxed);
+        true
+    }));
+    let mut responses = pin!(copy(from_server, to_driver, RESPONSE_BUFFER_BYTES, |bytes| {
+        let fits = received.fetch_add(bytes, Ordering::Relaxed) + bytes <= RESPONSE_BYTES_MAX;
+        if !fits {
+            too_large();
+        }
+        fits
+    }));
+    tokio::select! {
+        () = &mut requests => timeout(HALF_CLOSED_TIMEOUT, responses).await.ok(),
+        () = &mut responses => timeout(HALF_CLOSED_TIMEOUT, requests).await.ok(),
+    };
+}
+
+/// Copies until the end, an error, or a chunk that `admit` rejects, and then closes `to`.
+async fn copy(
+    mut from: impl AsyncRead + Unpin,
+    mut to: impl AsyncWrite + Unpin,
+    buffer_bytes: usize,
+    admit: impl Fn(usize) -> bool,
+) {
+    let mut buffer = Vec::with_capacity(buffer_bytes);
+    let copying = async {
+        while from.read_buf(&mut buffer).await? > 0 && admit(buffer.len()) {
+            to.write_all(&buffer).await?;
+            to.flush().await?;
+            buffer.clear();
+        }
+        io::Result::Ok(())
+    };
+    // The driver reports a broken connection itself.
+    copying.await.ok();
+    to.shutdown().await.ok();
+}

@@ -1,0 +1,65 @@
+//! Compares the batch throughput to a real PostgreSQL server of the binaries that `OLD` and `NEW` name. In each round,
+//! each binary gets a new cluster of three nodes and delivers a backlog of `EVENTS` (default: 50,000) events of 1 KiB.
+
+#![allow(
+    clippy::print_stdout,
+    clippy::unwrap_used,
+    reason = "a benchmark prints its results"
+)]
+
+use std::path::Path;
+
+use harness::cluster::{Cluster, Shape};
+use harness::drain::drained;
+use harness::postgres::{CREDENTIAL, Postgres};
+use pushrail_api::v1;
+
+const ROUNDS: usize = 7;
+
+#[tokio::main]
+async fn main() {
+    // A test runner lists the tests of every target.
+    if std::env::args().any(|argument| argument == "--list") {
+        return;
+    }
+    let binaries = ["OLD", "NEW"].map(|name| std::env::var(name).expect("OLD and NEW name two binaries"));
+    let events = std::env::var("EVENTS").map_or(50_000, |number| number.parse().unwrap());
+    let server = Postgres::start().await;
+    let mut rates = [Vec::new(), Vec::new()];
+    println!("{:>6} {:>9} {:>9}", "round", "old/s", "new/s");
+    for round in 0..ROUNDS {
+        // The binaries take turns at going first.
+        for index in [round % 2, 1 - round % 2] {
+            rates[index].push(measure(&server, Path::new(&binaries[index]), events).await);
+        }
+        println!("{round:>6} {:>9.0} {:>9.0}", rates[0][round], rates[1][round]);
+    }
+    let [old, new] = rates.map(|mut rates| {
+        rates.sort_by(f64::total_cmp);
+        rates[ROUNDS / 2]
+    });
+    println!("median {old:>9.0} {new:>9.0}  ratio {:.2}", new / old);
+}
+
+async fn measure(server: &Postgres, binary: &Path, events: usize) -> f64 {
+    server.ask(
+        "DROP TABLE IF EXISTS events; CREATE TABLE events (event_id text PRIMARY KEY, event_type text, \
+         accepted_at timestamptz, payload text); GRANT INSERT, SELECT ON events TO pushrail; CHECKPOINT",
+    );
+    let cluster = Cluster::start(Shape::three().program(binary)).await;
+    let api = cluster.api(1);
+    api.create_tenant("acme").await.unwrap();
+    let destination = v1::CreateDestinationRequest {
+        tenant: "acme".to_owned(),
+        destination: "rows".to_owned(),
+        kind: "postgres".to_owned(),
+        settings: format!(
+            r#"{{"url":"{}","table":"events"}}"#,
+            server.url("?sslmode=require")
+        ),
+        credential: CREDENTIAL.to_owned(),
+        ..Default::default()
+    };
+    api.destinations().create(destination).await.unwrap();
+    drained(&cluster, &api, "rows", 1, events, 1024).await
+}

@@ -1,0 +1,53 @@
+//! Measures how fast a destination of the tenant `acme` works off a backlog.
+
+use std::time::{Duration, Instant};
+
+use crate::api_client::ApiClient;
+use crate::cluster::Cluster;
+use crate::eventually::eventually;
+use crate::load::{Load, Plan};
+
+const LONG: Duration = Duration::from_secs(300);
+
+/// Returns deliveries per second after the resumption of a destination with waiting events.
+pub async fn drained(
+    cluster: &Cluster,
+    api: &ApiClient,
+    destination: &str,
+    round: usize,
+    events: usize,
+    payload_bytes: usize,
+) -> f64 {
+    api.create_route("acme", &format!("{destination}.*"), destination)
+        .await
+        .unwrap();
+    let delivered = delivered(api, destination).await;
+    api.pause("acme", destination).await.unwrap();
+    let plan = Plan {
+        tenants: vec!["acme".to_owned()],
+        event_types: vec![format!("{destination}.made")],
+        events,
+        batch: 100,
+        callers: 6,
+        payload_bytes,
+        name: format!("{destination}-{round}"),
+    };
+    Load::start(cluster.apis(), plan).finish(LONG).await.unwrap();
+
+    api.resume("acme", destination).await.unwrap();
+    let began = Instant::now();
+    let wanted = delivered + u64::try_from(events).unwrap();
+    eventually("all are delivered", LONG, || async {
+        let now = self::delivered(api, destination).await;
+        (now >= wanted)
+            .then_some(())
+            .ok_or_else(|| format!("{now} of {wanted}"))
+    })
+    .await;
+    events as f64 / began.elapsed().as_secs_f64()
+}
+
+async fn delivered(api: &ApiClient, destination: &str) -> u64 {
+    let found = api.destination("acme", destination).await.unwrap();
+    found.counts.unwrap_or_default().delivered
+}
