@@ -12,6 +12,7 @@ pub mod lease;
 mod log;
 pub mod metrics;
 pub mod peer;
+pub mod port;
 pub mod propose;
 pub mod replica;
 pub mod state;

@@ -2,6 +2,8 @@
 
 /// Connections that were accepted in plain text at a port with a certificate, by `kind`: `client`, `http`, `peer`.
 pub const PLAIN_CONNECTIONS_TOTAL: &str = "pushrail_plain_connections_total";
+/// Connections that a port closed, by `kind` (as above) and `reason`: `limit`, `timeout`.
+pub const CONNECTIONS_CLOSED_TOTAL: &str = "pushrail_connections_closed_total";
 /// 1 while this node leads, else 0.
 pub const RAFT_IS_LEADER: &str = "pushrail_raft_is_leader";
 /// The present term.

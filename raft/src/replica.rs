@@ -169,8 +169,19 @@ impl Replica {
         deadline: Instant,
         query: impl FnOnce(&View) -> T + Send + 'static,
     ) -> Result<Answered<T>, ReadError> {
+        self.read_prepared(freshness, deadline, async { query }).await
+    }
+
+    /// As [`Replica::read_by`], but awaits `prepare` for the query once the state is fresh enough.
+    pub async fn read_prepared<T: Send + 'static, Q: FnOnce(&View) -> T + Send + 'static>(
+        &self,
+        freshness: Freshness,
+        deadline: Instant,
+        prepare: impl Future<Output = Q>,
+    ) -> Result<Answered<T>, ReadError> {
         let begun = self.parts.clock.monotonic();
         let confirmed = self.catch_up(freshness, deadline).await?;
+        let query = prepare.await;
         let parts = Arc::clone(&self.parts);
         tokio::task::spawn_blocking(move || {
             let view = parts.state.view();

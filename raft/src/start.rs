@@ -19,7 +19,7 @@ use crate::config::{self, ReplicaConfig};
 use crate::directory::disk;
 use crate::directory::local::{DataDir, mark_outdated};
 use crate::directory::stores::{self, Stores};
-use crate::error::{Failure, RECOVERY, StartError, in_full};
+use crate::error::{Failure, RECOVERY, StartError};
 use crate::hints::HintSender;
 use crate::leadership::drain;
 use crate::leadership::handover::LeadershipTransfer;
@@ -232,13 +232,8 @@ impl Parts {
             stop: stop.clone(),
         };
         let tls = config.tls.as_ref().map(PeerTls::port);
-        let serving = async move {
-            match service::serve(service, listener, tls).await {
-                Ok(()) => "it returned".to_owned(),
-                Err(error) => in_full(&error),
-            }
-        };
-        tasks.spawn_on(supervisor.fallible_task("the listener for peers", serving), &core);
+        let serving = service::serve(service, listener, tls);
+        tasks.spawn_on(supervisor.task("the listener for peers", serving), &core);
         // Order: nothing is said as this node while another process may be it.
         if let Err(error) = alone(&bootstrapper, &members, &config, &dir).await {
             stop.cancel();

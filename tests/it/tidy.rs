@@ -148,7 +148,7 @@ fn no_arrow_between_crates_points_up_or_sideways() {
 fn a_module_of_the_node_uses_only_modules_below_it() {
     // Lowest first, as in architecture.md.
     let core = "text_file config telemetry metrics keyring readiness convert transform shards delivery housekeeping \
-                upkeep operations notices auth grpc http probes console_backend certificates serve";
+                upkeep operations notices auth admission grpc http probes console_backend certificates serve";
     let server = "version backup sandbox commands";
     let mut broken = Vec::new();
     for (folder, order) in [("node/core/src/", core), ("node/server/src/", server)] {

@@ -14,6 +14,10 @@ use crate::v1::Access;
 pub struct Method {
     /// What it does.
     pub access: Access,
+    /// Its request message.
+    pub input: MessageDescriptor,
+    /// Whether its request can carry a sample event.
+    pub has_sample: bool,
     /// The numbers of the fields that lead to its tenant; `None`: it is about no tenant.
     tenant: Option<Vec<u32>>,
 }
@@ -34,6 +38,12 @@ static METHODS: LazyLock<HashMap<String, Method>> = LazyLock::new(|| {
         };
         let described = Method {
             access,
+            has_sample: method.input().fields().any(|field| {
+                let kind = field.kind();
+                kind.as_message()
+                    .is_some_and(|message| message.name() == "SampleEvent")
+            }),
+            input: method.input(),
             tenant: path_to_tenant(&method.input()),
         };
         (path, described)

@@ -14,6 +14,7 @@ pub mod openapi;
 pub mod origin;
 pub mod private;
 pub mod reasons;
+pub mod shape;
 
 #[cfg(test)]
 mod fuzz;

@@ -40,8 +40,12 @@ reasons! {
         "Correct the field.";
     /// The request is longer than the call takes.
     REQUEST_TOO_LARGE, InvalidArgument,
-        "The request's bytes are more than this call takes: 5 MiB when publishing a batch, 4 MiB elsewhere. It was not read.",
-        "Send less at once; a batch may hold 500 events and 4 MiB.";
+        "The request exceeds the size limit of its method: 5 MiB for publishing, 4 MiB with a sample event, and 512 KiB otherwise. It was not read.",
+    "Send less at once; a batch may hold 500 events and 4 MiB.";
+    /// The request's body arrived too slowly.
+    REQUEST_TIMEOUT, DeadlineExceeded,
+    "The request's body paused for 10 s, or arrived at less than 32 KiB a second. Nothing was done. Over HTTP the status is 408.",
+    "Send the request again.";
     /// A page token of another list, filter or version.
     PAGE_TOKEN_INVALID, InvalidArgument,
         "The page token was not given by this list with this filter.",
@@ -152,7 +156,7 @@ reasons! {
         "Repeat the request with the same request id: it waits again.";
     /// Too much waits here.
     NODE_BUSY, Unavailable,
-        "This node has no room for more: of events that wait to be accepted (256 MiB of payloads), of tests of destinations (16 at a time), or of calls that wait for events (256). Nothing was done.",
+        "This node, or the tenant's share of it, has no room for more requests, events, queries, destination tests, previews or long polls. The message says which. Nothing was done.",
         "Try again a little later, or ask another node.";
     /// The tenant publishes more than its quota allows.
     QUOTA_EXCEEDED, ResourceExhausted,

@@ -1,6 +1,8 @@
 //! What the console needs from a node: sessions, and calls of the public API on behalf of a session.
 
 use async_trait::async_trait;
+use axum::body::Body;
+use axum::http::StatusCode;
 use axum::http::request::Parts;
 use bytes::Bytes;
 use tonic::Status;
@@ -19,6 +21,15 @@ pub struct Session {
     pub origins: Vec<String>,
 }
 
+/// Who submits a form.
+#[derive(Clone, Copy)]
+pub enum Visitor<'a> {
+    /// A visitor who is signing in or out.
+    Unknown,
+    /// A visitor with a session, or without one on a node that requires no keys.
+    Admitted(Option<&'a Session>),
+}
+
 /// The node behind the console. `from` is the browser's request, whose address the node records.
 #[async_trait]
 pub trait Backend: Send + Sync {
@@ -33,6 +44,14 @@ pub trait Backend: Send + Sync {
 
     /// Checks a session token. Returns `None` if it is invalid or has expired.
     fn session(&self, token: &str) -> Result<Option<Session>, Status>;
+
+    /// Reads a form within the visitor's limits of size, time and memory. An error is the response's status and text.
+    async fn read_form(
+        &self,
+        form: Body,
+        visitor: Visitor<'_>,
+        from: &Parts,
+    ) -> Result<Bytes, (StatusCode, String)>;
 
     /// Calls the gRPC method at `path` with the session's permissions, and returns the encoded response.
     ///

@@ -23,19 +23,17 @@ mod visit;
 use std::sync::Arc;
 
 use axum::Router;
+use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use tonic::Status;
 
-use crate::backend::Backend;
-use crate::frame::Outcome;
+use crate::backend::{Backend, Visitor};
+use crate::frame::{Outcome, Reply};
 use crate::params::Params;
 use crate::visit::Visit;
-
-/// Bytes of a form: settings, credential and transform, each byte escaped.
-const FORM_BYTES_MAX: usize = 256 * 1024;
 
 /// What the console needs.
 #[derive(Clone)]
@@ -65,31 +63,45 @@ async fn answer(State(console): State<Console>, request: Request) -> Response {
     if let Err(why) = policy::check(&parts, console.is_local) {
         return (StatusCode::FORBIDDEN, why).into_response();
     }
-    let Ok(body) = axum::body::to_bytes(body, FORM_BYTES_MAX).await else {
-        return (StatusCode::PAYLOAD_TOO_LARGE, "The form is too large.").into_response();
-    };
     let params = match parts.method == Method::POST {
-        true => Params::parse(&body),
+        true => Params::default(),
         false => Params::parse(parts.uri.query().unwrap_or_default().as_bytes()),
     };
     let mut visit = Visit::new(console, parts, params);
-    let outcome = dispatch(&mut visit).await;
+    let outcome = dispatch(&mut visit, body).await;
     let mut response = frame::respond(&visit, outcome);
     policy::protect(response.headers_mut(), &visit.ancestors);
     response
 }
 
-async fn dispatch(visit: &mut Visit) -> Outcome {
+async fn dispatch(visit: &mut Visit, body: Body) -> Outcome {
     let path = visit.parts.uri.path().to_owned();
     let path: Vec<&str> = path.split('/').filter(|part| !part.is_empty()).skip(1).collect();
+    let is_open = matches!(path.as_slice(), ["sign-in" | "sign-out" | "enter"]);
+    if !is_open && !session::admit(visit)? {
+        return session::turn_away(visit);
+    }
+    // Order: a form is read only after the session and its role are checked.
+    if visit.is_post() {
+        let visitor = match is_open {
+            true => Visitor::Unknown,
+            false if visit.writes() => Visitor::Admitted(visit.session.as_ref()),
+            false => {
+                return Err(Status::permission_denied(
+                    "this session may read, and change nothing",
+                ));
+            }
+        };
+        match visit.console.backend.read_form(body, visitor, &visit.parts).await {
+            Ok(form) => visit.set_params(Params::parse(&form)),
+            Err(rejection) => return Ok(Reply::Bare(rejection.into_response())),
+        }
+    }
     match path.as_slice() {
         ["sign-in"] => return session::sign_in(visit),
         ["sign-out"] if visit.is_post() => return session::sign_out(visit),
         ["enter"] => return session::enter(visit),
         _ => {}
-    }
-    if !session::admit(visit)? {
-        return session::turn_away(visit);
     }
     let page = pages::find(visit, &path);
     page.ok_or_else(|| Status::not_found("there is no such page"))?

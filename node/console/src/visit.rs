@@ -35,22 +35,26 @@ impl Visit {
         for name in [AUTHORIZATION.as_str(), ACTOR, ACTOR_BIN] {
             parts.headers.remove(name);
         }
-        let named = parts
-            .uri
-            .path()
-            .strip_prefix("/console/t/")
-            .and_then(|rest| rest.split('/').next());
-        let tenant = named.unwrap_or(params.get("tenant")).parse::<TenantId>();
-        let tenant = tenant.map(|tenant| tenant.to_string()).unwrap_or_default();
-        Self {
+        let mut visit = Self {
             console,
             parts,
-            params,
-            tenant,
+            params: Params::default(),
+            tenant: String::new(),
             is_admitted: false,
             session: None,
             ancestors: Vec::new(),
-        }
+        };
+        visit.set_params(params);
+        visit
+    }
+
+    /// Sets the fields of the request. They name the tenant if the path does not.
+    pub(super) fn set_params(&mut self, params: Params) {
+        let path = self.parts.uri.path().strip_prefix("/console/t/");
+        let named = path.and_then(|rest| rest.split('/').next());
+        let tenant = named.unwrap_or(params.get("tenant")).parse::<TenantId>();
+        self.tenant = tenant.map(|tenant| tenant.to_string()).unwrap_or_default();
+        self.params = params;
     }
 
     /// Calls the API about the page's tenant. After a change, `applied` in the address names the state that holds it.

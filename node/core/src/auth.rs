@@ -9,21 +9,16 @@ pub(crate) mod sessions;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
-use axum::body::{Body, Bytes};
-use axum::extract::{Request, State};
+use axum::http::HeaderMap;
 use axum::http::header::AUTHORIZATION;
-use axum::http::{HeaderMap, Response};
-use axum::middleware::Next;
+use axum::http::request::Parts;
 use metrics::counter;
-use pushrail_api::NODE_HEADER;
 use pushrail_api::access::{self, Method};
 use pushrail_api::v1::Access;
 use pushrail_machine::query::{self, api_keys};
 use pushrail_model::api_key::Role;
-use pushrail_model::ids::{ApiKeyId, TenantId};
-use pushrail_model::limits::REQUEST_BYTES_MAX;
+use pushrail_model::ids::{ApiKeyId, NodeId, TenantId};
 use pushrail_model::time::Timestamp;
 use pushrail_raft::replica::Replica;
 use tonic::Status;
@@ -37,10 +32,6 @@ use crate::metrics::DENIED_TOTAL;
 use crate::operations::error::ApiError;
 use crate::operations::status;
 
-/// Before a message: whether it is compressed, and its length.
-const HEAD_BYTES: usize = 5;
-/// How long a call may take before its key is looked at again: no longer than it takes to revoke one.
-const RECHECK: Duration = Duration::from_millis(10);
 /// Letters of the key of the configuration: a shorter one could be guessed, and does not count.
 const BOOTSTRAP_LENGTH_MIN: usize = 20;
 /// Who comes with the key of the configuration.
@@ -142,11 +133,45 @@ impl Guard {
         status
     }
 
-    fn caller(&self, headers: &HeaderMap, session: Option<&SessionToken>) -> Result<Caller, ApiError> {
-        if let Some(SessionToken(token)) = session {
+    /// Counts a refused call of a known caller, and returns its response.
+    pub(crate) fn deny_caller(
+        &self,
+        caller: &Caller,
+        path: &str,
+        address: Option<SocketAddr>,
+        error: ApiError,
+    ) -> Status {
+        self.deny(caller.key.clone(), method_name(path), address, error)
+    }
+
+    /// Checks the key or session of a request, and its role for the gRPC method at `path`. Returns `None` if the
+    /// request needs neither.
+    pub(crate) fn authorize(&self, path: &str, request: &Parts) -> Result<Option<Caller>, Status> {
+        // A portal session is limited to its tenant even if the node requires no keys.
+        if !self.0.is_on && request.extensions.get::<SessionToken>().is_none() {
+            return Ok(None);
+        }
+        let address = address_of(request);
+        let caller = self.caller(request);
+        let caller = caller.map_err(|error| self.deny(None, method_name(path), address, error))?;
+        let needed = access::method(path).map_or(Access::Unspecified, |method| method.access);
+        match caller.may(needed) {
+            Ok(()) => Ok(Some(caller)),
+            Err(error) => Err(self.deny_caller(&caller, path, address, error)),
+        }
+    }
+
+    /// Returns the owner of a request's session or key.
+    pub(crate) fn caller(&self, request: &Parts) -> Result<Caller, ApiError> {
+        if let Some(SessionToken(token)) = request.extensions.get() {
             return self.session(token).map(|(_, caller)| caller);
         }
-        self.owner_of(bearer(headers)?)
+        self.owner_of(bearer(&request.headers)?)
+    }
+
+    /// This node's id.
+    pub(crate) fn node(&self) -> NodeId {
+        self.0.replica.node()
     }
 
     fn owner_of(&self, key: &str) -> Result<Caller, ApiError> {
@@ -215,25 +240,6 @@ impl Guard {
         let text = std::fs::read_to_string(self.0.bootstrap_key_file.as_deref()?).ok()?;
         Some(text.trim().to_owned()).filter(|key| key.len() >= BOOTSTRAP_LENGTH_MIN)
     }
-
-    async fn check(&self, path: &str, request: Request) -> Result<Request, (Option<ApiKeyId>, Refusal)> {
-        let caller = self.caller(request.headers(), request.extensions().get());
-        let caller = caller.map_err(|error| (None, Refusal::Error(error)))?;
-        let refused = |refusal| (caller.key.clone(), refusal);
-        let method = access::method(path);
-        let wanted = method.map_or(Access::Unspecified, |method| method.access);
-        caller
-            .may(wanted)
-            .map_err(|error| refused(Refusal::Error(error)))?;
-        let mut request = match (method, &caller.tenant) {
-            (Some(method), Some(tenant)) if wanted != Access::Anybody => {
-                of_tenant(method, tenant, request).await.map_err(refused)?
-            }
-            _ => request,
-        };
-        request.extensions_mut().insert(caller);
-        Ok(request)
-    }
 }
 
 impl Caller {
@@ -244,6 +250,30 @@ impl Caller {
             key_hash,
             role: Role::Admin,
             tenant: None,
+        }
+    }
+
+    /// The name under which the caller shares the node: its tenant, or its key if that is for all tenants.
+    pub(crate) fn holder(&self) -> String {
+        match &self.tenant {
+            Some(tenant) => tenant.to_string(),
+            // No tenant's id contains a space.
+            None => format!("key {}", self.name),
+        }
+    }
+
+    /// Checks that an encoded request names no tenant but the caller's own.
+    pub(crate) fn may_name(&self, method: &Method, request: &[u8]) -> Result<(), ApiError> {
+        let Some(own) = self.tenant.as_ref().filter(|_| method.access != Access::Anybody) else {
+            return Ok(());
+        };
+        let tenants = method.tenants(request);
+        let tenants =
+            tenants.ok_or_else(|| ApiError::invalid("request", "is not a valid message of this method"))?;
+        match tenants.iter().all(|named| named == own.as_str()) {
+            true => Ok(()),
+            // The error is the same whether the other tenant exists or not.
+            false => Err(ApiError::ForeignTenant { own: own.to_string() }),
         }
     }
 
@@ -286,77 +316,17 @@ fn bearer(headers: &HeaderMap) -> Result<&str, ApiError> {
     Ok(text.trim())
 }
 
-/// Why a request goes no further.
-enum Refusal {
-    Error(ApiError),
-    /// The transport would refuse it, too.
-    Unreadable(Status),
+/// The name under which a refused call is recorded. An unknown path is the caller's own text, and is not stored.
+fn method_name(path: &str) -> &str {
+    match access::method(path) {
+        Some(_) => path.trim_start_matches('/'),
+        None => "unknown",
+    }
 }
 
-/// The request, if it is about this tenant alone.
-async fn of_tenant(method: &Method, tenant: &TenantId, request: Request) -> Result<Request, Refusal> {
-    let (head, body) = request.into_parts();
-    let body = axum::body::to_bytes(body, REQUEST_BYTES_MAX + HEAD_BYTES).await;
-    let body = body.map_err(|_| {
-        let why = format!("more than {REQUEST_BYTES_MAX} bytes, or it broke off");
-        Refusal::Unreadable(Status::out_of_range(why))
-    })?;
-    let tenants = message(&body).and_then(|message| method.tenants(message));
-    let tenants = tenants.ok_or_else(|| {
-        let why = "the request is no plain message of this method; compressed ones are not taken";
-        Refusal::Unreadable(Status::invalid_argument(why))
-    })?;
-    if tenants.iter().all(|named| named == tenant.as_str()) {
-        return Ok(Request::from_parts(head, Body::from(body)));
-    }
-    // The same whether there is such a tenant or not.
-    Err(Refusal::Error(ApiError::ForeignTenant {
-        own: tenant.to_string(),
-    }))
-}
-
-/// The message in a body that holds exactly one.
-fn message(body: &Bytes) -> Option<&[u8]> {
-    let (head, message) = body.split_first_chunk::<HEAD_BYTES>()?;
-    let [0, length @ ..] = head else { return None };
-    let length = usize::try_from(u32::from_be_bytes(*length)).ok()?;
-    (message.len() == length).then_some(message)
-}
-
-/// Lets a call through to its service, if its caller may make it.
-pub(crate) async fn authorize(State(guard): State<Guard>, request: Request, next: Next) -> Response<Body> {
-    let path = request.uri().path().to_owned();
-    // A portal's session is limited to its tenant also where no key is asked for.
-    let session = request.extensions().get::<SessionToken>().cloned();
-    // Health checks and reflection say nothing of anybody.
-    if (!guard.0.is_on && session.is_none()) || !path.starts_with("/pushrail.") {
-        return next.run(request).await;
-    }
-    let connection = request.extensions().get::<TcpConnectInfo>();
-    let address = connection.and_then(|connection| connection.remote_addr);
-    let (headers, begun) = (request.headers().clone(), Instant::now());
-    match guard.check(&path, request).await {
-        Ok(request) => {
-            let answer = next.run(request).await;
-            // A call may wait for events: what came after its key was revoked is not for its caller. A write was made.
-            let reads = access::method(&path).is_some_and(|method| method.access == Access::Read);
-            match reads && begun.elapsed() >= RECHECK {
-                true => guard
-                    .caller(&headers, session.as_ref())
-                    .map_or_else(|error| status::read(error).into_http(), |_| answer),
-                false => answer,
-            }
-        }
-        Err((_, Refusal::Unreadable(status))) => status.into_http(),
-        Err((key, Refusal::Error(error))) => {
-            let status = guard.deny(key, path.trim_start_matches('/'), address, error);
-            // Another node checks the addresses of new members so, and has no key.
-            let mut response = status.into_http();
-            let node = guard.0.replica.node().0;
-            response.headers_mut().insert(NODE_HEADER, node.into());
-            response
-        }
-    }
+/// The address that a request came from.
+pub(crate) fn address_of(request: &Parts) -> Option<SocketAddr> {
+    request.extensions.get::<TcpConnectInfo>()?.remote_addr
 }
 
 #[cfg(test)]

@@ -257,7 +257,7 @@ impl Config {
                     ("human", LogFormat::Human),
                 ]),
             ),
-            level: keys.take("log.level", "info,openraft=off,lapin=off", units::log_level()),
+            level: keys.take("log.level", "info,openraft=off,h2=error", units::log_level()),
         };
         let publish = PublishConfig {
             payload_bytes_max: keys.take(

@@ -1,50 +1,85 @@
 //! Connects the console to this node's guard and services.
 
 use async_trait::async_trait;
+use axum::body::Body;
+use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::{Extension, Router};
 use bytes::Bytes;
-use pushrail_console::backend::{Backend, Session};
+use pushrail_console::backend::{Backend, Session, Visitor};
 use tonic::Status;
 
-use crate::auth::Guard;
+use crate::admission::body::{self, Framing};
+use crate::admission::{Admission, OPEN_REQUEST_BYTES_MAX};
+use crate::auth::address_of;
 use crate::auth::grant::{Grant, Purpose};
 use crate::auth::sessions::SessionToken;
-use crate::http::{caller, grpc};
+use crate::http::grpc;
+use crate::http::problem::Problem;
 use crate::operations::error::ApiError;
 use crate::operations::settings::redirects::FromConsole;
 use crate::operations::status;
+
+/// The largest form: settings, a credential and a transform, with every byte escaped.
+const FORM_BYTES_MAX: usize = 256 * 1024;
 
 /// This node, as the console sees it.
 pub(crate) struct ConsoleBackend {
     /// The API's services, behind the guard.
     pub(crate) services: Router,
-    pub(crate) guard: Guard,
+    pub(crate) admission: Admission,
 }
 
 #[async_trait]
 impl Backend for ConsoleBackend {
     fn requires_key(&self) -> bool {
-        self.guard.is_on()
+        self.admission.guard.is_on()
     }
 
     fn sign_in(&self, key: &str, from: &Parts) -> Result<String, Status> {
-        let deny = |error| self.guard.deny(None, "console/sign-in", caller(from), error);
-        self.guard.sign_in(key).map_err(deny)
+        let deny = |error| {
+            self.admission
+                .guard
+                .deny(None, "console/sign-in", address_of(from), error)
+        };
+        self.admission.guard.sign_in(key).map_err(deny)
     }
 
     fn open_link(&self, link: &str, from: &Parts) -> Result<Option<Session>, Status> {
-        let opened = valid(self.guard.open_link(link))?;
+        let opened = valid(self.admission.guard.open_link(link))?;
         if opened.is_none() {
-            self.guard
-                .deny(None, "console/enter", caller(from), ApiError::KeyInvalid);
+            self.admission
+                .guard
+                .deny(None, "console/enter", address_of(from), ApiError::KeyInvalid);
         }
         Ok(opened.map(|(grant, token)| session(grant, token)))
     }
 
     fn session(&self, token: &str) -> Result<Option<Session>, Status> {
-        let checked = valid(self.guard.session(token))?;
+        let checked = valid(self.admission.guard.session(token))?;
         Ok(checked.map(|(grant, _)| session(grant, token.to_owned())))
+    }
+
+    async fn read_form(
+        &self,
+        form: Body,
+        visitor: Visitor<'_>,
+        from: &Parts,
+    ) -> Result<Bytes, (StatusCode, String)> {
+        let rejected = |problem: Problem| problem.into_text();
+        let Visitor::Admitted(session) = visitor else {
+            let form = body::read(form, Framing::Http, OPEN_REQUEST_BYTES_MAX, None).await;
+            return form.map_err(|error| rejected(Problem::of_body(error)));
+        };
+        let caller = session.map(|session| self.admission.guard.session(&session.token));
+        let caller = caller.transpose().map_err(status::write);
+        let share = caller.and_then(|caller| {
+            self.admission
+                .reserve(caller.as_ref().map(|(_, caller)| caller), from)
+        });
+        let mut share = share.map_err(|status| rejected(Problem::of(&status)))?;
+        let form = body::read(form, Framing::Http, FORM_BYTES_MAX, Some(&mut share)).await;
+        form.map_err(|error| rejected(Problem::of_body(error)))
     }
 
     async fn call(

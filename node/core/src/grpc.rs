@@ -24,7 +24,6 @@ mod kinds;
 mod maintenance;
 mod membership;
 mod nodes;
-mod oversize;
 mod page;
 mod portal_link;
 mod publisher;
@@ -56,7 +55,7 @@ use pushrail_raft::types::NodeAddresses;
 use tonic::Status;
 use tonic::service::Routes;
 
-use crate::auth::{self, Guard};
+use crate::admission::{self, Admission, OPEN_REQUEST_BYTES_MAX};
 use crate::grpc::health::Health;
 use crate::operations::Operations;
 use crate::operations::status;
@@ -67,7 +66,7 @@ pub fn parse_member(field: &str, member: MemberAddresses) -> Result<(NodeId, Nod
 }
 
 /// Builds all services of `pushrail.v1`, gRPC health and gRPC reflection.
-pub(crate) async fn router(operations: &Operations, guard: Guard) -> (Routes, Health) {
+pub(crate) async fn router(operations: &Operations, admission: Admission) -> (Routes, Health) {
     let (reporter, health) = tonic_health::server::health_reporter();
     let this = Health::new(reporter).await;
     let described = || {
@@ -81,8 +80,8 @@ pub(crate) async fn router(operations: &Operations, guard: Guard) -> (Routes, He
     let reflection_before = described().build_v1alpha();
     let reflection_before = reflection_before.expect("the same as above");
     let routes = Routes::new(health)
-        .add_service(reflection)
-        .add_service(reflection_before)
+        .add_service(reflection.max_decoding_message_size(OPEN_REQUEST_BYTES_MAX))
+        .add_service(reflection_before.max_decoding_message_size(OPEN_REQUEST_BYTES_MAX))
         .add_service(
             PublisherServer::new(publisher::Publisher::new(operations))
                 .max_decoding_message_size(REQUEST_BYTES_MAX),
@@ -102,13 +101,12 @@ pub(crate) async fn router(operations: &Operations, guard: Guard) -> (Routes, He
         .add_service(ClusterServer::new(cluster::Cluster::new(operations)))
         .add_service(MaintenanceServer::new(maintenance::Maintenance::new(operations)))
         .add_service(NodesServer::new(nodes::Nodes::new(operations)))
-        .add_service(ApiKeysServer::new(api_keys::ApiKeys::new(operations, &guard)));
-    let guarded = axum::middleware::from_fn_with_state(guard, auth::authorize);
-    let explained = axum::middleware::map_response(oversize::explained::<axum::body::Body>);
-    (
-        Routes::from(routes.into_axum_router().layer(guarded).layer(explained)),
-        this,
-    )
+        .add_service(ApiKeysServer::new(api_keys::ApiKeys::new(
+            operations,
+            &admission.guard,
+        )));
+    let admitting = axum::middleware::from_fn_with_state(admission, admission::grpc);
+    (Routes::from(routes.into_axum_router().layer(admitting)), this)
 }
 
 /// Declares a service that holds the API.

@@ -2,25 +2,28 @@
 //! and handled in-process by the same services as a gRPC request.
 
 use std::io::Read;
-use std::net::SocketAddr;
 
 use axum::Router;
 use axum::body::Body;
-use axum::extract::{ConnectInfo, Request, State};
+use axum::extract::{Request, State};
 use axum::http::header::{ALLOW, CONTENT_ENCODING, CONTENT_TYPE, ETAG, IF_MATCH};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use flate2::read::MultiGzDecoder;
+use pushrail_adapters::shares::Share;
 use pushrail_api::http::{self, Binding, Found};
-use pushrail_api::openapi;
-use pushrail_api::origin;
+use pushrail_api::v1::Access;
+use pushrail_api::{access, openapi, origin};
 use serde_json::{Map, Value};
 use url::form_urlencoded;
 
+use crate::admission::body::{self, Framing};
+use crate::admission::{self, Admission};
 use crate::http::problem::Problem;
 use crate::http::publish::Form;
+use crate::operations::error::ApiError;
 
 mod batch;
 mod cloud_events;
@@ -29,8 +32,10 @@ pub(crate) mod grpc;
 pub(crate) mod problem;
 mod publish;
 
-/// Bytes of a request's body: a full batch, whose payloads may stand in base64.
-const BODY_BYTES_MAX: usize = 8 * 1024 * 1024;
+/// The largest body that publishes events: a full batch with its payloads in base64.
+const PUBLISH_BYTES_MAX: usize = 8 * 1024 * 1024;
+/// A compressed body is checked against its limits after each step of this size.
+const INFLATE_STEP_BYTES: u64 = 64 * 1024;
 
 /// Where the API describes itself.
 const DOCUMENT: &str = "/openapi.json";
@@ -41,13 +46,18 @@ const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 #[derive(Clone)]
 pub(crate) struct HttpApi {
     services: Router,
+    admission: Admission,
     /// Whether callers reach this port from this machine alone.
     is_local: bool,
 }
 
 /// The API's paths, answered by these services.
-pub(crate) fn router(services: Router, is_local: bool) -> Router {
-    let operations = HttpApi { services, is_local };
+pub(crate) fn router(services: Router, admission: Admission, is_local: bool) -> Router {
+    let operations = HttpApi {
+        services,
+        admission,
+        is_local,
+    };
     Router::new().fallback(answer).with_state(operations)
 }
 
@@ -80,17 +90,16 @@ impl HttpApi {
             let content_type = [(CONTENT_TYPE, "application/json")];
             return Ok((content_type, openapi::text()).into_response());
         }
-        let body = unpacked(&parts.headers, read(body).await?)?;
         let path = parts.uri.path().to_owned();
         let plain = publish::form_of(&path);
-        match &plain {
-            Some((Form::Event, tenant)) if parts.method == Method::POST => {
-                return publish::event(self, tenant, &parts, body).await;
-            }
-            Some((Form::Lines, tenant)) if parts.method == Method::POST => {
-                return batch::publish(self, tenant, &parts, &body).await;
-            }
-            Some(_) | None => {}
+        if let (Some((form, tenant)), &Method::POST) = (&plain, &parts.method) {
+            let (body, _share) = self
+                .admit(publish::method(*form, &parts), &mut parts, body)
+                .await?;
+            return match form {
+                Form::Event => publish::event(self, tenant, &parts, body).await,
+                Form::Lines => batch::publish(self, tenant, &parts, &body).await,
+            };
         }
         let (binding, fields) = match http::find(parts.method.as_str(), &path) {
             Found::Method(binding, fields) => (binding, fields),
@@ -101,6 +110,7 @@ impl HttpApi {
             Found::Nothing if plain.is_some() => return Ok(not_allowed(&["POST"])),
             Found::Nothing => return Err(Problem::no_such_path(&path)),
         };
+        let (body, _share) = self.admit(&binding.grpc_path, &mut parts, body).await?;
         let body = object(&body)?;
         let query = parts.uri.query().unwrap_or_default().as_bytes();
         let query: Vec<(String, String)> = form_urlencoded::parse(query).into_owned().collect();
@@ -110,6 +120,26 @@ impl HttpApi {
         let message = message.map_err(Problem::unreadable)?;
         let json = self.call(binding, message, &parts).await?;
         Ok(respond(&json))
+    }
+
+    /// Authorizes a request for the gRPC method at `path`, and then reads its body. The share must be kept until the
+    /// call has finished.
+    async fn admit(&self, path: &str, parts: &mut Parts, body: Body) -> Result<(Bytes, Share), Problem> {
+        let admitted = self.admission.admit(path, parts);
+        let (admitted, mut share) = admitted.map_err(|status| Problem::of(&status))?;
+        parts.extensions.insert(admitted);
+        let bytes_max = match access::method(path) {
+            Some(method) if method.access != Access::Publish => admission::bytes_max(method),
+            Some(_) | None => PUBLISH_BYTES_MAX,
+        };
+        let body = body::read(body, Framing::Http, bytes_max, Some(&mut share)).await;
+        let body = unpacked(
+            &parts.headers,
+            body.map_err(Problem::of_body)?,
+            bytes_max,
+            &mut share,
+        )?;
+        Ok((body, share))
     }
 
     /// The answer of a method.
@@ -133,28 +163,26 @@ fn not_allowed(methods: &[&str]) -> Response {
     response
 }
 
-async fn read(body: Body) -> Result<Bytes, Problem> {
-    let read = axum::body::to_bytes(body, BODY_BYTES_MAX).await;
-    read.map_err(|_| Problem::too_large(BODY_BYTES_MAX))
-}
-
-/// The body as it was before it was compressed for the way.
-fn unpacked(headers: &HeaderMap, body: Bytes) -> Result<Bytes, Problem> {
+/// Decompresses a body, and charges the result to `share`.
+fn unpacked(headers: &HeaderMap, body: Bytes, bytes_max: usize, share: &mut Share) -> Result<Bytes, Problem> {
     let coding = headers.get(CONTENT_ENCODING).map(HeaderValue::as_bytes);
     match coding.unwrap_or_default().to_ascii_lowercase().as_slice() {
-        b"" | b"identity" => Ok(body),
-        b"gzip" | b"x-gzip" => {
-            let mut plain = Vec::new();
-            let read = MultiGzDecoder::new(&body[..])
-                .take(BODY_BYTES_MAX as u64 + 1)
-                .read_to_end(&mut plain);
-            match read {
-                Ok(bytes) if bytes > BODY_BYTES_MAX => Err(Problem::too_large(BODY_BYTES_MAX)),
-                Ok(_) => Ok(plain.into()),
-                Err(error) => Err(Problem::invalid("", &format!("the body is no gzip: {error}"))),
+        b"" | b"identity" => return Ok(body),
+        b"gzip" | b"x-gzip" => {}
+        coding => return Err(Problem::unknown_coding(&String::from_utf8_lossy(coding))),
+    }
+    let (mut decoder, mut plain) = (MultiGzDecoder::new(&body[..]), Vec::new());
+    loop {
+        let read = decoder.by_ref().take(INFLATE_STEP_BYTES).read_to_end(&mut plain);
+        match read.map_err(|error| Problem::invalid("", &format!("the body is no gzip: {error}")))? {
+            0 => return Ok(plain.into()),
+            _ if plain.len() > bytes_max => {
+                let (bytes, limit) = (plain.len(), bytes_max);
+                return Err(Problem::of_body(ApiError::RequestTooLarge { bytes, limit }));
             }
+            bytes if !share.grow(bytes) => return Err(Problem::of_body(body::BUSY)),
+            _ => {}
         }
-        coding => Err(Problem::unknown_coding(&String::from_utf8_lossy(coding))),
     }
 }
 
@@ -230,14 +258,6 @@ fn respond(json: &Value) -> Response {
         headers.insert(ETAG, tag);
     }
     response
-}
-
-/// Who asks, where the listener knows it.
-pub(crate) fn caller(parts: &Parts) -> Option<SocketAddr> {
-    parts
-        .extensions
-        .get::<ConnectInfo<SocketAddr>>()
-        .map(|ConnectInfo(address)| *address)
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test may fail loudly"))]
 
+mod admission;
 mod auth;
 pub mod certificates;
 pub mod config;

@@ -19,22 +19,25 @@ pub(crate) mod quotas;
 pub(crate) mod routing;
 pub(crate) mod settings;
 pub(crate) mod status;
+mod turns;
 
+use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
 
 use pushrail_adapters::net::Net;
+use pushrail_adapters::shares::Shares;
 use pushrail_api::v1;
 use pushrail_machine::store::StoreError;
 use pushrail_model::ids::TenantId;
 use pushrail_raft::replica::Replica;
 use pushrail_scripts::Scripts;
-use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use crate::keyring::Keyring;
 use crate::operations::destination_test::DestinationTester;
 use crate::operations::quotas::Quotas;
 use crate::operations::routing::RoutingTables;
+use crate::operations::turns::Turns;
 
 /// The configured limits of the API.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,8 +62,10 @@ struct Inner {
     routing: RoutingTables,
     quotas: Quotas,
     hash_key: OnceLock<u64>,
-    publishing: Arc<Semaphore>,
-    followers: Semaphore,
+    publishing: Shares,
+    followers: Shares,
+    previews: Shares,
+    turns: Turns,
 }
 
 impl Operations {
@@ -84,8 +89,10 @@ impl Operations {
             routing: RoutingTables::default(),
             quotas: Quotas::default(),
             hash_key: OnceLock::new(),
-            publishing: Arc::new(Semaphore::new(publish::PUBLISHING_KIB_MAX)),
-            followers: Semaphore::new(follow::FOLLOWERS_MAX),
+            publishing: Shares::new(publish::PUBLISHING_BYTES_MAX),
+            followers: Shares::new(follow::FOLLOWERS_MAX),
+            previews: Shares::new(preview::PREVIEWS_MAX),
+            turns: Turns::default(),
         };
         Self {
             inner: Arc::new(inner),
@@ -119,14 +126,36 @@ impl Operations {
         if let Some(refusal) = self.publish_refusal() {
             return vec![Err(refusal); events.len()];
         }
-        let room = self.inner.publishing.try_acquire_many(publish::kib(&events));
-        let Ok(_room) = room else {
-            let busy = || error::ApiError::Busy {
-                with: "events that wait to be accepted",
-            };
-            return events.iter().map(|_| Err(busy())).collect();
-        };
-        self.publisher(false).publish(events, until).await
+        let mut bytes = HashMap::<&str, usize>::new();
+        for event in &events {
+            *bytes.entry(&event.tenant).or_default() += publish::bytes(event);
+        }
+        let shares = bytes.into_iter();
+        let shares =
+            shares.filter_map(|(tenant, bytes)| Some((tenant, self.inner.publishing.take(tenant, bytes)?)));
+        let shares: HashMap<_, _> = shares.collect();
+        // In a batch of several tenants, only the events of those without room are rejected.
+        let has_room: Vec<bool> = events
+            .iter()
+            .map(|event| shares.contains_key(&*event.tenant))
+            .collect();
+        let _shares: Vec<_> = shares.into_values().collect();
+        let admitted = events.into_iter().zip(&has_room);
+        let admitted = admitted.filter_map(|(event, has_room)| has_room.then_some(event));
+        let mut results = self
+            .publisher(false)
+            .publish(admitted.collect(), until)
+            .await
+            .into_iter();
+        let busy = Err(error::ApiError::Busy {
+            with: "events that wait to be accepted (at most 64 MiB for one tenant)",
+        });
+        let results = has_room
+            .iter()
+            .map(|has_room| has_room.then(|| results.next()).flatten());
+        results
+            .map(|result| result.unwrap_or_else(|| busy.clone()))
+            .collect()
     }
 
     /// Publishes what Pushrail itself has to tell a tenant.

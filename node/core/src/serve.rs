@@ -14,6 +14,7 @@ use pushrail_adapters::net::{Names, Net, NetConfig, NetError};
 use pushrail_console::{self, Console};
 use pushrail_raft::config::{LogLimits, OpenFilter, PeerFilter, ReplicaConfig, ScrubPolicy, Timings};
 use pushrail_raft::error::{Cause, Failure, StartError};
+use pushrail_raft::port::Port;
 use pushrail_raft::replica::Replica;
 use pushrail_raft::status::Build;
 use pushrail_raft::supervisor::Supervisor;
@@ -25,6 +26,7 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tracing::{error, info, warn};
 
+use crate::admission::Admission;
 use crate::auth::Guard;
 use crate::certificates::{CertificateError, Certificates};
 use crate::config::Config;
@@ -39,14 +41,12 @@ use crate::operations::destination_test::DestinationTester;
 use crate::operations::{OperationLimits, Operations};
 use crate::probes::{self, Health};
 use crate::readiness::Readiness;
-use crate::serve::listener::{Listener, listen, serve_api, serve_http};
+use crate::serve::listener::{Listener, listen};
 use crate::shards::balancer;
 use crate::telemetry::{self, chain};
 use crate::{grpc, housekeeping, metrics, notices, upkeep};
 
 pub mod exit;
-mod http_port;
-mod incoming;
 mod listener;
 pub mod open_files;
 mod shutdown;
@@ -211,13 +211,14 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
         config.auth.bootstrap_key_file.as_deref(),
         &keyring,
     );
-    let (routes, services) = grpc::router(&operations, guard.clone()).await;
+    let admission = Admission::new(guard.clone());
+    let (routes, services) = grpc::router(&operations, admission.clone()).await;
     let http_tls = certificates.http_port(config.node_id);
     let in_process = routes.clone().into_axum_router();
     let console = Console {
         backend: Arc::new(ConsoleBackend {
             services: in_process.clone(),
-            guard: guard.clone(),
+            admission: admission.clone(),
         }),
         // Whoever has a key may use any name.
         is_local: http_listener.1.ip().is_loopback() && !guard.is_on(),
@@ -225,15 +226,11 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
         receiver_page: environment.receiver_page,
     };
     // Both ports have the same services.
-    let http_api = http::router(in_process, console.is_local);
+    let http_api = http::router(in_process, admission, console.is_local);
     let recording = supervisor.task("the record of refused calls", guard.clone().record());
     background.push(tokio::spawn(recording));
-    let api_listener = serve_api(
-        api_listener,
-        certificates.grpc_port(config.node_id),
-        routes,
-        &supervisor,
-    );
+    let api_tls = certificates.grpc_port(config.node_id);
+    let api_listener = Listener::start(Port::Grpc, api_listener, api_tls, routes, &supervisor);
     let health_follower = services.clone().follow(readiness.clone());
     let health_follower = tokio::spawn(supervisor.task("the health service", health_follower));
     let health = Health {
@@ -244,7 +241,13 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
     let http_routes = probes::router(health)
         .merge(pushrail_console::router(console))
         .merge(http_api);
-    let http_listener = serve_http(http_listener, http_tls, http_routes, &supervisor);
+    let http_listener = Listener::start(
+        Port::Http,
+        http_listener,
+        http_tls,
+        http_routes.into(),
+        &supervisor,
+    );
     let certificates = supervisor.task(
         "the watch of the certificates",
         certificates.follow(replica.clone(), environment.clock),

@@ -17,7 +17,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
-use tonic::transport::server::TcpIncoming;
+use tonic::service::Routes;
 use tonic::{Request, Response, Status, Streaming};
 
 use crate::error::ReadError;
@@ -26,15 +26,16 @@ use crate::lease::leader_service::{Fenced, LeaderError, LeaderService};
 use crate::log::history::History;
 use crate::membership::bootstrap::Bootstrapper;
 use crate::peer::calls;
-use crate::peer::connections::{Peers, WINDOW};
+use crate::peer::connections::Peers;
 use crate::peer::message_headers::MessageHeaders;
 use crate::peer::wire::proto::peer_server::{Peer, PeerServer};
 use crate::peer::wire::{self, WireError, proto};
+use crate::port::Port;
 use crate::propose::forward;
 use crate::propose::proposer::{Arrival, Outcome, ProposerHandle, Reply, ReplyTo};
 use crate::snapshot::transfer::receive::Receiver;
 use crate::state::verifier::Verifier;
-use crate::tls::accept::{Handshakes, PortTls};
+use crate::tls::accept::PortTls;
 use crate::types::Raft;
 
 /// A fence is never waited for longer than this in one call.
@@ -55,24 +56,12 @@ pub(crate) struct Service {
 }
 
 /// Serves until `stop` is called; calls that are open then are ended.
-pub(crate) async fn serve(
-    service: Service,
-    listener: TcpListener,
-    tls: Option<PortTls>,
-) -> Result<(), tonic::transport::Error> {
+pub(crate) async fn serve(service: Service, listener: TcpListener, tls: Option<PortTls>) {
     let stop = service.stop.clone();
     let server = PeerServer::new(service)
         .max_decoding_message_size(limits::PEER_MESSAGE_BYTES_MAX)
         .max_encoding_message_size(limits::PEER_MESSAGE_BYTES_MAX);
-    // Here, since the server's own setting does not reach connections that it did not accept itself.
-    let incoming = TcpIncoming::from(listener).with_nodelay(Some(true));
-    let incoming = Handshakes::new(incoming, tls);
-    tonic::transport::Server::builder()
-        .initial_stream_window_size(WINDOW)
-        .initial_connection_window_size(WINDOW)
-        .add_service(server)
-        .serve_with_incoming_shutdown(incoming, stop.cancelled_owned())
-        .await
+    Port::Peer.serve(listener, tls, Routes::new(server), stop).await;
 }
 
 type Sending<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send + 'static>>;

@@ -1,4 +1,4 @@
-//! Fuzzes the parsers of API keys, grants, origins and gRPC frames.
+//! Fuzzes the parsers of API keys, grants and origins.
 
 use axum::http::HeaderValue;
 use base64::Engine as _;
@@ -15,6 +15,7 @@ fn sample_grant() -> Grant {
         purpose: Purpose::Link,
         signer: Signer::Key("backend".to_owned()),
         tenant: Some("acme".to_owned()),
+        tenant_created_micros: None,
         writes: false,
         issued_micros: 1,
         expires_micros: 2,
@@ -64,16 +65,6 @@ fn no_origin_can_add_to_a_content_security_policy() {
         if let Some(origin) = grant::origin(text) {
             assert!(!origin.contains([';', '\'', '*', ',', ' ', '\n']), "{origin}");
             assert_eq!(grant::origin(&origin), Some(origin));
-        }
-    });
-}
-
-#[test]
-fn a_frame_is_accepted_only_with_exactly_one_message() {
-    Fuzzer::new([b"\0\0\0\0\x06\n\x04acme"]).cases(500).run(|input| {
-        if let Some(message) = message(&Bytes::copy_from_slice(input)) {
-            let length = u32::try_from(message.len()).unwrap().to_be_bytes();
-            assert_eq!([&[0], &length[..], message].concat(), input);
         }
     });
 }

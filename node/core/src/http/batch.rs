@@ -8,9 +8,8 @@ use bytes::Bytes;
 use prost::Message as _;
 use pushrail_api::event_lines::outcome::{Refusal, as_json};
 use pushrail_api::event_lines::{self, Defaults, Fault, Numbered};
-use pushrail_api::failure;
-use pushrail_api::json;
 use pushrail_api::v1::{PublishBatchRequest, PublishBatchResponse, PublishResult, publish_result};
+use pushrail_api::{failure, json};
 use pushrail_model::limits;
 use tonic::Status;
 

@@ -8,15 +8,11 @@ use axum::http::{HeaderValue, Method, Request};
 use bytes::{BufMut as _, Bytes, BytesMut};
 use http_body_util::BodyExt as _;
 use pushrail_api::{ACTOR, ACTOR_BIN};
-use tonic::transport::server::TcpConnectInfo;
 use tonic::{Code, Status};
 use tower_service::Service as _;
 
+use crate::admission::body::GRPC_PREFIX_BYTES;
 use crate::auth::sessions::SessionToken;
-use crate::http::caller;
-
-/// Before a message: whether it is compressed, and its length.
-const HEAD_BYTES: usize = 5;
 
 /// The encoded answer to an encoded message.
 pub(crate) async fn call(
@@ -26,7 +22,7 @@ pub(crate) async fn call(
     session: Option<SessionToken>,
     from: &Parts,
 ) -> Result<Bytes, Status> {
-    let mut framed = BytesMut::with_capacity(HEAD_BYTES + message.len());
+    let mut framed = BytesMut::with_capacity(GRPC_PREFIX_BYTES + message.len());
     framed.put_u8(0);
     framed.put_u32(u32::try_from(message.len()).map_err(|_| Status::out_of_range("too large"))?);
     framed.put(message);
@@ -43,10 +39,8 @@ pub(crate) async fn call(
             headers.insert(name, value.clone());
         }
     }
-    request.extensions_mut().insert(TcpConnectInfo {
-        local_addr: None,
-        remote_addr: caller(from),
-    });
+    // These hold the client's connection and address, and its admission if it has one.
+    request.extensions_mut().clone_from(&from.extensions);
     if let Some(session) = session {
         request.extensions_mut().insert(session);
     }
@@ -67,7 +61,7 @@ pub(crate) async fn call(
     }
     let answer = collected.to_bytes();
     match answer.len() {
-        ..HEAD_BYTES => Err(Status::internal("the answer has no message")),
-        _ => Ok(answer.slice(HEAD_BYTES..)),
+        ..GRPC_PREFIX_BYTES => Err(Status::internal("the answer has no message")),
+        _ => Ok(answer.slice(GRPC_PREFIX_BYTES..)),
     }
 }

@@ -9,9 +9,8 @@ use serde::Serialize;
 use tonic::Status;
 use tonic_types::StatusExt as _;
 
-/// An error quotes at most this much of a field's name, and its description has at most this size.
-const FIELD_BYTES_MAX: usize = 256;
-const WHY_BYTES_MAX: usize = 1024;
+use crate::operations::error::ApiError;
+use crate::operations::status::{self, FIELD_BYTES_MAX, MESSAGE_BYTES_MAX, TEXT_BYTES_MAX, clip};
 
 /// An error.
 #[derive(Debug)]
@@ -45,7 +44,7 @@ impl Problem {
         Self(Box::new(Content {
             title: status.canonical_reason().unwrap_or("Error"),
             status: status.as_u16(),
-            detail: detail.into(),
+            detail: clip(&detail.into(), MESSAGE_BYTES_MAX),
             reason: reason.to_owned(),
             violations: Vec::new(),
             accepted: None,
@@ -83,7 +82,7 @@ impl Problem {
 
     /// A field that is wrong; without a name, the whole.
     pub(super) fn invalid(field: &str, why: &str) -> Self {
-        let (field, why) = (shortened(field, FIELD_BYTES_MAX), shortened(why, WHY_BYTES_MAX));
+        let (field, why) = (clip(field, FIELD_BYTES_MAX), clip(why, TEXT_BYTES_MAX));
         let detail = match field.as_str() {
             "" => why.clone(),
             field => format!("{field}: {why}"),
@@ -101,10 +100,23 @@ impl Problem {
         Self::invalid(&field, &why)
     }
 
-    /// A body beyond the limit.
-    pub(super) fn too_large(bytes_max: usize) -> Self {
-        let detail = format!("the body has more than {bytes_max} bytes, or broke off");
-        Self::new(StatusCode::PAYLOAD_TOO_LARGE, "TOO_LARGE", detail)
+    /// A body that could not be read. HTTP has statuses of its own for two of these errors.
+    pub(crate) fn of_body(error: ApiError) -> Self {
+        let status = status::write(error.clone());
+        let (code, reason) = if let ApiError::RequestTooLarge { .. } = error {
+            (StatusCode::PAYLOAD_TOO_LARGE, "TOO_LARGE")
+        } else if let ApiError::RequestTimeout { .. } = error {
+            (StatusCode::REQUEST_TIMEOUT, status::reason(&error).name)
+        } else {
+            return Self::of(&status);
+        };
+        Self::new(code, reason, status.message())
+    }
+
+    /// Returns the status and the description.
+    pub(crate) fn into_text(self) -> (StatusCode, String) {
+        let status = StatusCode::from_u16(self.0.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+        (status, self.0.detail)
     }
 
     /// A body that was compressed in another way.
@@ -153,12 +165,5 @@ impl Problem {
             headers.insert(RETRY_AFTER, seconds.into());
         }
         response
-    }
-}
-
-fn shortened(text: &str, bytes_max: usize) -> String {
-    match text.split_at(text.floor_char_boundary(bytes_max)) {
-        (whole, "") => whole.to_owned(),
-        (start, _) => format!("{start}…"),
     }
 }

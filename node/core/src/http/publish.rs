@@ -43,6 +43,23 @@ pub(super) fn form_of(path: &str) -> Option<(Form, String)> {
     (!tenant.contains('/')).then(|| (form, name.into_owned()))
 }
 
+/// Returns the gRPC method that a request of this form calls.
+pub(super) fn method(form: Form, parts: &Parts) -> &'static str {
+    match form == Form::Lines || media_type(parts) == CLOUD_EVENTS {
+        true => "/pushrail.v1.Publisher/PublishBatch",
+        false => "/pushrail.v1.Publisher/Publish",
+    }
+}
+
+fn media_type(parts: &Parts) -> String {
+    let content_type = parts
+        .headers
+        .get(CONTENT_TYPE)
+        .and_then(|value| value.to_str().ok());
+    let media = content_type.unwrap_or_default().split(';').next();
+    media.unwrap_or_default().trim().to_ascii_lowercase()
+}
+
 /// Publishes what the body holds.
 pub(super) async fn event(
     operations: &HttpApi,
@@ -52,12 +69,7 @@ pub(super) async fn event(
 ) -> Result<Response, Problem> {
     let header = |name: &str| parts.headers.get(name).and_then(|value| value.to_str().ok());
     let content_type = header(CONTENT_TYPE.as_str()).unwrap_or_default();
-    let media = content_type
-        .split(';')
-        .next()
-        .unwrap_or_default()
-        .trim()
-        .to_ascii_lowercase();
+    let media = media_type(parts);
     let key = text_of(&parts.headers, &IDEMPOTENCY_KEY)?.unwrap_or_default();
     let event = match media.as_str() {
         CLOUD_EVENT => cloud_events::of_object(cloud_events::object(&body)?)?,

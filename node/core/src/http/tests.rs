@@ -4,6 +4,7 @@ use std::io::Write;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
+use pushrail_adapters::shares::Shares;
 
 use super::*;
 
@@ -49,11 +50,18 @@ fn a_compressed_body_is_taken_as_what_it_was() {
     gzip.write_all(b"{}").unwrap();
     let packed = Bytes::from(gzip.finish().unwrap());
     let mut bomb = GzEncoder::new(Vec::new(), Compression::fast());
-    bomb.write_all(&vec![0; BODY_BYTES_MAX + 1]).unwrap();
+    bomb.write_all(&vec![0; PUBLISH_BYTES_MAX + 1]).unwrap();
     let bomb = Bytes::from(bomb.finish().unwrap());
     let body = |coding: &'static str, body: &Bytes| {
         let headers = [(CONTENT_ENCODING, HeaderValue::from_static(coding))];
-        unpacked(&headers.into_iter().collect(), body.clone()).ok()
+        let mut share = Shares::new(usize::MAX).take("acme", 1).unwrap();
+        unpacked(
+            &headers.into_iter().collect(),
+            body.clone(),
+            PUBLISH_BYTES_MAX,
+            &mut share,
+        )
+        .ok()
     };
 
     assert_eq!(body("GZip", &packed).as_deref(), Some(&b"{}"[..]));

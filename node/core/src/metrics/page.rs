@@ -327,6 +327,13 @@ pub const ALL: &[Metric] = &[
          from 14 days before; absent without TLS",
     ),
     metric(
+        raft::CONNECTIONS_CLOSED_TOTAL,
+        MetricType::Counter,
+        &["kind", "reason"],
+        "connections that a port (`client` for gRPC, `http`, `peer`) closed to make room (`limit`), or because they \
+         missed a deadline (`timeout`)",
+    ),
+    metric(
         raft::PLAIN_CONNECTIONS_TOTAL,
         MetricType::Counter,
         &["kind"],

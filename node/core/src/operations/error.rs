@@ -82,6 +82,10 @@ impl ObjectType {
 pub(crate) enum ApiError {
     /// Fields are invalid.
     Invalid(Vec<FieldError>),
+    /// The request has at least this many bytes, which is more than its method accepts.
+    RequestTooLarge { bytes: usize, limit: usize },
+    /// The request's body stalled after this many bytes.
+    RequestTimeout { received: usize },
     /// The page token belongs to another list.
     PageToken,
     /// The object does not exist.
@@ -179,6 +183,8 @@ impl ApiError {
         | Self::Behind { why } = self
         {
             why
+        } else if let Self::Busy { with } = self {
+            format!("this node, or the tenant's share of it, has no room for more {with}")
         } else if let Self::Locked { why } = self {
             format!("a credential cannot be read on this node: {why}")
         } else {

@@ -4,16 +4,16 @@
 
 use std::time::Duration;
 
-use pushrail_model::ids::LogIndex;
+use pushrail_adapters::shares::Share;
+use pushrail_model::ids::{LogIndex, TenantId};
 use pushrail_raft::error::ReadError;
-use tokio::sync::SemaphorePermit;
 use tokio::time::{Instant, sleep_until};
 
 use crate::operations::Operations;
 use crate::operations::error::ApiError;
 
-/// Largest number of calls that wait on one node: each looks at the state again and again.
-pub(crate) const FOLLOWERS_MAX: usize = 256;
+/// Long polls on one node, each of which reads the state repeatedly. One tenant gets at most half.
+pub(crate) const FOLLOWERS_MAX: usize = 512;
 /// Shortest time between two looks of a call: what other tenants do wakes it, too.
 const LOOK_PAUSE: Duration = Duration::from_millis(50);
 /// Longest time between two looks: so soon it learns that this node stops, or falls behind.
@@ -23,10 +23,10 @@ const AGE_MAX: Duration = Duration::from_secs(3);
 
 impl Operations {
     /// Takes the place of a call that waits.
-    pub(crate) fn follower(&self) -> Result<SemaphorePermit<'_>, ApiError> {
-        let place = self.inner.followers.try_acquire();
-        place.map_err(|_| ApiError::Busy {
-            with: "calls that wait for events",
+    pub(crate) fn follower(&self, tenant: &TenantId) -> Result<Share, ApiError> {
+        let place = self.inner.followers.take(tenant.as_str(), 1);
+        place.ok_or(ApiError::Busy {
+            with: "calls that wait for events (at most 256 for one tenant)",
         })
     }
 

@@ -4,6 +4,7 @@ mod samples;
 
 use std::sync::Arc;
 
+use pushrail_adapters::shares::Share;
 use pushrail_api::v1::{
     PreviewTransformRequest, PreviewTransformResponse, RecentEvents, TestRouteRequest, TestRouteResponse,
     TransformResult,
@@ -22,7 +23,18 @@ use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;
 use crate::transform;
 
+/// Concurrent previews and route tests on one node, each of which holds up to 8 MiB of recent events. One tenant gets
+/// at most half.
+pub(super) const PREVIEWS_MAX: usize = 16;
+
 impl Operations {
+    fn preview_slot(&self, tenant: &TenantId) -> Result<Share, ApiError> {
+        let slot = self.inner.previews.take(tenant.as_str(), 1);
+        slot.ok_or(ApiError::Busy {
+            with: "previews and route tests (at most 8 for one tenant)",
+        })
+    }
+
     /// Checks a script before it is saved or tried; an empty one is none.
     pub(super) async fn check_script(
         &self,
@@ -51,6 +63,7 @@ impl Operations {
     /// Tries a route.
     pub(crate) async fn test_route(&self, request: TestRouteRequest) -> Result<TestRouteResponse, ApiError> {
         let tenant: TenantId = parse::id("tenant", &request.tenant)?;
+        let _slot = self.preview_slot(&tenant)?;
         let (routes, (mut events, mut recent)) = self.routes_and_events(&tenant).await?;
         let saved = routes.iter().find(|route| route.id.as_str() == request.route);
         if saved.is_none() && !request.route.is_empty() {
@@ -102,6 +115,7 @@ impl Operations {
         request: PreviewTransformRequest,
     ) -> Result<PreviewTransformResponse, ApiError> {
         let tenant: TenantId = parse::id("tenant", &request.tenant)?;
+        let _slot = self.preview_slot(&tenant)?;
         let (routes, (mut events, mut recent)) = self.routes_and_events(&tenant).await?;
         let mut spec = self.spec_to_try(&tenant, &request.destination).await?;
         spec.transform = request.transform.unwrap_or(spec.transform);

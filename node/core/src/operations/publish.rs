@@ -45,13 +45,13 @@ pub(crate) struct Accepted {
     pub(crate) token: Token,
 }
 
-/// KiB of events that one node accepts at a time; it refuses more instead of buffering them.
-pub(super) const PUBLISHING_KIB_MAX: usize = 256 * 1024;
+/// Bytes of the events that one node accepts at a time. One tenant gets at most half, which is half of what a key for
+/// all tenants may have in flight.
+pub(super) const PUBLISHING_BYTES_MAX: usize = 128 * 1024 * 1024;
 
-/// KiB that events take while they are being accepted: their payloads, and a fixed amount for each.
-pub(super) fn kib(events: &[v1::NewEvent]) -> u32 {
-    let kib: usize = events.iter().map(|event| event.payload.len() / 1024 + 1).sum();
-    u32::try_from(kib).unwrap_or(u32::MAX)
+/// The memory of an event while it is being accepted. The fixed part stands for its request.
+pub(super) fn bytes(event: &v1::NewEvent) -> usize {
+    event.payload.len() + 1024
 }
 
 /// What publishing needs of the node.

@@ -10,7 +10,7 @@ use pushrail_model::format::FIRST;
 use pushrail_model::ids::TenantId;
 use pushrail_model::tenant::Tenant;
 use pushrail_raft::error::ReadError;
-use pushrail_raft::state::view::{Answered, Freshness};
+use pushrail_raft::state::view::{Answered, Freshness, View};
 use tokio::time::Instant;
 
 use crate::operations::Operations;
@@ -38,11 +38,22 @@ impl Operations {
         deadline: Instant,
         query: impl FnOnce(&dyn Read) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<Answered<T>, ApiError> {
+        self.query_in_turn(freshness, deadline, None, query).await
+    }
+
+    /// As [`Operations::query_by`]. A query of a tenant waits for that tenant's turn.
+    async fn query_in_turn<T: Send + 'static>(
+        &self,
+        freshness: Freshness,
+        deadline: Instant,
+        tenant: Option<&TenantId>,
+        query: impl FnOnce(&dyn Read) -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<Answered<T>, ApiError> {
         let known = move |view: &dyn Read| match cluster(view)? {
             Some(_) => query(view).map(Some),
             None => Ok(None),
         };
-        let answered = self.query_unformed(freshness, deadline, known).await?;
+        let answered = self.read(freshness, deadline, tenant, known).await?;
         let value = answered.value.ok_or_else(|| self.unknown())?;
         Ok(Answered {
             value,
@@ -67,7 +78,28 @@ impl Operations {
         deadline: Instant,
         query: impl FnOnce(&dyn Read) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<Answered<T>, ApiError> {
-        let reading = self.replica().read_by(freshness, deadline, |view| query(view));
+        self.read(freshness, deadline, None, query).await
+    }
+
+    async fn read<T: Send + 'static>(
+        &self,
+        freshness: Freshness,
+        deadline: Instant,
+        tenant: Option<&TenantId>,
+        query: impl FnOnce(&dyn Read) -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<Answered<T>, ApiError> {
+        let prepare = async {
+            let turn = match tenant {
+                Some(tenant) => self.inner.turns.take(tenant).await.map(Some),
+                None => Ok(None),
+            };
+            // The query owns the turn, because it continues after its caller has cancelled.
+            move |view: &View| {
+                let _turn = turn?;
+                query(view).map_err(ApiError::from)
+            }
+        };
+        let reading = self.replica().read_prepared(freshness, deadline, prepare);
         let answered = Box::pin(reading).await;
         let answered = answered.map_err(|error| match error {
             // Without a cluster there is no leader; the error names the cause.
@@ -114,9 +146,13 @@ impl Operations {
                 None => Ok(None),
             }
         };
-        let mut answered = self.query_by(freshness, deadline, find.clone()).await?;
+        let mut answered = self
+            .query_in_turn(freshness, deadline, Some(id), find.clone())
+            .await?;
         if answered.value.is_none() && freshness == Freshness::Local {
-            answered = self.query_by(Freshness::Linearizable, deadline, find).await?;
+            answered = self
+                .query_in_turn(Freshness::Linearizable, deadline, Some(id), find)
+                .await?;
         }
         let Some(value) = answered.value else {
             return Err(ApiError::NotFound {

@@ -21,6 +21,13 @@ const RETRY_DISK: Duration = Duration::from_secs(30);
 /// The trailer that stops gRPC's built-in retries; any negative value does.
 const RETRY_PUSHBACK: &str = "grpc-retry-pushback-ms";
 
+/// The most field violations that an error lists.
+const VIOLATIONS_MAX: usize = 20;
+/// Errors can quote the request, so their parts are cut at these lengths.
+pub(crate) const FIELD_BYTES_MAX: usize = 256;
+pub(crate) const TEXT_BYTES_MAX: usize = 1024;
+pub(crate) const MESSAGE_BYTES_MAX: usize = 2048;
+
 /// The type of the failed call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Call {
@@ -64,6 +71,8 @@ fn status(error: &ApiError, call: Call) -> Status {
                 Some(Accepted::Unknown)
             }
             ApiError::Invalid(_)
+            | ApiError::RequestTooLarge { .. }
+            | ApiError::RequestTimeout { .. }
             | ApiError::PageToken
             | ApiError::NotFound { .. }
             | ApiError::AlreadyExists { .. }
@@ -108,7 +117,8 @@ fn status(error: &ApiError, call: Call) -> Status {
         add_details(error, &mut details, &mut metadata);
     }
     details.set_error_info(reason.name, failure::DOMAIN, metadata);
-    let mut status = Status::with_error_details(reason.code, message(error), details);
+    let mut status =
+        Status::with_error_details(reason.code, clip(&message(error), MESSAGE_BYTES_MAX), details);
     if may_double {
         let stop = MetadataValue::from_static("-1");
         status.metadata_mut().insert(RETRY_PUSHBACK, stop);
@@ -120,6 +130,8 @@ fn status(error: &ApiError, call: Call) -> Status {
 pub(crate) fn reason(error: &ApiError) -> Reason {
     match error {
         ApiError::Invalid(_) => reasons::FIELD_INVALID,
+        ApiError::RequestTooLarge { .. } => reasons::REQUEST_TOO_LARGE,
+        ApiError::RequestTimeout { .. } => reasons::REQUEST_TIMEOUT,
         ApiError::PageToken => reasons::PAGE_TOKEN_INVALID,
         ApiError::NotFound { object_type, .. } => match object_type {
             ObjectType::Tenant => reasons::TENANT_NOT_FOUND,
@@ -165,6 +177,16 @@ pub(crate) fn reason(error: &ApiError) -> Reason {
     }
 }
 
+/// Shortens a text to about `bytes_max` by removing its middle, because the limit is often named at its end.
+pub(crate) fn clip(text: &str, bytes_max: usize) -> String {
+    if text.len() <= bytes_max {
+        return text.to_owned();
+    }
+    let (start, _) = text.split_at(text.floor_char_boundary(bytes_max / 2));
+    let (_, end) = text.split_at(text.ceil_char_boundary(text.len() - bytes_max / 2));
+    format!("{start}…{end}")
+}
+
 fn each(unfit: &[Unfit]) -> String {
     let each: Vec<String> = unfit.iter().map(ToString::to_string).collect();
     each.join("; ")
@@ -174,8 +196,20 @@ fn message(error: &ApiError) -> String {
     match error {
         ApiError::Invalid(errors) => match errors.as_slice() {
             [one] => format!("{}: {}", one.field, one.why),
+            many if many.len() > VIOLATIONS_MAX => {
+                format!(
+                    "{} fields are invalid; the first {VIOLATIONS_MAX} are listed",
+                    many.len()
+                )
+            }
             many => format!("{} fields are not what they must be", many.len()),
         },
+        ApiError::RequestTooLarge { bytes, limit } => {
+            format!("the request has at least {bytes} bytes, and this call accepts at most {limit}")
+        }
+        ApiError::RequestTimeout { received } => {
+            format!("the request's body arrived too slowly, and was given up after {received} bytes")
+        }
         ApiError::PageToken => "the page token was not given by this list with this filter".to_owned(),
         ApiError::NotFound { object_type, id } => format!("there is no {} `{id}`", object_type.name()),
         ApiError::AlreadyExists { object_type, id } if object_type == "request" => {
@@ -248,7 +282,9 @@ fn message(error: &ApiError) -> String {
             )
         }
         ApiError::Behind { why } => why.clone(),
-        ApiError::Busy { with } => format!("this node has no room for more {with}"),
+        ApiError::Busy { with } => {
+            format!("this node, or the tenant's share of it, has no room for more {with}")
+        }
         ApiError::OverQuota { what, limit, .. } => {
             format!("the tenant's quota of {limit} {what} is used up")
         }
@@ -293,15 +329,18 @@ fn without_verdicts(why: &str) -> String {
 fn add_details(error: &ApiError, details: &mut ErrorDetails, metadata: &mut HashMap<String, String>) {
     match error {
         ApiError::Invalid(errors) => {
-            for one in errors {
-                details.add_bad_request_violation(&one.field, &one.why);
+            for one in errors.iter().take(VIOLATIONS_MAX) {
+                details.add_bad_request_violation(
+                    clip(&one.field, FIELD_BYTES_MAX),
+                    clip(&one.why, TEXT_BYTES_MAX),
+                );
             }
         }
         ApiError::PageToken => {
             details.add_bad_request_violation("page_token", "not given by this list with this filter");
         }
         ApiError::NotFound { object_type, id } => {
-            details.set_resource_info(object_type.name(), id, "", "not found");
+            details.set_resource_info(object_type.name(), clip(id, FIELD_BYTES_MAX), "", "not found");
         }
         ApiError::AlreadyExists { object_type, id } => {
             details.set_resource_info(object_type, id, "", "exists already");
@@ -364,6 +403,8 @@ fn add_details(error: &ApiError, details: &mut ErrorDetails, metadata: &mut Hash
             metadata.insert("format".to_owned(), needed.to_string());
         }
         ApiError::ClusterExists
+        | ApiError::RequestTooLarge { .. }
+        | ApiError::RequestTimeout { .. }
         | ApiError::Removed { .. }
         | ApiError::Restored
         | ApiError::KeyBeforeRestore

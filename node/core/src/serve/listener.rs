@@ -3,24 +3,16 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use axum::Router;
+use pushrail_raft::port::Port;
 use pushrail_raft::supervisor::Supervisor;
-use pushrail_raft::tls::accept::{Handshakes, PortTls};
+use pushrail_raft::tls::accept::PortTls;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tonic::service::Routes;
-use tonic::transport::Server;
 
 use super::ServeError;
-use super::http_port::{HttpPort, WithCaller};
-use super::incoming::Incoming;
-use crate::telemetry::chain;
-
-/// An idle client gets a keepalive ping after this time (tonic gives it 20 s to answer); otherwise a vanished
-/// client would keep its socket for ever.
-const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A running server.
 pub(super) struct Listener {
@@ -30,6 +22,23 @@ pub(super) struct Listener {
 }
 
 impl Listener {
+    /// Serves a port for clients.
+    pub(super) fn start(
+        port: Port,
+        (listener, address): (TcpListener, SocketAddr),
+        tls: Option<PortTls>,
+        routes: Routes,
+        supervisor: &Supervisor,
+    ) -> Self {
+        let name = match port {
+            Port::Http => "the listener for HTTP",
+            Port::Grpc | Port::Peer => "the API's listener",
+        };
+        let stop = CancellationToken::new();
+        let task = tokio::spawn(supervisor.task(name, port.serve(listener, tls, routes, stop.clone())));
+        Self { address, stop, task }
+    }
+
     /// Stops the server; calls in progress get this long.
     pub(super) async fn stop(mut self, limit: Duration) {
         self.stop.cancel();
@@ -48,48 +57,4 @@ pub(super) async fn listen(
     let listener = TcpListener::bind(address).await.map_err(refused)?;
     let bound = listener.local_addr().map_err(refused)?;
     Ok((listener, bound))
-}
-
-/// Serves gRPC clients.
-pub(super) fn serve_api(
-    (listener, address): (TcpListener, SocketAddr),
-    tls: Option<PortTls>,
-    routes: Routes,
-    supervisor: &Supervisor,
-) -> Listener {
-    let stop = CancellationToken::new();
-    let incoming = Handshakes::new(Incoming::new(listener, stop.clone()), tls);
-    let serving = async move {
-        let served = Server::builder()
-            .http2_keepalive_interval(Some(KEEPALIVE_INTERVAL))
-            .add_routes(routes)
-            // When `incoming` ends, the server closes its connections in order.
-            .serve_with_incoming_shutdown(incoming, std::future::pending())
-            .await;
-        outcome(served)
-    };
-    let task = tokio::spawn(supervisor.fallible_task("the API's listener", serving));
-    Listener { address, stop, task }
-}
-
-/// Serves the API over HTTP, health checks and metrics.
-pub(super) fn serve_http(
-    (listener, address): (TcpListener, SocketAddr),
-    tls: Option<PortTls>,
-    routes: Router,
-    supervisor: &Supervisor,
-) -> Listener {
-    let stop = CancellationToken::new();
-    let stopped = stop.clone().cancelled_owned();
-    let serving = async move {
-        let port = HttpPort::new(listener, address, tls);
-        let served = axum::serve(port, WithCaller(routes)).with_graceful_shutdown(stopped);
-        outcome(served.await)
-    };
-    let task = tokio::spawn(supervisor.fallible_task("the listener for HTTP", serving));
-    Listener { address, stop, task }
-}
-
-fn outcome(served: Result<(), impl std::error::Error>) -> String {
-    served.map_or_else(|error| chain(&error), |()| "it returned".to_owned())
 }

@@ -53,7 +53,7 @@ pub(super) async fn list(
     let page_request = page_request(request)?;
     let follower = match wait(request)? {
         Duration::ZERO => None,
-        _ => Some(operations.follower()?),
+        _ => Some(operations.follower(&tenant)?),
     };
     let rows = page_request.rows;
     let mut after = page_request.after.clone();

@@ -49,7 +49,7 @@ pub(super) async fn list(
     let selection = selection(&tenant, request, page_request.rows)?;
     let follower = match wait(request)? {
         Duration::ZERO => None,
-        _ => Some(operations.follower()?),
+        _ => Some(operations.follower(&tenant)?),
     };
     let mut after = page_request.after.clone();
     let mut has_waited = false;

@@ -243,9 +243,17 @@ pub(crate) fn too_long(text: &str, bytes_max: usize) -> String {
 /// together do.
 pub(crate) fn check_texts(field: &str, texts: &BTreeMap<String, String>, errors: &mut Vec<FieldError>) {
     let known = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
-    let mut bytes = 0;
+    let bytes: usize = texts.iter().map(|(name, text)| name.len() + text.len()).sum();
+    let too_many = || {
+        let count = texts.len();
+        let why =
+            format!("{count} of {bytes} bytes; at most {TEXTS_MAX} of {TEXTS_BYTES_MAX} bytes together");
+        FieldError::new(field, why)
+    };
+    if texts.len() > TEXTS_MAX {
+        return errors.push(too_many());
+    }
     for (name, text) in texts {
-        bytes += name.len() + text.len();
         let shown: String = name.chars().take(TEXT_NAME_BYTES_MAX).collect();
         let place = format!("{field}.{}", shown.escape_default());
         if !(1..=TEXT_NAME_BYTES_MAX).contains(&name.len()) || !name.bytes().all(known) {
@@ -259,12 +267,8 @@ pub(crate) fn check_texts(field: &str, texts: &BTreeMap<String, String>, errors:
             errors.push(FieldError::new(&place, why));
         }
     }
-    if texts.len() > TEXTS_MAX || bytes > TEXTS_BYTES_MAX {
-        let why = format!(
-            "{} of {bytes} bytes; at most {TEXTS_MAX} of {TEXTS_BYTES_MAX} bytes together",
-            texts.len()
-        );
-        errors.push(FieldError::new(field, why));
+    if bytes > TEXTS_BYTES_MAX {
+        errors.push(too_many());
     }
 }
 

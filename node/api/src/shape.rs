@@ -1,0 +1,192 @@
+//! Counts the parts of a gRPC request before it is decoded. A decoded request can be a hundred times the size of its bytes,
+//! so a limit on bytes alone does not limit memory. The functions are pure and take linear time.
+
+use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
+use prost_reflect::{Kind, MessageDescriptor};
+use pushrail_model::limits::{PUBLISH_BATCH_EVENTS_MAX, TEXTS_MAX};
+
+/// The most entries of one list or map. Every field has a lower limit of its own, which its service checks.
+pub const ENTRIES_MAX: usize = 1000;
+/// The most fields of a protobuf request, at all levels. A full batch with all attributes has 57,000.
+pub const FIELDS_MAX: usize = 100_000;
+
+/// A request has too many parts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TooMany {
+    /// The path of the list or map, or `request`.
+    pub field: String,
+    /// The count and the limit.
+    pub why: String,
+}
+
+/// Checks an encoded message. Malformed bytes pass, because the decoder stops at the same place.
+pub fn check_message(descriptor: &MessageDescriptor, message: &[u8]) -> Result<(), TooMany> {
+    // Each entry takes at least two bytes.
+    if message.len() <= 2 * ENTRIES_MAX {
+        return Ok(());
+    }
+    count_fields(descriptor, message, &mut 0)
+}
+
+/// The recursion ends because no request message contains itself, which a test checks.
+fn count_fields(
+    descriptor: &MessageDescriptor,
+    mut message: &[u8],
+    total: &mut usize,
+) -> Result<(), TooMany> {
+    let mut counts: Vec<(u32, usize)> = Vec::new();
+    while let Ok((number, wire_type)) = next_key(&mut message) {
+        *total += 1;
+        if *total > FIELDS_MAX {
+            return Err(TooMany {
+                field: "request".to_owned(),
+                why: format!("has more than {FIELDS_MAX} fields and list entries, which is the limit"),
+            });
+        }
+        let Some(value) = take_value(number, wire_type, &mut message) else {
+            break;
+        };
+        let Some(field) = descriptor.get_field(number) else {
+            continue;
+        };
+        let mut index = None;
+        if field.is_list() || field.is_map() {
+            let position = counts.iter().position(|(known, _)| *known == number);
+            let position = position.unwrap_or_else(|| {
+                counts.push((number, 0));
+                counts.len() - 1
+            });
+            let count = &mut counts[position].1;
+            index = Some(*count);
+            *count += if field.is_packed() { value.len().max(1) } else { 1 };
+            if *count > ENTRIES_MAX {
+                return Err(too_many_entries(field.name()));
+            }
+        }
+        if let (Kind::Message(inner), false) = (field.kind(), field.is_map()) {
+            count_fields(&inner, value, total).map_err(|error| match index {
+                _ if error.field == "request" => error,
+                Some(index) => error.inside(&format!("{}[{index}]", field.name())),
+                None => error.inside(field.name()),
+            })?;
+        }
+    }
+    Ok(())
+}
+
+fn next_key(message: &mut &[u8]) -> Result<(u32, WireType), ()> {
+    // Building a decoder's error at the end of every message would cost more than the counting.
+    match message.is_empty() {
+        true => Err(()),
+        false => decode_key(message).map_err(drop),
+    }
+}
+
+/// Skips a value, and returns its bytes if it is length-delimited.
+fn take_value<'a>(number: u32, wire_type: WireType, message: &mut &'a [u8]) -> Option<&'a [u8]> {
+    if wire_type != WireType::LengthDelimited {
+        skip_field(wire_type, number, message, DecodeContext::default()).ok()?;
+        return Some(&[]);
+    }
+    let length = usize::try_from(decode_varint(message).ok()?).ok()?;
+    let (value, rest) = message.split_at_checked(length)?;
+    *message = rest;
+    Some(value)
+}
+
+fn too_many_entries(field: &str) -> TooMany {
+    let limit = match field {
+        "attributes" | "labels" => format!("; at most {TEXTS_MAX}"),
+        "events" => format!("; at most {PUBLISH_BATCH_EVENTS_MAX}"),
+        _ => ", which no list may have".to_owned(),
+    };
+    TooMany {
+        field: field.to_owned(),
+        why: format!("more than {ENTRIES_MAX} entries{limit}"),
+    }
+}
+
+impl TooMany {
+    fn inside(self, parent: &str) -> Self {
+        Self {
+            field: format!("{parent}.{}", self.field),
+            ..self
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use prost::Message as _;
+
+    use super::*;
+    use crate::json::{descriptor, pool};
+    use crate::v1::{NewEvent, PublishBatchRequest};
+
+    fn check_batch(events: &[usize]) -> Result<(), String> {
+        let event = |attributes: &usize| NewEvent {
+            attributes: (0..*attributes)
+                .map(|name| (name.to_string(), String::new()))
+                .collect(),
+            ..NewEvent::default()
+        };
+        let batch = PublishBatchRequest {
+            events: events.iter().map(event).collect(),
+        };
+        let descriptor = descriptor("pushrail.v1.PublishBatchRequest").unwrap();
+        let checked = check_message(&descriptor, &batch.encode_to_vec());
+        checked.map_err(|error| format!("{}: {}", error.field, error.why))
+    }
+
+    #[test]
+    fn a_list_with_too_many_entries_is_named_with_its_limit() {
+        assert_eq!(check_batch(&[TEXTS_MAX; PUBLISH_BATCH_EVENTS_MAX]), Ok(()));
+        assert_eq!(
+            check_batch(&[1, 1001]).unwrap_err(),
+            "events[1].attributes: more than 1000 entries; at most 32"
+        );
+        assert_eq!(
+            check_batch(&[0; 1001]).unwrap_err(),
+            "events: more than 1000 entries; at most 500"
+        );
+        assert!(
+            check_batch(&[1000; 101])
+                .unwrap_err()
+                .starts_with("request: has more than 100000")
+        );
+    }
+
+    #[test]
+    fn no_request_message_contains_itself() {
+        fn visit(message: &MessageDescriptor, depth: usize) {
+            assert!(depth < 8, "{}", message.full_name());
+            for field in message.fields() {
+                if let Kind::Message(inner) = field.kind() {
+                    visit(&inner, depth + 1);
+                }
+            }
+        }
+
+        for service in pool().services() {
+            service.methods().for_each(|method| visit(&method.input(), 0));
+        }
+    }
+
+    #[test]
+    fn fuzz_whatever_passes_the_count_is_decoded_in_little_memory() {
+        let descriptor = descriptor("pushrail.v1.PublishBatchRequest").unwrap();
+        let event = NewEvent {
+            attributes: [("a".to_owned(), "b".to_owned())].into(),
+            ..NewEvent::default()
+        };
+        let batch = PublishBatchRequest { events: vec![event] }.encode_to_vec();
+        let fuzzer =
+            pushrail_fuzzer::Fuzzer::new([batch.clone(), batch.repeat(1000), b"\n\0".repeat(30_000)]);
+
+        fuzzer.cases(300).memory(2 * 1024 * 1024, 32).run(|message| {
+            if check_message(&descriptor, message).is_ok() {
+                drop(PublishBatchRequest::decode(message));
+            }
+        });
+    }
+}

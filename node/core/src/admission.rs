@@ -1,0 +1,203 @@
+//! Admits API requests from every port: checks the key and the role, reserves memory, reads the body within its
+//! limits, and then checks the tenant and the number of fields.
+//!
+//! Order: nothing of a body is read before the caller is authorized, and nothing is decoded before it is counted.
+
+pub(crate) mod body;
+
+use std::time::{Duration, Instant};
+
+use axum::body::{Body, Bytes};
+use axum::extract::{Request, State};
+use axum::http::Response;
+use axum::http::request::Parts;
+use axum::middleware::Next;
+use pushrail_adapters::shares::{Share, Shares};
+use pushrail_api::access::{self, Method};
+use pushrail_api::v1::Access;
+use pushrail_api::{NODE_HEADER, shape};
+use pushrail_model::limits::REQUEST_BYTES_MAX;
+use pushrail_raft::port::Client;
+use tonic::Status;
+
+use crate::admission::body::{Framing, GRPC_PREFIX_BYTES};
+use crate::auth::{Caller, Guard, address_of};
+use crate::operations::error::ApiError;
+use crate::operations::status;
+
+/// The bytes of all requests in flight on a node. One tenant, or one key for all tenants, gets at most half.
+const IN_FLIGHT_BYTES_MAX: usize = 256 * 1024 * 1024;
+/// What each request counts in addition to its body, so that the number of requests is limited too.
+const REQUEST_OVERHEAD_BYTES: usize = 32 * 1024;
+/// The largest request that carries no event: settings, a credential and a transform, with every byte escaped.
+const SMALL_REQUEST_BYTES_MAX: usize = 512 * 1024;
+/// The largest request with a sample event.
+const SAMPLE_REQUEST_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// The largest request that needs no key: a health check, reflection, or the console's sign-in.
+pub(crate) const OPEN_REQUEST_BYTES_MAX: usize = 4 * 1024;
+/// A key is checked again if this much time has passed. Revoking one takes longer.
+const RECHECK: Duration = Duration::from_millis(10);
+
+/// Admits requests. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Admission {
+    pub(crate) guard: Guard,
+    in_flight: Shares,
+}
+
+/// An authorized caller. The HTTP API adds it to its in-process call, whose memory it has already reserved.
+#[derive(Clone)]
+pub(crate) struct Admitted {
+    /// `None` if this node requires no keys.
+    caller: Option<Caller>,
+    checked: Instant,
+}
+
+impl Admission {
+    pub(crate) fn new(guard: Guard) -> Self {
+        Self {
+            guard,
+            in_flight: Shares::new(IN_FLIGHT_BYTES_MAX),
+        }
+    }
+
+    /// Checks the key and the role for the gRPC method at `path`, and reserves memory for the request.
+    pub(crate) fn admit(&self, path: &str, request: &Parts) -> Result<(Admitted, Share), Status> {
+        let admitted = self.authorize(path, request)?;
+        let share = self.reserve(admitted.caller.as_ref(), request)?;
+        Ok((admitted, share))
+    }
+
+    /// Reserves memory for a request of an authorized caller, and marks its connection as that caller's.
+    pub(crate) fn reserve(&self, caller: Option<&Caller>, request: &Parts) -> Result<Share, Status> {
+        let holder = caller.map(Caller::holder);
+        match (request.extensions.get::<Client>(), &holder) {
+            (Some(client), Some(holder)) => client.identify(holder),
+            (Some(client), None) => client.identify_by_address(),
+            (None, _) => {}
+        }
+        let share = self
+            .in_flight
+            .take(&holder.unwrap_or_default(), REQUEST_OVERHEAD_BYTES);
+        share.ok_or_else(|| status::write(body::BUSY))
+    }
+
+    fn authorize(&self, path: &str, request: &Parts) -> Result<Admitted, Status> {
+        let checked = Instant::now();
+        let caller = self.guard.authorize(path, request)?;
+        Ok(Admitted { caller, checked })
+    }
+
+    fn refresh(&self, admitted: Admitted, path: &str, request: &Parts) -> Result<Admitted, Status> {
+        match admitted.checked.elapsed() < RECHECK {
+            true => Ok(admitted),
+            false => self.authorize(path, request),
+        }
+    }
+
+    async fn call(&self, request: Request, next: Next) -> Result<Response<Body>, Status> {
+        let (mut head, body) = request.into_parts();
+        let path = head.uri.path().to_owned();
+        let (admitted, mut share) = match head.extensions.remove::<Admitted>() {
+            Some(admitted) => (admitted, None),
+            None => self
+                .admit(&path, &head)
+                .map(|(admitted, share)| (admitted, Some(share)))?,
+        };
+        let Some(method) = access::method(&path) else {
+            return Ok(next.run(Request::from_parts(head, Body::empty())).await);
+        };
+        let body = body::read(body, Framing::Grpc, bytes_max(method), share.as_mut()).await;
+        let body = body.map_err(status::write)?;
+        let Admitted { caller, checked } = self.refresh(admitted, &path, &head)?;
+        let message = message(&body)?;
+        shape::check_message(&method.input, message)
+            .map_err(|error| status::write(ApiError::invalid(&error.field, error.why)))?;
+        let mut recheck = None;
+        if let Some(caller) = caller {
+            caller
+                .may_name(method, message)
+                .map_err(|error| self.guard.deny_caller(&caller, &path, address_of(&head), error))?;
+            recheck = (method.access == Access::Read).then(|| head.clone());
+            head.extensions.insert(caller);
+        }
+        let response = next.run(Request::from_parts(head, Body::from(body))).await;
+        // A call can wait for events. Those that arrived after its key was revoked are not for its caller.
+        if let Some(head) = recheck.filter(|_| checked.elapsed() >= RECHECK) {
+            self.guard.caller(&head).map_err(status::read)?;
+        }
+        Ok(response)
+    }
+}
+
+/// Returns the size limit of a method's encoded request.
+pub(crate) fn bytes_max(method: &Method) -> usize {
+    match method.access {
+        Access::Publish => REQUEST_BYTES_MAX,
+        _ if method.has_sample => SAMPLE_REQUEST_BYTES_MAX,
+        Access::Unspecified | Access::Anybody | Access::Read | Access::Write | Access::Operate => {
+            SMALL_REQUEST_BYTES_MAX
+        }
+    }
+}
+
+/// Passes a gRPC call to its service if it is admitted.
+pub(crate) async fn grpc(State(admission): State<Admission>, request: Request, next: Next) -> Response<Body> {
+    let path = request.uri().path();
+    let called = if path.starts_with("/pushrail.") {
+        admission.call(request, next).await
+    } else if path.starts_with("/grpc.health.") {
+        health_check(request, next).await
+    } else {
+        // Reflection is a stream, which its service limits.
+        Ok(next.run(request).await)
+    };
+    called.unwrap_or_else(|status| {
+        // A node that checks the addresses of new members has no key, and needs this header.
+        let mut response = status.into_http();
+        response
+            .headers_mut()
+            .insert(NODE_HEADER, admission.guard.node().0.into());
+        response
+    })
+}
+
+async fn health_check(request: Request, next: Next) -> Result<Response<Body>, Status> {
+    let (head, body) = request.into_parts();
+    let body = body::read(body, Framing::Grpc, OPEN_REQUEST_BYTES_MAX, None).await;
+    let body = Body::from(body.map_err(status::read)?);
+    Ok(next.run(Request::from_parts(head, body)).await)
+}
+
+/// Returns the message of a body that consists of exactly one.
+fn message(body: &Bytes) -> Result<&[u8], Status> {
+    match body.split_first_chunk::<GRPC_PREFIX_BYTES>() {
+        Some(([0, length @ ..], message))
+            if u32::try_from(message.len()) == Ok(u32::from_be_bytes(*length)) =>
+        {
+            Ok(message)
+        }
+        // gRPC specifies this code for an encoding that the server does not support.
+        Some(([1, ..], _)) => Err(Status::unimplemented("compressed requests are not supported")),
+        Some(_) | None => Err(Status::invalid_argument(
+            "the request must be exactly one gRPC message",
+        )),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use pushrail_fuzzer::Fuzzer;
+
+    use super::*;
+
+    #[test]
+    fn fuzz_a_frame_is_accepted_only_with_exactly_one_message() {
+        Fuzzer::new([b"\0\0\0\0\x06\n\x04acme"]).cases(500).run(|input| {
+            if let Ok(message) = message(&Bytes::copy_from_slice(input)) {
+                let length = u32::try_from(message.len()).unwrap().to_be_bytes();
+                assert_eq!([&[0], &length[..], message].concat(), input);
+            }
+        });
+    }
+}

@@ -1,0 +1,131 @@
+//! Reads a request's body within limits of size, time and memory.
+
+use std::time::Duration;
+
+use axum::body::{Body, Bytes, HttpBody as _};
+use http_body_util::BodyExt as _;
+use pushrail_adapters::shares::Share;
+use tokio::time::{Instant, timeout_at};
+
+use crate::operations::error::ApiError;
+
+/// A gRPC message follows a compression flag and its length.
+pub(crate) const GRPC_PREFIX_BYTES: usize = 5;
+/// The error of a request for which the caller's share of the node's memory has no room.
+pub(crate) const BUSY: ApiError = ApiError::Busy {
+    with: "requests in flight (at most 128 MiB for one tenant or key)",
+};
+/// The longest pause in a body. The whole body gets this long plus the time that it takes at the minimum rate.
+const PAUSE_MAX: Duration = Duration::from_secs(10);
+const BYTES_PER_SECOND_MIN: usize = 32 * 1024;
+
+/// How a body declares its length.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Framing {
+    /// In `content-length`, if at all.
+    Http,
+    /// In its first bytes, which do not count towards the limit.
+    Grpc,
+}
+
+/// Reads a body and charges it to `share`. A declared length is checked before the rest arrives.
+pub(crate) async fn read(
+    mut body: Body,
+    framing: Framing,
+    bytes_max: usize,
+    mut share: Option<&mut Share>,
+) -> Result<Bytes, ApiError> {
+    let prefix = if framing == Framing::Grpc {
+        GRPC_PREFIX_BYTES
+    } else {
+        0
+    };
+    let mut reserved = 0;
+    let mut reserve = |bytes: usize| {
+        if bytes > prefix + bytes_max {
+            return Err(ApiError::RequestTooLarge {
+                bytes: bytes - prefix,
+                limit: bytes_max,
+            });
+        }
+        if bytes > reserved && share.as_mut().is_some_and(|share| !share.grow(bytes - reserved)) {
+            return Err(BUSY);
+        }
+        reserved = reserved.max(bytes);
+        Ok(())
+    };
+    let mut declared = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
+    reserve(declared)?;
+    let began = Instant::now();
+    // Most bodies arrive in one piece, which needs no copy.
+    let (mut only, mut joined) = (Bytes::new(), Vec::new());
+    loop {
+        let received = only.len() + joined.len();
+        let earned = Duration::from_secs((received / BYTES_PER_SECOND_MIN) as u64);
+        let deadline = (began + earned).min(Instant::now()) + PAUSE_MAX;
+        let frame = match timeout_at(deadline, body.frame()).await {
+            Ok(None) if joined.is_empty() => return Ok(only),
+            Ok(None) => return Ok(joined.into()),
+            Ok(Some(Ok(frame))) => frame,
+            Ok(Some(Err(_))) => {
+                return Err(ApiError::invalid(
+                    "request",
+                    "the body is incomplete or malformed",
+                ));
+            }
+            Err(_) => return Err(ApiError::RequestTimeout { received }),
+        };
+        let Ok(data) = frame.into_data() else { continue };
+        reserve(received + data.len())?;
+        if received == 0 {
+            only = data;
+        } else {
+            joined.reserve(declared.saturating_sub(joined.len()));
+            joined.extend_from_slice(&std::mem::take(&mut only));
+            joined.extend_from_slice(&data);
+        }
+        let start = if joined.is_empty() { &only[..] } else { &joined };
+        if let (Framing::Grpc, Some([_, length @ ..])) = (framing, start.first_chunk::<GRPC_PREFIX_BYTES>()) {
+            declared = prefix + u32::from_be_bytes(*length) as usize;
+            reserve(declared)?;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::{StreamExt as _, stream};
+    use pushrail_adapters::shares::Shares;
+
+    use super::*;
+
+    /// A body of these pieces that ends only if `ends`.
+    fn body(pieces: &[&'static [u8]], ends: bool) -> Body {
+        let pieces = stream::iter(pieces.to_vec()).map(Ok::<_, std::io::Error>);
+        Body::from_stream(pieces.chain(stream::pending().take(usize::from(!ends))))
+    }
+
+    #[tokio::test]
+    async fn pieces_are_joined() {
+        let pieces = body(&[b"\0\0", b"\0\0\x03a", b"", b"bc"], true);
+
+        let read = read(pieces, Framing::Grpc, 3, None).await;
+
+        assert_eq!(read.unwrap(), &b"\0\0\0\0\x03abc"[..]);
+    }
+
+    #[tokio::test]
+    async fn a_body_is_rejected_as_soon_as_it_is_known_not_to_fit() {
+        let mut share = Shares::new(10).take("acme", 1).unwrap();
+
+        let declared = read(body(&[b"\0\0\0", b"\0\x09"], false), Framing::Grpc, 8, None).await;
+        let streamed = read(body(&[b"12345", b"6789"], false), Framing::Http, 8, None).await;
+        let no_room = read(body(&[b"12345"], false), Framing::Http, 8, Some(&mut share)).await;
+
+        let too_large = Err(ApiError::RequestTooLarge { bytes: 9, limit: 8 });
+        assert_eq!(
+            [declared, streamed, no_room],
+            [too_large.clone(), too_large, Err(BUSY)]
+        );
+    }
+}

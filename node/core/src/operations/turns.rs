@@ -1,0 +1,66 @@
+//! Limits the queries that run for one tenant at a time, so that no tenant can occupy all threads that read the state.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::time::Duration;
+
+use pushrail_model::ids::TenantId;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::timeout;
+
+use crate::operations::error::ApiError;
+
+/// Queries of one tenant that run at a time. Further ones wait.
+const QUERIES_MAX: usize = 16;
+/// How long a query waits for its turn.
+const WAIT_MAX: Duration = Duration::from_secs(2);
+
+/// The tenants that have queries in progress.
+#[derive(Default)]
+pub(super) struct Turns(Mutex<HashMap<TenantId, Weak<Semaphore>>>);
+
+impl Turns {
+    /// Waits for a turn, which lasts until the permit is dropped.
+    pub(super) async fn take(&self, tenant: &TenantId) -> Result<OwnedSemaphorePermit, ApiError> {
+        let permit = timeout(WAIT_MAX, self.of(tenant).acquire_owned()).await;
+        permit.ok().and_then(Result::ok).ok_or(ApiError::Busy {
+            with: "queries of this tenant",
+        })
+    }
+
+    fn of(&self, tenant: &TenantId) -> Arc<Semaphore> {
+        let mut tenants = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(turns) = tenants.get(tenant).and_then(Weak::upgrade) {
+            return turns;
+        }
+        tenants.retain(|_, turns| turns.strong_count() > 0);
+        let turns = Arc::new(Semaphore::new(QUERIES_MAX));
+        tenants.insert(tenant.clone(), Arc::downgrade(&turns));
+        turns
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt as _;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_tenant_waits_only_for_its_own_queries() {
+        let turns = Turns::default();
+        let take = |tenant: &str| {
+            turns
+                .take(&tenant.parse().unwrap())
+                .now_or_never()
+                .map(Result::unwrap)
+        };
+
+        let mut running: Vec<_> = std::iter::from_fn(|| take("acme")).collect();
+
+        assert_eq!(running.len(), QUERIES_MAX);
+        assert!(take("globex").is_some());
+        running.pop();
+        assert!(take("acme").is_some());
+    }
+}

@@ -1,0 +1,143 @@
+//! Serves one of a node's three ports, with deadlines and limits for connections that nobody has authenticated yet.
+//!
+//! Invariant: a full port still accepts new connections. It closes one of whoever holds the most instead.
+//! Invariant: an established HTTP/2 connection is checked by pings only, so idle channels and long polls stay open.
+
+mod connection;
+mod request;
+mod response;
+mod socket;
+mod usage;
+
+use std::io::ErrorKind;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rustix::process::{Resource, getrlimit};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+use tonic::service::Routes;
+use tracing::error;
+
+pub use self::usage::Client;
+use self::usage::Usage;
+use crate::tls::accept::PortTls;
+
+/// The pause after a failed `accept`, which usually means that the process has no file descriptors left.
+const ACCEPT_PAUSE: Duration = Duration::from_secs(1);
+
+/// One of a node's ports.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Port {
+    /// gRPC for clients.
+    Grpc,
+    /// HTTP/1.1 and HTTP/2 for clients.
+    Http,
+    /// gRPC for other nodes. Its streams have no deadlines.
+    Peer,
+}
+
+/// What all connections of a port share.
+struct Server {
+    port: Port,
+    tls: Option<PortTls>,
+    routes: Routes,
+    usage: Arc<Usage>,
+    stop: CancellationToken,
+}
+
+impl Port {
+    /// Serves until `stop` is cancelled and all calls in progress have finished. Dropping the future closes all
+    /// connections.
+    pub async fn serve(
+        self,
+        listener: TcpListener,
+        tls: Option<PortTls>,
+        routes: Routes,
+        stop: CancellationToken,
+    ) {
+        let server = Arc::new(Server {
+            port: self,
+            tls,
+            routes: routes.prepare(),
+            usage: Usage::new(self.name()),
+            stop,
+        });
+        let mut tasks = JoinSet::new();
+        loop {
+            let accepted = tokio::select! {
+                biased;
+                () = server.stop.cancelled() => break,
+                Some(_) = tasks.join_next() => continue,
+                accepted = listener.accept() => accepted,
+            };
+            match accepted {
+                Ok((stream, address)) => server.admit(stream, address, &mut tasks).await,
+                Err(error)
+                    if matches!(
+                        error.kind(),
+                        ErrorKind::ConnectionAborted | ErrorKind::ConnectionReset
+                    ) => {}
+                Err(error) => {
+                    error!(port = self.name(), %error, "cannot accept connections");
+                    sleep(ACCEPT_PAUSE).await;
+                }
+            }
+        }
+        // Closing the port would reset the connections in the kernel's backlog, and their clients could not tell
+        // whether their calls had been executed.
+        if let Ok(listener) = listener.into_std() {
+            for (stream, address) in
+                std::iter::from_fn(|| listener.accept().ok()).take(self.connections_max())
+            {
+                if let Ok(stream) = stream
+                    .set_nonblocking(true)
+                    .and_then(|()| TcpStream::from_std(stream))
+                {
+                    server.admit(stream, address, &mut tasks).await;
+                }
+            }
+        }
+        while tasks.join_next().await.is_some() {}
+    }
+
+    /// Its name in logs and metrics.
+    fn name(self) -> &'static str {
+        match self {
+            Self::Grpc => "client",
+            Self::Http => "http",
+            Self::Peer => "peer",
+        }
+    }
+
+    /// The ports together use less than half of the process's file descriptors. The rest is for the store and for
+    /// outbound connections. An operator can change the limit of a running process, so it is read each time.
+    fn connections_max(self) -> usize {
+        let files = getrlimit(Resource::Nofile).current;
+        let files = files
+            .and_then(|files| files.try_into().ok())
+            .unwrap_or(usize::MAX);
+        match self {
+            Self::Grpc | Self::Http => (files / 6).clamp(16, 8192),
+            Self::Peer => (files / 16).clamp(32, 512),
+        }
+    }
+}
+
+impl Server {
+    async fn admit(self: &Arc<Self>, stream: TcpStream, address: SocketAddr, tasks: &mut JoinSet<()>) {
+        let connections_max = self.port.connections_max();
+        let registration = self.usage.register(address, connections_max);
+        tasks.spawn(connection::serve(Arc::clone(self), stream, registration));
+        // Waits until the connection that made room has released its descriptor.
+        while tasks.len() > connections_max {
+            tasks.join_next().await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

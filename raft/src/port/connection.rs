@@ -1,0 +1,141 @@
+//! Serves one connection: the TLS handshake, the choice of the HTTP version, and the deadlines.
+
+use std::convert::Infallible;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::{Request, Response, Version};
+use hyper::body::Incoming;
+use hyper::server::conn::{http1, http2};
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use rustix::net::sockopt::set_tcp_user_timeout;
+use tokio::net::TcpStream;
+use tokio::time::sleep;
+use tonic::body::Body;
+use tonic::transport::server::TcpConnectInfo;
+use tower_service::Service as _;
+
+use super::request::LingeringBody;
+use super::response::TrackedBody;
+use super::socket::Socket;
+use super::usage::{Client, Registration};
+use super::{Port, Server};
+use crate::peer::connections::WINDOW;
+use crate::tls::accept;
+
+/// The kernel closes a connection whose client takes no data for this long.
+const UNACKNOWLEDGED_MILLIS_MAX: u32 = 30_000;
+/// A silent HTTP/2 client is pinged after this time, and must respond within the timeout.
+const PING_INTERVAL: Duration = Duration::from_secs(15);
+const PING_TIMEOUT: Duration = Duration::from_secs(20);
+/// The request line and the headers of HTTP/1.1. HTTP/2 keeps the library's limit of 16 KiB.
+const HEAD_BYTES_MAX: usize = 64 * 1024;
+/// Concurrent calls on one HTTP/2 connection of a client. Clients queue further calls.
+const STREAMS_MAX: u32 = 1024;
+/// How often a connection's deadlines are checked.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// When the port closes, a connection gets this long to finish its handshake.
+const LAST_HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Runs until the connection closes, misses a deadline, or must make room.
+pub(super) async fn serve(server: Arc<Server>, stream: TcpStream, registration: Registration) {
+    let client = &registration.client;
+    stream.set_nodelay(true).ok();
+    set_tcp_user_timeout(&stream, UNACKNOWLEDGED_MILLIS_MAX).ok();
+    let overdue = async {
+        while !client.is_overdue() {
+            sleep(CHECK_INTERVAL).await;
+        }
+    };
+    tokio::select! {
+        biased;
+        () = Box::pin(converse(&server, stream, client)) => {}
+        () = client.evicted() => {}
+        () = overdue => client.count_closed("timeout"),
+    }
+}
+
+async fn converse(server: &Arc<Server>, stream: TcpStream, client: &Client) {
+    let handshake = async {
+        let connection = accept::admit(stream, server.tls.as_ref()).await?;
+        Socket::open(connection, client.clone(), server.stop.clone())
+            .await
+            .ok()
+    };
+    let closing = async {
+        server.stop.cancelled().await;
+        sleep(LAST_HANDSHAKE_TIMEOUT).await;
+    };
+    let socket = tokio::select! {
+        socket = handshake => socket,
+        () = closing => None,
+    };
+    let Some(socket) = socket else { return };
+    let (shared, caller) = (Arc::clone(server), client.clone());
+    let service = service_fn(move |request| respond(Arc::clone(&shared), caller.clone(), request));
+    if server.port == Port::Http && !socket.is_http2() {
+        let connection = http1::Builder::new()
+            .max_buf_size(HEAD_BYTES_MAX)
+            .serve_connection(TokioIo::new(socket), service);
+        return until_stopped(server, pin!(connection), |open| open.graceful_shutdown()).await;
+    }
+    client.use_pings();
+    let mut builder = http2::Builder::new(TokioExecutor::new());
+    builder
+        .timer(TokioTimer::new())
+        .keep_alive_interval(PING_INTERVAL)
+        .keep_alive_timeout(PING_TIMEOUT)
+        .max_concurrent_streams(STREAMS_MAX);
+    if server.port == Port::Peer {
+        builder
+            .max_concurrent_streams(None)
+            .initial_stream_window_size(WINDOW)
+            .initial_connection_window_size(WINDOW);
+    }
+    let connection = builder.serve_connection(TokioIo::new(socket), service);
+    until_stopped(server, pin!(connection), |open| open.graceful_shutdown()).await;
+}
+
+/// Errors of a connection are the client's, and are not logged.
+async fn until_stopped<C: Future>(server: &Server, mut connection: Pin<&mut C>, shut_down: fn(Pin<&mut C>)) {
+    tokio::select! {
+        biased;
+        _ = connection.as_mut() => return,
+        () = server.stop.cancelled() => shut_down(connection.as_mut()),
+    }
+    connection.await;
+}
+
+async fn respond(
+    server: Arc<Server>,
+    client: Client,
+    mut request: Request<Incoming>,
+) -> Result<Response<Body>, Infallible> {
+    let mut routes = server.routes.clone();
+    if server.port == Port::Peer {
+        let response = routes.call(request).await?;
+        // A call that was rejected has its status in the headers.
+        if !response.headers().contains_key("grpc-status") {
+            client.identify_by_address();
+        }
+        return Ok(response);
+    }
+    let call = client.begin_call();
+    request.extensions_mut().insert(TcpConnectInfo {
+        local_addr: None,
+        remote_addr: Some(client.address()),
+    });
+    request.extensions_mut().insert(client.clone());
+    // gRPC clients accept a reset after the response, and HTTP/1.1 lingers when its connection closes.
+    let response = match server.port == Port::Http && request.version() == Version::HTTP_2 {
+        true => routes.call(request.map(|body| LingeringBody::new(body, client))),
+        false => routes.call(request),
+    };
+    let (head, body) = response.await?.into_parts();
+    Ok(Response::from_parts(
+        head,
+        Body::new(TrackedBody::start(body, call).await),
+    ))
+}

@@ -1,0 +1,84 @@
+//! Tracks a response until its last byte is written to the socket, so that a client which does not read is noticed.
+
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+
+use bytes::Bytes;
+use hyper::body::{Body as _, Frame, SizeHint};
+use tonic::Status;
+use tonic::body::Body;
+
+use super::usage::{Call, Unsent};
+
+type Polled = Option<Result<Frame<Bytes>, Status>>;
+
+pub(super) struct TrackedBody {
+    inner: Body,
+    /// The first frame, if it was ready at the start.
+    first: Option<Polled>,
+    call: Call,
+}
+
+/// Counts as unsent until the HTTP library drops it.
+struct TrackedData {
+    data: Bytes,
+    _unsent: Unsent,
+}
+
+impl TrackedBody {
+    /// Takes the first frame at once, because HTTP/2 does not poll a body while the client's window is closed.
+    pub(super) async fn start(inner: Body, call: Call) -> Self {
+        let mut body = Self {
+            inner,
+            first: None,
+            call,
+        };
+        if !body.inner.is_end_stream()
+            && let Poll::Ready(first) = poll_fn(|cx| Poll::Ready(body.poll_inner(cx))).await
+        {
+            body.first = Some(first);
+        }
+        body
+    }
+
+    fn poll_inner(&mut self, cx: &mut Context<'_>) -> Poll<Polled> {
+        Pin::new(&mut self.inner).poll_frame(cx).map_ok(|frame| {
+            frame.map_data(|data| {
+                Bytes::from_owner(TrackedData {
+                    _unsent: self.call.unsent(data.len()),
+                    data,
+                })
+            })
+        })
+    }
+}
+
+impl hyper::body::Body for TrackedBody {
+    type Data = Bytes;
+    type Error = Status;
+
+    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Polled> {
+        match self.first.take() {
+            Some(first) => Poll::Ready(first),
+            None => self.poll_inner(cx),
+        }
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.first.is_none() && self.inner.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        let first = self.first.iter().flatten().flatten().find_map(Frame::data_ref);
+        let first = first.map_or(0, |data| data.len() as u64);
+        let rest = self.inner.size_hint().exact();
+        rest.map_or_else(SizeHint::default, |rest| SizeHint::with_exact(first + rest))
+    }
+}
+
+impl AsRef<[u8]> for TrackedData {
+    fn as_ref(&self) -> &[u8] {
+        &self.data
+    }
+}

@@ -1,0 +1,302 @@
+//! Accounts for what each connection of a port holds, decides when it is overdue, and chooses the connection to close
+//! when the port has too many connections or too many unsent bytes.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, HashMap};
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use crate::metrics::CONNECTIONS_CLOSED_TOTAL;
+
+/// The time from connecting, or from the first byte of a later request, to the end of the request's headers. For
+/// HTTP/2 it ends with the preface.
+const HEAD_TIMEOUT: Duration = Duration::from_secs(10);
+/// An HTTP/1.1 connection without a request is closed after this time. Common load balancers close theirs earlier.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(75);
+/// A client gets this long to read a response, plus the time that its unsent bytes take at the minimum rate.
+const READ_TIMEOUT: Duration = Duration::from_secs(20);
+const READ_BYTES_PER_SECOND_MIN: usize = 64 * 1024;
+/// The memory of all open calls and unsent responses of a port.
+const BYTES_MAX: usize = 256 * 1024 * 1024;
+/// The memory that an open call is assumed to use.
+const CALL_BYTES: usize = 16 * 1024;
+/// Unidentified clients lose their connections first, unless they hold less than this fraction. New connections are
+/// unidentified too, and need some room.
+const STRANGERS_DIVISOR: usize = 8;
+
+/// The connections of a port.
+pub(super) struct Usage {
+    port: &'static str,
+    clients: Mutex<HashMap<u64, Client>>,
+    last_id: AtomicU64,
+    bytes: AtomicUsize,
+}
+
+/// Keeps a connection in its port's table.
+pub(super) struct Registration {
+    pub(super) client: Client,
+}
+
+/// The client of one connection. Each request of a client port has it as an extension.
+#[derive(Clone)]
+pub struct Client(Arc<Inner>);
+
+struct Inner {
+    usage: Arc<Usage>,
+    id: u64,
+    address: SocketAddr,
+    evicted: CancellationToken,
+    state: Mutex<State>,
+}
+
+struct State {
+    /// The IP address, until the client is identified.
+    holder: Arc<str>,
+    is_identified: bool,
+    calls: usize,
+    /// The deadline of each unsent piece of a response.
+    unsent: BTreeMap<u64, Instant>,
+    unsent_bytes: usize,
+    head_deadline: Option<Instant>,
+    uses_pings: bool,
+    last_active: Instant,
+}
+
+/// A call in progress.
+pub(super) struct Call(Client);
+
+/// A piece of a response that is not written yet.
+pub(super) struct Unsent {
+    client: Client,
+    id: u64,
+    bytes: usize,
+}
+
+impl Usage {
+    pub(super) fn new(port: &'static str) -> Arc<Self> {
+        for reason in ["limit", "timeout"] {
+            metrics::counter!(CONNECTIONS_CLOSED_TOTAL, "kind" => port, "reason" => reason).increment(0);
+        }
+        Arc::new(Self {
+            port,
+            clients: Mutex::default(),
+            last_id: AtomicU64::new(0),
+            bytes: AtomicUsize::new(0),
+        })
+    }
+
+    /// Adds a connection, and closes others if the port would have more than `connections_max`.
+    pub(super) fn register(self: &Arc<Self>, address: SocketAddr, connections_max: usize) -> Registration {
+        if lock(&self.clients).len() >= connections_max {
+            self.evict(connections_max - 1, |_| 1);
+        }
+        let client = Client(Arc::new(Inner {
+            usage: Arc::clone(self),
+            id: self.next_id(),
+            address,
+            evicted: CancellationToken::new(),
+            state: Mutex::new(State {
+                holder: address.ip().to_string().into(),
+                is_identified: false,
+                calls: 0,
+                unsent: BTreeMap::new(),
+                unsent_bytes: 0,
+                head_deadline: Some(Instant::now() + HEAD_TIMEOUT),
+                uses_pings: false,
+                last_active: Instant::now(),
+            }),
+        }));
+        lock(&self.clients).insert(client.0.id, client.clone());
+        Registration { client }
+    }
+
+    fn add_bytes(&self, bytes: usize) {
+        if self.bytes.fetch_add(bytes, Ordering::Relaxed) + bytes > BYTES_MAX {
+            self.evict(BYTES_MAX, |state| state.calls * CALL_BYTES + state.unsent_bytes);
+        }
+    }
+
+    /// Closes connections until their weights add up to at most `limit`.
+    fn evict(&self, limit: usize, weight: fn(&State) -> usize) {
+        let mut clients = lock(&self.clients);
+        let candidates = clients.values().map(|client| {
+            let state = client.state();
+            Candidate {
+                id: client.0.id,
+                holder: (state.is_identified, Arc::clone(&state.holder)),
+                weight: weight(&state),
+                is_idle: state.is_idle(),
+                last_active: state.last_active,
+            }
+        });
+        let mut candidates: Vec<_> = candidates.collect();
+        while let Some(position) = victim(&candidates, limit) {
+            if let Some(client) = clients.remove(&candidates.swap_remove(position).id) {
+                client.0.evicted.cancel();
+                client.count_closed("limit");
+            }
+        }
+    }
+
+    fn next_id(&self) -> u64 {
+        self.last_id.fetch_add(1, Ordering::Relaxed)
+    }
+}
+
+struct Candidate {
+    id: u64,
+    /// Whether the client is identified, and its name.
+    holder: (bool, Arc<str>),
+    weight: usize,
+    is_idle: bool,
+    last_active: Instant,
+}
+
+/// Returns the position of the connection to close, or `None` if all fit within the limit.
+fn victim(candidates: &[Candidate], limit: usize) -> Option<usize> {
+    let mut held = HashMap::<_, usize>::new();
+    for candidate in candidates {
+        *held.entry(&candidate.holder).or_default() += candidate.weight;
+    }
+    if held.values().sum::<usize>() <= limit {
+        return None;
+    }
+    let strangers = held.iter().filter(|(holder, _)| !holder.0);
+    if strangers.map(|(_, weight)| weight).sum::<usize>() > limit / STRANGERS_DIVISOR {
+        held.retain(|holder, _| !holder.0);
+    }
+    let ranked = candidates.iter().enumerate().filter_map(|(position, one)| {
+        let rank = (
+            held.get(&one.holder)?,
+            one.weight,
+            one.is_idle,
+            Reverse(one.last_active),
+        );
+        Some((rank, position))
+    });
+    ranked.max().map(|(_, position)| position)
+}
+
+impl Client {
+    /// Names the tenant or key that this connection belongs to, after a call was authorized.
+    pub fn identify(&self, holder: &str) {
+        let mut state = self.state();
+        state.is_identified = true;
+        if *state.holder != *holder {
+            state.holder = holder.into();
+        }
+    }
+
+    /// Marks this connection as one of a legitimate client that has no name.
+    pub fn identify_by_address(&self) {
+        let mut state = self.state();
+        state.is_identified = true;
+        state.last_active = Instant::now();
+    }
+
+    pub(super) fn address(&self) -> SocketAddr {
+        self.0.address
+    }
+
+    /// Ends the deadlines for headers and for idleness.
+    pub(super) fn use_pings(&self) {
+        let mut state = self.state();
+        (state.uses_pings, state.head_deadline) = (true, None);
+    }
+
+    /// Starts the deadline for headers, if these bytes begin an HTTP/1.1 request.
+    pub(super) fn note_input(&self) {
+        let mut state = self.state();
+        if state.calls == 0 {
+            state
+                .head_deadline
+                .get_or_insert_with(|| Instant::now() + HEAD_TIMEOUT);
+        }
+    }
+
+    pub(super) fn begin_call(&self) -> Call {
+        {
+            let mut state = self.state();
+            state.calls += 1;
+            (state.head_deadline, state.last_active) = (None, Instant::now());
+        }
+        self.0.usage.add_bytes(CALL_BYTES);
+        Call(self.clone())
+    }
+
+    pub(super) fn is_overdue(&self) -> bool {
+        let (state, now) = (self.state(), Instant::now());
+        let idle = (state.is_idle() && !state.uses_pings).then(|| state.last_active + IDLE_TIMEOUT);
+        let mut deadlines = state.unsent.values().copied().chain(state.head_deadline.or(idle));
+        deadlines.any(|deadline| deadline <= now)
+    }
+
+    /// Resolves when the connection must make room.
+    pub(super) async fn evicted(&self) {
+        self.0.evicted.cancelled().await;
+    }
+
+    pub(super) fn count_closed(&self, reason: &'static str) {
+        metrics::counter!(CONNECTIONS_CLOSED_TOTAL, "kind" => self.0.usage.port, "reason" => reason)
+            .increment(1);
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        lock(&self.0.state)
+    }
+}
+
+impl State {
+    fn is_idle(&self) -> bool {
+        self.calls == 0 && self.unsent.is_empty()
+    }
+}
+
+impl Call {
+    pub(super) fn unsent(&self, bytes: usize) -> Unsent {
+        let client = self.0.clone();
+        let id = client.0.usage.next_id();
+        {
+            let mut state = client.state();
+            state.unsent_bytes += bytes;
+            let transfer = Duration::from_secs((state.unsent_bytes / READ_BYTES_PER_SECOND_MIN) as u64);
+            state.unsent.insert(id, Instant::now() + READ_TIMEOUT + transfer);
+        }
+        client.0.usage.add_bytes(bytes);
+        Unsent { client, id, bytes }
+    }
+}
+
+impl Drop for Registration {
+    fn drop(&mut self) {
+        lock(&self.client.0.usage.clients).remove(&self.client.0.id);
+    }
+}
+
+impl Drop for Call {
+    fn drop(&mut self) {
+        let mut state = self.0.state();
+        state.calls -= 1;
+        state.last_active = Instant::now();
+        self.0.0.usage.bytes.fetch_sub(CALL_BYTES, Ordering::Relaxed);
+    }
+}
+
+impl Drop for Unsent {
+    fn drop(&mut self) {
+        let mut state = self.client.state();
+        state.unsent.remove(&self.id);
+        state.unsent_bytes -= self.bytes;
+        state.last_active = Instant::now();
+        self.client.0.usage.bytes.fetch_sub(self.bytes, Ordering::Relaxed);
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
