@@ -37,6 +37,8 @@ need_test_packages() {
     have nats-server || missing+=(nats-server)
     have rabbitmq-server || missing+=(rabbitmq-server)
     have mariadbd || missing+=(mariadb-server)
+    # Serves the DNS records of `mongodb+srv`.
+    have dnsmasq || missing+=(dnsmasq-base)
   fi
   [ ${#missing[@]} -eq 0 ] || install_packages "${missing[@]}"
   # Tests start their own server, so the package's service is not wanted.

@@ -2,17 +2,22 @@
 
 import os
 import subprocess
+import zlib
 from pathlib import Path
+
+# The host that SRV records name.
+SRV_HOST = "db.pushrail.test"
+NAMES = f"IP:127.0.0.1,DNS:localhost,DNS:{SRV_HOST}"
 
 
 def certificate() -> Path:
-    """The certificate for 127.0.0.1 and its key, in one file. It is made once."""
-    made = Path(os.environ["DESTINATIONS_CACHE"], "certificate.pem")
+    """The certificate for `NAMES` and its key, in one file. It is cached until the names change."""
+    made = Path(os.environ["DESTINATIONS_CACHE"], f"certificate-{zlib.crc32(NAMES.encode()):08x}.pem")
     if not made.exists():
         made.parent.mkdir(parents=True, exist_ok=True)
         key, own = (made.with_suffix(f".{os.getpid()}.{part}") for part in ("key", "own"))
         command = ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "3650"]
-        names = ["-subj", "/CN=127.0.0.1", "-addext", "subjectAltName=IP:127.0.0.1,DNS:localhost"]
+        names = ["-subj", "/CN=127.0.0.1", "-addext", f"subjectAltName={NAMES}"]
         subprocess.run([*command, *names, "-keyout", key, "-out", own], check=True, capture_output=True)
         own.write_text(own.read_text() + key.read_text())
         key.unlink()

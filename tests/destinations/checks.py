@@ -180,6 +180,11 @@ def refused_address(product: Product, target: Target) -> None:
     holds(product.settled(name, events)[events[0]] == "dead", product.why(name))
 
 
+def srv_records(product: Product, target: Target) -> None:
+    """The server is found through SRV and TXT records, and invalid records fail with a reason."""
+    target.check_srv(product)
+
+
 def arrived(target: Target, events: list[str]) -> dict[str, list[bytes]]:
     """Waits until the server has all of these events."""
     found: dict[str, list[bytes]] = {}
@@ -207,4 +212,5 @@ CHECKS: dict[str, Callable[[Product, Target], None]] = {
     "down, then up": down_and_up,
     "rotated": rotated,
     "refused address": refused_address,
+    "SRV records": srv_records,
 }

@@ -46,6 +46,9 @@ def row(product: Product, target: Target, kind: str, only: str) -> dict[str, str
             said[name] = "ok"
         except NotHere:
             said[name] = "n/a"
+        except Missing as why:
+            said[name] = "skipped"
+            print(f"{kind}, {name}: skipped: {why}", file=sys.stderr)
         except Failed as failed:
             said[name] = "FAILED"
             print(f"{kind}, {name}: {failed}", file=sys.stderr)
@@ -67,7 +70,7 @@ def main() -> int:
     """Ends with 1 where a check failed."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("types", nargs="*", metavar="TYPE", help="all where none is named")
-    parser.add_argument("--all", action="store_true", help="fail where a server is missing")
+    parser.add_argument("--all", action="store_true", help="fail if a type or a check is skipped")
     parser.add_argument("--check", default="", help="only checks whose names have this in them")
     parser.add_argument("--settings", type=Path, help="JSON object: check this server, which is yours")
     parser.add_argument("--credential-file", type=Path, help="JSON object: what proves you there")
@@ -97,6 +100,7 @@ def main() -> int:
                     continue
                 rows[kind] = row(product, target, kind, args.check)
     show(rows)
+    missing += sum(said == "skipped" for row in rows.values() for said in row.values())
     failed = sum(said == "FAILED" for row in rows.values() for said in row.values())
     return int(failed > 0 or (args.all and missing > 0))
 

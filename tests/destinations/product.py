@@ -6,7 +6,7 @@ import shutil
 import subprocess
 import tempfile
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
@@ -146,8 +146,8 @@ def is_json(payload: bytes) -> bool:
 
 
 @contextmanager
-def started(binary: str) -> Iterator[Product]:
-    """A node that ends with this."""
+def started(binary: str, prefix: Sequence[str] = (), overrides: dict[str, str] | None = None) -> Iterator[Product]:
+    """Runs a node until the block exits. `prefix` wraps its command, and `overrides` changes its environment."""
     with tempfile.TemporaryDirectory() as folder:
         client, peer, http = (f"127.0.0.1:{port}" for port in free_ports(3))
         environment = {
@@ -157,11 +157,12 @@ def started(binary: str) -> Iterator[Product]:
             "PUSHRAIL_DELIVERY__CONNECT_TIMEOUT": "2s",
             "PUSHRAIL_DELIVERY__ATTEMPT_TIMEOUT": "10s",
             "PUSHRAIL_EGRESS__CA_FILE": str(certificate()),
+            **(overrides or {}),
         }
         # It ends with this process, however that ends.
         ends_with_us = ["setpriv", "--pdeathsig", "KILL", "--"] if shutil.which("setpriv") else []
         command = [
-            *ends_with_us, binary, "serve", "--node-id", "1", "--data-dir", f"{folder}/data",
+            *ends_with_us, *prefix, binary, "serve", "--node-id", "1", "--data-dir", f"{folder}/data",
             "--listen", client, "--peer-listen", peer, "--http-listen", http,
         ]  # fmt: skip
         with open(f"{folder}/log", "wb") as log:

@@ -7,6 +7,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, ClassVar
 
+from product import Product
+
 
 class NotHere(Exception):
     """This server offers no such case."""
@@ -88,6 +90,10 @@ class Target:
 
     def names_another(self, host: str) -> dict[str, Any]:
         """Settings of a server that sends its clients on to this host."""
+        raise NotHere
+
+    def check_srv(self, product: Product) -> None:
+        """Checks a destination that finds this server through DNS records."""
         raise NotHere
 
 

@@ -3,6 +3,7 @@
 import base64
 import json
 import secrets
+import ssl
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -12,9 +13,11 @@ from typing import Any
 from pymongo import MongoClient
 from pymongo.errors import PyMongoError
 
-from certificate import certificate
+from certificate import SRV_HOST, certificate
+from checks import arrived, holds
+from name_server import name_server
 from ports import free_ports
-from product import eventually
+from product import Failed, Product, eventually, started
 from target import Target, conda
 from targets.postgres import with_us
 
@@ -77,6 +80,18 @@ def answers(client: MongoClient[dict[str, Any]]) -> bool:
         return bool(client.admin.command("hello"))
     except PyMongoError:
         return False
+
+
+def fails_with(product: Product, destination: str, reason: str) -> None:
+    """Waits for a failed attempt whose detail contains `reason`."""
+
+    def has_failed() -> bool:
+        return any(attempt["failure"] and reason in attempt["detail"] for attempt in product.attempts(destination))
+
+    try:
+        eventually(f"an attempt fails with `{reason}`", has_failed)
+    except Failed as failed:
+        raise Failed(f"{failed}; {product.why(destination)}") from failed
 
 
 class Server(Target):
@@ -172,3 +187,51 @@ class Server(Target):
         other = ReplicaSet(self.programs, self.folder / "two", host)
         self.sets.append(other)
         return {"url": f"mongodb://127.0.0.1:{other.port}/shop?replicaSet=rs0", "collection": "events"}
+
+    def check_srv(self, product: Product) -> None:
+        # The user is not in the URL's database, so the login needs the TXT record's `authSource`.
+        credential = {"user": "discovered", "password": secrets.token_hex()}
+        roles = [{"role": "readWrite", "db": "shop"}]
+        self.set.root.accounts.command("createUser", credential["user"], pwd=credential["password"], roles=roles)
+        options = "authSource=accounts&replicaSet=rs0"
+        outside = "db.elsewhere.test"
+        clusters = {
+            "good": (SRV_HOST, options),
+            "other-set": (SRV_HOST, "authSource=accounts&replicaSet=rs1"),
+            "oidc": (SRV_HOST, f"{options}&authMechanism=MONGODB-OIDC"),
+            "outside": (outside, options),
+        }
+        records = [f"--host-record={SRV_HOST},{outside},127.0.0.1"]
+        for cluster, (host, text) in clusters.items():
+            records.append(f"--srv-host=_mongodb._tcp.{cluster}.pushrail.test,{host},{self.set.port}")
+            records.append(f"--txt-record={cluster}.pushrail.test,{text}")
+        # The file also has the private key, which a destination does not need.
+        pem = "".join(certificate().read_text().partition(ssl.PEM_FOOTER)[:2])
+        overrides = {
+            # This node trusts the server only through a destination's `ca_certificate`.
+            "PUSHRAIL_EGRESS__CA_FILE": "",
+            # The driver looks for a usable server for half of this time before an attempt fails.
+            "PUSHRAIL_DELIVERY__ATTEMPT_TIMEOUT": "4s",
+        }
+        payload = b'{"order":17}'
+        with name_server(records) as prefix, started(product.binary, prefix, overrides) as node:
+
+            def publish(cluster: str, **settings: str) -> tuple[str, list[str]]:
+                url = f"mongodb+srv://{cluster}.pushrail.test/shop"
+                name = node.destination(self.kind, {"url": url, "collection": "events", **settings}, credential)
+                return name, node.publish(name, [payload])
+
+            # These start first, so that their timeouts overlap.
+            rejected = {
+                f"{SRV_HOST}: invalid peer certificate": publish("good"),
+                "Set Name: rs1": publish("other-set", ca_certificate=pem),
+                "the TXT record of oidc.pushrail.test may set only": publish("oidc", ca_certificate=pem),
+                f"names {outside}:{self.set.port}, which is not in": publish("outside", ca_certificate=pem),
+            }
+            name, events = publish("good", ca_certificate=pem)
+            node.delivered(name, events)
+            for reason, (name, _) in rejected.items():
+                fails_with(node, name, reason)
+            found = arrived(self, events)
+            holds(self.same(payload, found[events[0]][0]), f"{found[events[0]][0]!r} arrived")
+            holds(not any(event in found for _, [event] in rejected.values()), "an event of a failed attempt arrived")
