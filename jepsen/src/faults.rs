@@ -15,6 +15,7 @@ mod clock;
 mod damage;
 mod delay;
 mod disk;
+mod hostile;
 mod kill;
 mod members;
 mod partition;
@@ -67,6 +68,7 @@ pub fn all() -> Vec<Arc<dyn Fault>> {
         Arc::new(damage::Damage),
         Arc::new(members::Members),
         Arc::new(receivers::Receivers),
+        Arc::new(hostile::Hostile),
         Arc::new(restart::Restart),
         Arc::new(rolling::Rolling),
     ]

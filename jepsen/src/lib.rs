@@ -1,7 +1,8 @@
 //! Shows whether Pushrail keeps its promises: real processes, real faults, a recorded history, and a judge that knows
 //! only the public API and what the receivers saw. [`run`] makes a history, [`judge`] judges it, [`report`] shows it.
 //!
-//! The cluster tests use some of the parts: [`process`], [`ports`], [`proxy`], [`sockets`], [`callers`], [`eventually`].
+//! The cluster tests use some of the parts: [`process`], [`ports`], [`proxy`], [`sockets`], [`callers`], [`hostile`],
+//! [`eventually`].
 
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test may fail loudly"))]
 
@@ -14,6 +15,7 @@ pub mod eventually;
 pub mod faults;
 pub mod gather;
 pub mod history;
+pub mod hostile;
 pub mod judge;
 pub mod node;
 pub mod plan;

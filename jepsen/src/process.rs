@@ -187,6 +187,17 @@ pub fn beside(name: &str) -> Option<PathBuf> {
     near.find_map(|directory| Some(directory.join(name)).filter(|path| path.is_file()))
 }
 
+/// Reads a size from a process's status, such as `VmHWM` for its peak memory.
+///
+/// # Panics
+/// If the process has exited.
+pub fn status_kib(pid: u32, name: &str) -> u64 {
+    let status = fs::read_to_string(format!("/proc/{pid}/status")).expect("a running process");
+    let line = status.lines().find_map(|line| line.strip_prefix(name));
+    let kib = line.and_then(|line| line.split_whitespace().nth(1)?.parse().ok());
+    kib.expect("a running process")
+}
+
 /// The last lines of a log file, for a message.
 pub fn tail(log: &Path, lines: usize) -> String {
     let text = fs::read(log).unwrap_or_default();

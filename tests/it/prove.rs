@@ -36,6 +36,11 @@ fn a_rolling_restart_of_five_nodes_breaks_no_promise() {
     is_valid(&["--nodes=5", "--fault=rolling", "--time=5s", "--rate=50"]);
 }
 
+#[test]
+fn hostile_callers_and_servers_stop_no_node_and_lose_nothing() {
+    is_valid(&["--fault=hostile", "--time=5s", "--rate=50"]);
+}
+
 fn is_valid(args: &[&str]) {
     let (output, out) = run(&pushrail(), args, &[]);
 

@@ -1,0 +1,128 @@
+//! Hostile peers: callers that stall or send expensive requests, and a tenant whose servers attack the drivers.
+
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use futures::future::join_all;
+use pushrail_api::{Client, ClientError, v1};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+use crate::chance::Chance;
+use crate::faults::{Broken, Fault, hold};
+use crate::hostile::callers;
+use crate::hostile::servers::{Behavior, Server};
+use crate::world::World;
+
+/// The tenant of the hostile servers. No rule looks at its events.
+const TENANT: &str = "mallory";
+/// Stalled connections of each sort on each port.
+const STALLED: usize = 5;
+/// Another fault may have stopped the node that a step waits for.
+const STEP_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Hostile callers and servers.
+pub(super) struct Hostile;
+
+#[async_trait]
+impl Fault for Hostile {
+    fn name(&self) -> &'static str {
+        "hostile"
+    }
+
+    fn about(&self) -> &'static str {
+        "hostile peers: callers that stall or send huge requests, and servers that crash their drivers"
+    }
+
+    async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken> {
+        // The other binary may be a release that does not survive this.
+        if world.cluster.programs().len() > 1 {
+            return Ok(());
+        }
+        let client = world.cluster.everyone().map_err(Broken::Machine)?;
+        let servers = join_all(Behavior::HOSTILE.map(Server::start)).await;
+        let servers: io::Result<Vec<Server>> = servers.into_iter().collect();
+        let servers = servers.map_err(|error| Broken::Machine(format!("start a hostile server: {error}")))?;
+        let _under_way = world.begin_fault(self.name(), "callers at every port, and four servers");
+        // Errors are expected here, because other faults run at the same time. The rules judge the outcome.
+        timeout(STEP_TIMEOUT, deliver_to(&client, &servers)).await.ok();
+        let nodes = world.cluster.ids().into_iter();
+        let nodes = nodes.filter_map(|id| world.cluster.addresses(id));
+        let _stalled = join_all(nodes.map(|node| timeout(STEP_TIMEOUT, call(node)))).await;
+        hold(chance, 3_000, 6_000).await;
+        let deletions = servers.iter().map(|server| {
+            let request = v1::DeleteDestinationRequest {
+                tenant: TENANT.to_owned(),
+                destination: destination_id(server),
+                ..Default::default()
+            };
+            timeout(STEP_TIMEOUT, client.delete_destination(request))
+        });
+        join_all(deletions).await;
+        Ok(())
+    }
+}
+
+fn destination_id(server: &Server) -> String {
+    format!("port-{}", server.address().port())
+}
+
+async fn deliver_to(client: &Client, servers: &[Server]) -> Result<(), ClientError> {
+    let tenant = || TENANT.to_owned();
+    let request = v1::CreateTenantRequest {
+        tenant: tenant(),
+        ..Default::default()
+    };
+    // It exists from the second time on.
+    client.create_tenant(request).await.ok();
+    for server in servers {
+        let (kind, settings, credential) = server.destination("");
+        let request = v1::CreateDestinationRequest {
+            tenant: tenant(),
+            destination: destination_id(server),
+            kind: kind.to_owned(),
+            settings,
+            credential: credential.to_owned(),
+            ..Default::default()
+        };
+        client.create_destination(request).await?;
+        let request = v1::CreateRouteRequest {
+            tenant: tenant(),
+            pattern: "**".to_owned(),
+            destination: destination_id(server),
+            ..Default::default()
+        };
+        client.create_route(request).await?;
+    }
+    let event = Some(v1::NewEvent {
+        tenant: tenant(),
+        event_type: "attack.begun".to_owned(),
+        payload: "{}".into(),
+        ..Default::default()
+    });
+    client.publish(v1::PublishRequest { event }).await.map(drop)
+}
+
+/// Returns the connections, which stay open until they are dropped.
+async fn call(node: v1::MemberAddresses) -> Vec<TcpStream> {
+    let ports = [node.http, node.client, node.peer];
+    let ports: Vec<SocketAddr> = ports.iter().filter_map(|address| address.parse().ok()).collect();
+    let mut open = Vec::new();
+    for (address, bytes) in ports
+        .iter()
+        .flat_map(|port| callers::unfinished().map(|bytes| (*port, bytes)))
+    {
+        for _ in 0..STALLED {
+            open.extend(callers::send(address, &bytes).await);
+        }
+    }
+    if let Some(http) = ports.first() {
+        let half_body = callers::request("POST /v1/events:publish", "", 8_000_000, b"{");
+        for bytes in callers::expensive(TENANT).iter().chain([&half_body]) {
+            open.extend(callers::send(*http, bytes).await);
+        }
+    }
+    open
+}

@@ -1,0 +1,177 @@
+//! Database and broker servers whose responses are meant to crash or exhaust a driver.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use serde_json::json;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::watch;
+use tokio::task::{JoinHandle, JoinSet};
+
+use crate::hostile::mongodb;
+use crate::ports::Port;
+
+/// The depth of nested responses.
+pub(super) const DEPTH: usize = 10_000;
+
+/// What a server does.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Behavior {
+    /// MongoDB confirms every insert.
+    MongoSound,
+    /// MongoDB delays its responses to inserts until it gets another behaviour.
+    MongoWaiting,
+    /// MongoDB responds to an insert with a deeply nested document.
+    MongoNested,
+    /// MongoDB is the primary of a replica set with these other members.
+    MongoMembers(Vec<String>),
+    /// PostgreSQL responds to the startup message with an endless error.
+    PostgresEndless,
+    /// MySQL greets with an endless packet.
+    MySqlEndless,
+    /// RabbitMQ greets with a deeply nested table.
+    RabbitNested,
+}
+
+/// A server on loopback, which stops when this is dropped.
+pub struct Server {
+    port: Port,
+    behavior: watch::Sender<Behavior>,
+    counts: Arc<Counts>,
+    task: JoinHandle<()>,
+}
+
+/// What a server has seen.
+#[derive(Default)]
+pub struct Counts {
+    /// Connections that were opened.
+    pub connections: AtomicUsize,
+    /// MongoDB inserts that arrived.
+    pub inserts: AtomicUsize,
+}
+
+impl Behavior {
+    /// Those that must end in a failed attempt.
+    pub const HOSTILE: [Self; 4] = [
+        Self::MongoNested,
+        Self::PostgresEndless,
+        Self::MySqlEndless,
+        Self::RabbitNested,
+    ];
+}
+
+impl Server {
+    /// Starts a server.
+    pub async fn start(behavior: Behavior) -> io::Result<Self> {
+        let port = Port::reserve();
+        let listener = TcpListener::bind(port.address()).await?;
+        let (behavior, current) = watch::channel(behavior);
+        let counts = Arc::<Counts>::default();
+        let counting = Arc::clone(&counts);
+        let task = tokio::spawn(async move {
+            let mut connections = JoinSet::new();
+            while let Ok((stream, _)) = listener.accept().await {
+                counting.connections.fetch_add(1, Ordering::Relaxed);
+                connections.spawn(serve(stream, current.clone(), Arc::clone(&counting)));
+            }
+        });
+        Ok(Self {
+            port,
+            behavior,
+            counts,
+            task,
+        })
+    }
+
+    /// Its address.
+    pub fn address(&self) -> SocketAddr {
+        self.port.address()
+    }
+
+    /// Changes its behaviour, also on open connections.
+    pub fn set(&self, behavior: Behavior) {
+        self.behavior.send_replace(behavior);
+    }
+
+    /// What it has seen.
+    pub fn counts(&self) -> &Counts {
+        &self.counts
+    }
+
+    /// Returns the type, the settings and the credential of a destination that leads here. `options` follow the URL.
+    pub fn destination(&self, options: &str) -> (&'static str, String, &'static str) {
+        let login = r#"{"user":"pushrail","password":"secret"}"#;
+        let (kind, scheme, path, target, credential) = match *self.behavior.borrow() {
+            Behavior::PostgresEndless => ("postgres", "postgres", "x?sslmode=disable", "table", login),
+            Behavior::MySqlEndless => ("mysql", "mysql", "x?ssl-mode=DISABLED", "table", login),
+            Behavior::RabbitNested => ("rabbitmq", "amqp", "x", "exchange", login),
+            Behavior::MongoSound
+            | Behavior::MongoWaiting
+            | Behavior::MongoNested
+            | Behavior::MongoMembers(_) => ("mongodb", "mongodb", "x", "collection", ""),
+        };
+        let url = format!("{scheme}://{}/{path}{options}", self.address());
+        (
+            kind,
+            json!({ "url": url, target: "events" }).to_string(),
+            credential,
+        )
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+async fn serve(
+    mut stream: TcpStream,
+    behavior: watch::Receiver<Behavior>,
+    counts: Arc<Counts>,
+) -> io::Result<()> {
+    let current = behavior.borrow().clone();
+    match current {
+        Behavior::PostgresEndless => {
+            stream.write_all(b"E\x7f\xff\xff\xff").await?;
+            let chunk = vec![b'M'; 1 << 20];
+            loop {
+                stream.write_all(&chunk).await?;
+            }
+        }
+        Behavior::MySqlEndless => {
+            // A packet of the maximum length is continued by the next one.
+            let chunk = vec![10; 0xff_ffff];
+            for sequence in (0..=u8::MAX).cycle() {
+                stream.write_all(&[0xff, 0xff, 0xff, sequence]).await?;
+                stream.write_all(&chunk).await?;
+            }
+            Ok(())
+        }
+        Behavior::RabbitNested => {
+            stream.read_exact(&mut [0; 8]).await?;
+            stream.write_all(&nested_connection_start()).await?;
+            tokio::io::copy(&mut stream, &mut tokio::io::sink())
+                .await
+                .map(drop)
+        }
+        Behavior::MongoSound | Behavior::MongoWaiting | Behavior::MongoNested | Behavior::MongoMembers(_) => {
+            mongodb::serve(stream, behavior, &counts).await
+        }
+    }
+}
+
+/// An AMQP 0-9-1 `connection.start` whose server properties contain themselves.
+fn nested_connection_start() -> Vec<u8> {
+    let length = |bytes: usize| u32::try_from(bytes).unwrap_or(u32::MAX).to_be_bytes();
+    let mut method = vec![0, 10, 0, 10, 0, 9];
+    for level in (1..=DEPTH).rev() {
+        method.extend(length(7 * level));
+        method.extend(b"\x01aF");
+    }
+    method.extend(b"\0\0\0\0\0\0\0\x05PLAIN\0\0\0\x05en_US");
+    [&[1, 0, 0][..], &length(method.len()), &method, &[0xce]].concat()
+}

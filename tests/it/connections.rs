@@ -1,0 +1,234 @@
+//! Connections that stall or do not read are closed on every port, and cannot use up a node's file descriptors.
+
+use std::process::Command;
+use std::time::Duration;
+
+use futures::future::join_all;
+use harness::eventually::eventually;
+use harness::hostile::callers::{self, HTTP2_START};
+use harness::http;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+use crate::browser::Browser;
+use crate::guarded::{Guarded, bearer, key};
+use crate::world::SOON;
+
+/// An HTTP/2 frame.
+fn frame(kind: u8, flags: u8, stream: u8, payload: &[u8]) -> Vec<u8> {
+    let length = u32::try_from(payload.len()).unwrap().to_be_bytes();
+    [&length[1..], &[kind, flags, 0, 0, 0, stream], payload].concat()
+}
+
+/// The HEADERS frame of stream 1, without compression.
+fn headers(ends_stream: bool, fields: &[(&str, &str)]) -> Vec<u8> {
+    let text = |text: &str| [&[u8::try_from(text.len()).unwrap()], text.as_bytes()].concat();
+    let fields = [(":scheme", "http"), (":authority", "localhost")]
+        .iter()
+        .chain(fields);
+    let block: Vec<u8> = fields
+        .flat_map(|(name, value)| [vec![0], text(name), text(value)].concat())
+        .collect();
+    frame(1, 4 | u8::from(ends_stream), 1, &block)
+}
+
+/// Responds to pings until stream 1 gets the headers that end it. Returns `false` if the connection closes first.
+async fn stream_ends(mut stream: TcpStream) -> bool {
+    loop {
+        let mut head = [0; 9];
+        if stream.read_exact(&mut head).await.is_err() {
+            return false;
+        }
+        let mut payload = vec![0; u32::from_be_bytes([0, head[0], head[1], head[2]]) as usize];
+        stream.read_exact(&mut payload).await.unwrap();
+        match head[3..5] {
+            [1, flags] if flags & 1 == 1 => return true,
+            [6, 0] => drop(stream.write_all(&frame(6, 1, 0, &payload)).await),
+            _ => {}
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn stalled_connections_are_closed_while_idle_channels_and_long_polls_stay() {
+    let mut node = Guarded::start().await;
+    let addresses = node.world.cluster.node(1);
+    let ports = [
+        addresses.client_address(),
+        addresses.http_address(),
+        addresses.peer_address(),
+    ];
+    let authorization = format!("Bearer {}", node.acme);
+    let send = async |port: usize, bytes: &[u8]| callers::send(ports[port], bytes).await.unwrap();
+    let idle = send(0, HTTP2_START).await;
+    let mut stalled = Vec::new();
+    for port in 0..ports.len() {
+        for bytes in callers::unfinished() {
+            stalled.push((port, send(port, &bytes).await, bytes));
+        }
+    }
+    let half_body = callers::request(
+        "POST /v1/tenants/acme/events?type=a",
+        &bearer(&node.acme),
+        100,
+        b"{",
+    );
+    let mut half_http = send(1, &half_body).await;
+    let publish = [
+        (":method", "POST"),
+        (":path", "/pushrail.v1.Publisher/Publish"),
+        ("content-type", "application/grpc"),
+        ("authorization", &authorization),
+    ];
+    let half_grpc = [
+        HTTP2_START,
+        &headers(false, &publish),
+        &frame(0, 0, 1, b"\0\0\0\0\x09a"),
+    ]
+    .concat();
+    let half_grpc = send(0, &half_grpc).await;
+    // This client responds to pings, but its window for responses is zero.
+    let get = [(":method", "GET"), (":path", "/healthz")];
+    let not_reading = [
+        HTTP2_START,
+        &frame(4, 0, 0, &[0, 4, 0, 0, 0, 0]),
+        &headers(true, &get),
+    ]
+    .concat();
+    let not_reading = send(1, &not_reading).await;
+    let browser = Browser::new(node.http, &node.acme);
+    let long_poll = browser.ok("GET tenants/acme/events?order=oldest_first&wait=30s", "");
+
+    let closed = join_all(stalled.into_iter().map(async |(port, mut stream, bytes)| {
+        let closed = timeout(SOON, tokio::io::copy(&mut stream, &mut tokio::io::sink())).await;
+        assert!(closed.is_ok(), "port {port}: {}", bytes.escape_ascii());
+    }));
+    let checks = async {
+        tokio::join!(
+            closed,
+            timeout(SOON, callers::response_head(&mut half_http)),
+            timeout(SOON, stream_ends(half_grpc)),
+            timeout(SOON, stream_ends(not_reading)),
+            long_poll,
+        )
+    };
+    let (_, half_http, half_grpc, not_reading, long_poll) = tokio::select! {
+        results = Box::pin(checks) => results,
+        _ = stream_ends(idle) => panic!("an idle channel that responds to pings was closed"),
+    };
+
+    assert_eq!(half_http.unwrap().unwrap().0, 408);
+    assert_eq!((half_grpc, not_reading), (Ok(true), Ok(false)));
+    assert_eq!(long_poll["events"], serde_json::json!([]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_flood_of_connections_leaves_descriptors_for_the_store_and_for_other_clients() {
+    let mut node = Guarded::start().await;
+    let limited = Command::new("prlimit")
+        .args(["--nofile=500", "--pid", &node.pid.to_string()])
+        .status();
+    assert!(limited.unwrap().success());
+    let addresses = node.world.cluster.node(1);
+
+    for port in [
+        addresses.client_address(),
+        addresses.http_address(),
+        addresses.peer_address(),
+    ] {
+        let flood = async {
+            let mut flood = Vec::new();
+            for _ in 0..520 {
+                flood.push(callers::send(port, b"").await.unwrap());
+            }
+            // The node has accepted them all once it responds on a later connection.
+            let mut last = callers::send(port, HTTP2_START).await.unwrap();
+            timeout(SOON, last.read_u8()).await.unwrap().unwrap();
+            flood
+        };
+        let _flood = flood.await;
+
+        let open = std::fs::read_dir(format!("/proc/{}/fd", node.pid))
+            .unwrap()
+            .count();
+        assert!(open < 300, "{open} descriptors");
+        node.while_publishing(async {}).await;
+    }
+    eventually("the closed connections are counted", SOON, || async {
+        let request = http::request(http::Method::GET, node.http, "/metrics");
+        let (_, page) = http::send(request.bearer_auth(crate::guarded::ADMIN_KEY)).await?;
+        let closed = page.split_once(r#"pushrail_connections_closed_total{kind="peer",reason="limit"} "#);
+        let counted = closed.is_some_and(|(_, count)| !count.starts_with('0'));
+        counted.then_some(()).ok_or(page)
+    })
+    .await;
+    node.world.cluster.check();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn key_and_role_are_checked_before_a_body_arrives() {
+    let mut node = Guarded::start().await;
+    let reader = key(node.http, "reader", "acme").await;
+    let origin = "origin: http://localhost\r\n";
+    let form = format!("key={reader}");
+    let sign_in = callers::request("POST /console/sign-in", origin, form.len(), form.as_bytes());
+    let mut signed_in = callers::send(node.http, &sign_in).await.unwrap();
+    let mut head = vec![0; 2048];
+    let length = signed_in.read(&mut head).await.unwrap();
+    let head = String::from_utf8_lossy(&head[..length]);
+    let cookie = head
+        .split_once("set-cookie: ")
+        .unwrap()
+        .1
+        .split_once(';')
+        .unwrap()
+        .0;
+    let session = format!("{origin}cookie: {cookie}\r\n");
+    let cases = [
+        ("POST /v1/tenants", "content-encoding: gzip\r\n", 12_000, 401),
+        ("POST /v1/tenants/acme/events?type=a", "", 100, 401),
+        ("POST /v1/tenants/acme/events:batch", &bearer(&reader), 100, 403),
+        ("POST /v1/tenants", &bearer(&node.acme), 100, 403),
+        ("POST /console/sign-in", origin, 4097, 413),
+        ("POST /console/t/acme/replay", origin, 100, 303),
+        ("POST /console/t/acme/replay", &session, 100, 403),
+    ];
+
+    for (target, headers, length, expected) in cases {
+        let request = callers::request(target, headers, length, b"");
+        let mut stream = callers::send(node.http, &request).await.unwrap();
+
+        let response = timeout(SOON / 2, callers::response_head(&mut stream)).await;
+        assert_eq!(response.expect(target).unwrap().0, expected, "{target} {headers}");
+    }
+    let publish = [(":method", "POST"), (":path", "/pushrail.v1.Publisher/Publish")];
+    let grpc = node.world.cluster.node(1).client_address();
+    let stream = callers::send(grpc, &[HTTP2_START, &headers(false, &publish)].concat()).await;
+    assert_eq!(
+        timeout(Duration::from_secs(8), stream_ends(stream.unwrap())).await,
+        Ok(true)
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn curl_gets_the_response_that_rejects_its_upload() {
+    let node = Guarded::start().await;
+    let upload = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(upload.path(), vec![b'0'; 4_000_000]).unwrap();
+
+    for version in ["--http1.1", "--http2-prior-knowledge"].repeat(3) {
+        let curl = Command::new("curl")
+            .args([version, "--silent", "--header", "expect:", "--data-binary"])
+            .arg(format!("@{}", upload.path().display()))
+            .arg(format!("http://{}/v1/tenants/acme/events?type=a", node.http))
+            .output()
+            .unwrap();
+
+        let response = String::from_utf8_lossy(&curl.stdout);
+        assert!(
+            curl.status.success() && response.contains("API_KEY_REQUIRED"),
+            "{version}: {curl:?}"
+        );
+    }
+}

@@ -1,0 +1,217 @@
+//! No database or broker server can stop a node, reach its secrets or sockets, or use up another destination's attempts.
+
+use std::fs;
+use std::os::unix::net::UnixListener;
+use std::process::Command;
+use std::sync::atomic::Ordering::Relaxed;
+
+use harness::api_client::{ApiClient, event, linearizable};
+use harness::cluster::{Cluster, Shape};
+use harness::eventually::eventually;
+use harness::hostile::servers::{Behavior, Server};
+use harness::process::status_kib;
+use pushrail_api::v1;
+use tonic::Status;
+
+use crate::world::SOON;
+
+/// Creates a tenant with one destination for all events. A failed attempt is retried after an hour.
+async fn connect(api: &ApiClient, tenant: &str, server: &Server, options: &str) -> Result<(), Status> {
+    let (kind, settings, credential) = server.destination(options);
+    let hour = prost_types::Duration {
+        seconds: 3600,
+        nanos: 0,
+    };
+    let request = v1::CreateDestinationRequest {
+        tenant: tenant.to_owned(),
+        destination: "db".to_owned(),
+        kind: kind.to_owned(),
+        settings,
+        credential: credential.to_owned(),
+        retry: Some(v1::RetryPolicy {
+            waits: Some(v1::retry_policy::Waits::Explicit(v1::ExplicitWaits {
+                waits: vec![hour],
+            })),
+            ..Default::default()
+        }),
+        ..Default::default()
+    };
+    api.create_tenant(tenant).await?;
+    api.destinations().create(request).await?;
+    api.create_route(tenant, "**", "db").await
+}
+
+/// Starts a server for a new tenant, and publishes one event to it.
+async fn deliver(api: &ApiClient, tenant: &str, behavior: Behavior, options: &str) -> Server {
+    let server = Server::start(behavior).await.unwrap();
+    connect(api, tenant, &server, options).await.unwrap();
+    api.publish(event(tenant, "order.paid", "{}")).await.unwrap();
+    server
+}
+
+/// Waits for this many attempts of a tenant, and returns the error of each, oldest first. Success is an empty text.
+async fn attempts(api: &ApiClient, tenant: &str, count: usize) -> Vec<String> {
+    eventually("the attempts are recorded", SOON, || async {
+        let request = v1::ListAttemptsRequest {
+            tenant: tenant.to_owned(),
+            consistency: Some(linearizable()),
+            ..Default::default()
+        };
+        let listed = api.attempts().list(request).await;
+        let attempts = listed.map_err(|status| status.to_string())?.into_inner().attempts;
+        let errors = attempts.iter().rev().map(|attempt| match &attempt.failure {
+            Some(failure) => format!("{:?}: {}", failure.class(), attempt.detail),
+            None => String::new(),
+        });
+        let errors: Vec<String> = errors.collect();
+        (errors.len() >= count)
+            .then_some(errors)
+            .ok_or(format!("{attempts:?}"))
+    })
+    .await
+}
+
+async fn has_inserts(server: &Server, count: usize) {
+    eventually("the insert arrives", SOON, || async {
+        let inserts = server.counts().inserts.load(Relaxed);
+        (inserts >= count)
+            .then_some(())
+            .ok_or(format!("{inserts} inserts"))
+    })
+    .await;
+}
+
+/// Waits until the node has exactly one child process, and returns its id.
+async fn driver_process(node: u32) -> u32 {
+    eventually("one driver process runs", SOON, || async {
+        let threads = fs::read_dir(format!("/proc/{node}/task")).unwrap().flatten();
+        let children = threads.flat_map(|thread| fs::read_to_string(thread.path().join("children")));
+        let children: String = children.collect();
+        children.trim().parse().map_err(|_| children.clone())
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hostile_response_is_a_failed_attempt_and_the_node_stays_small() {
+    let mut cluster = Cluster::start(Shape::three().nodes(1)).await;
+    let (api, node) = (cluster.api(1), cluster.node(1).process().pid());
+    let before = status_kib(node, "VmHWM");
+    let members = (0..1000).map(|number| format!("127.0.{}.{}:1", 1 + number / 250, 1 + number % 250));
+    let cases = [
+        (Behavior::MongoNested, "stack overflow"),
+        (Behavior::RabbitNested, ""),
+        (Behavior::PostgresEndless, "a response of more than"),
+        (Behavior::MySqlEndless, ""),
+        (
+            Behavior::MongoMembers(members.collect()),
+            "more than 256 connections",
+        ),
+    ];
+
+    for (number, (behavior, reason)) in cases.into_iter().enumerate() {
+        let tenant = format!("hostile-{number}");
+        let _server = deliver(&api, &tenant, behavior, "").await;
+
+        let errors = attempts(&api, &tenant, 1).await;
+        assert!(
+            matches!(errors.as_slice(), [one] if one.starts_with("Transient") && one.contains(reason)),
+            "{tenant}: {errors:?}"
+        );
+    }
+    cluster.check();
+    assert!(status_kib(node, "VmHWM") < before + 100 * 1024);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_crash_costs_only_its_own_destination_an_attempt_and_isolates_it_until_it_succeeds() {
+    let cluster = Cluster::start(Shape::three().nodes(1)).await;
+    let api = cluster.api(1);
+    let innocent = deliver(&api, "innocent", Behavior::MongoWaiting, "").await;
+    has_inserts(&innocent, 1).await;
+
+    let hostile = deliver(&api, "hostile", Behavior::MongoNested, "").await;
+    attempts(&api, "hostile", 1).await;
+    has_inserts(&innocent, 2).await;
+    innocent.set(Behavior::MongoSound);
+
+    assert_eq!(attempts(&api, "innocent", 1).await, [""]);
+    let inserts = || hostile.counts().inserts.load(Relaxed);
+    assert_eq!(inserts(), 2, "one in the shared process, and one alone");
+    // Each step: the behaviour, and the inserts so far. Only a crash in the shared process repeats an insert.
+    let steps = [
+        (Behavior::MongoNested, 3),
+        (Behavior::MongoSound, 4),
+        (Behavior::MongoNested, 6),
+    ];
+    for (step, (behavior, expected)) in steps.into_iter().enumerate() {
+        hostile.set(behavior);
+        api.publish(event("hostile", "order.paid", "{}")).await.unwrap();
+        attempts(&api, "hostile", step + 2).await;
+        assert_eq!(inserts(), expected, "step {step}");
+    }
+    let request = v1::TestDestinationRequest {
+        tenant: "hostile".to_owned(),
+        destination: "db".to_owned(),
+        ..Default::default()
+    };
+    let tested = api.destinations().test(request).await.unwrap().into_inner();
+    assert!(tested.detail.contains("stack overflow"), "{tested:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_confined_driver_process_that_hangs_or_is_killed_is_replaced_without_an_attempt() {
+    let mut cluster = Cluster::start(Shape::three().nodes(1)).await;
+    let api = cluster.api(1);
+
+    for signal in ["STOP", "KILL"] {
+        let tenant = signal.to_lowercase();
+        let server = deliver(&api, &tenant, Behavior::MongoWaiting, "").await;
+        has_inserts(&server, 1).await;
+        let child = driver_process(cluster.node(1).process().pid()).await;
+        let file = |name: &str| fs::read_to_string(format!("/proc/{child}/{name}"));
+        assert!(file("status").unwrap().contains("Seccomp:\t2"));
+        // Only root may read the environment of a confined process.
+        assert_eq!(file("environ").unwrap_or_default(), "");
+
+        let sent = Command::new("sh")
+            .args(["-c", &format!("kill -s {signal} {child}")])
+            .status();
+        assert!(sent.unwrap().success());
+        has_inserts(&server, 2).await;
+        server.set(Behavior::MongoSound);
+
+        assert_eq!(attempts(&api, &tenant, 1).await, [""], "{signal}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn mongodb_reaches_neither_the_nodes_identity_nor_a_unix_socket_and_opens_few_connections() {
+    let cluster = Cluster::start(Shape::three().nodes(1)).await;
+    let api = cluster.api(1);
+    let directory = tempfile::Builder::new()
+        .prefix("socket")
+        .rand_bytes(12)
+        .tempdir()
+        .unwrap();
+    let path = directory.path().join("private.sock");
+    let socket = UnixListener::bind(&path).unwrap();
+    socket.set_nonblocking(true).unwrap();
+    // The driver converts a member's name to lower case before it decodes it.
+    let path = path.to_str().unwrap().strip_suffix(".sock").unwrap();
+    let member: String = path.bytes().map(|byte| format!("%{byte:02x}")).collect();
+
+    let pool = "?minPoolSize=200&maxPoolSize=200&maxConnecting=200";
+    let server = deliver(&api, "acme", Behavior::MongoMembers(vec![member + ".sock"]), pool).await;
+    let identity = "?authMechanism=MONGODB-OIDC&authMechanismProperties=ENVIRONMENT:k8s";
+    let created = connect(&api, "globex", &server, identity).await;
+
+    assert_eq!(attempts(&api, "acme", 1).await, [""]);
+    assert_eq!(
+        created.unwrap_err().message(),
+        "settings.url: `authMechanism` must be one of SCRAM-SHA-256, SCRAM-SHA-1, PLAIN"
+    );
+    assert!(socket.accept().is_err(), "the driver connected to a Unix socket");
+    let connections = server.counts().connections.load(Relaxed);
+    assert!(connections < 10, "{connections} connections");
+}
