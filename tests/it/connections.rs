@@ -185,7 +185,9 @@ async fn key_and_role_are_checked_before_a_body_arrives() {
         .unwrap()
         .0;
     let session = format!("{origin}cookie: {cookie}\r\n");
+    let deep_query = format!("GET /v1/kinds?{}=1", ".".repeat(16_000));
     let cases = [
+        (deep_query.as_str(), "", 0, 400),
         ("POST /v1/tenants", "content-encoding: gzip\r\n", 12_000, 401),
         ("POST /v1/tenants/acme/events?type=a", "", 100, 401),
         ("POST /v1/tenants/acme/events:batch", &bearer(&reader), 100, 403),

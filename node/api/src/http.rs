@@ -157,15 +157,7 @@ impl Binding {
         query: &[(String, String)],
         fields: impl IntoIterator<Item = (&'a str, String)>,
     ) -> Result<Bytes, Unreadable> {
-        if query.len() > QUERY_PARAMETERS_MAX {
-            return Err(Unreadable {
-                field: String::new(),
-                why: format!(
-                    "the query has {} parameters; at most {QUERY_PARAMETERS_MAX}",
-                    query.len()
-                ),
-            });
-        }
+        check_query(query)?;
         let mut all = Json::Object(body);
         for (name, text) in query {
             add(place(&mut all, name)?, text.clone());
@@ -188,9 +180,21 @@ impl Binding {
     }
 }
 
-/// Where a field stands. `labels[team]` is the same as `labels.team`.
-fn place<'a>(all: &'a mut Json, name: &str) -> Result<&'a mut Json, Unreadable> {
-    let mut place = all;
+/// Checks the number of a query's parameters and the depth of their names.
+pub fn check_query(query: &[(String, String)]) -> Result<(), Unreadable> {
+    if query.len() > QUERY_PARAMETERS_MAX {
+        return Err(Unreadable {
+            field: String::new(),
+            why: format!(
+                "the query has {} parameters; at most {QUERY_PARAMETERS_MAX}",
+                query.len()
+            ),
+        });
+    }
+    query.iter().try_for_each(|(name, _)| name_parts(name).map(drop))
+}
+
+fn name_parts(name: &str) -> Result<Vec<&str>, Unreadable> {
     let parts: Vec<&str> = match name.strip_suffix(']') {
         Some(name) => name.split('[').map(|part| part.trim_end_matches(']')).collect(),
         None => name.split('.').collect(),
@@ -205,7 +209,13 @@ fn place<'a>(all: &'a mut Json, name: &str) -> Result<&'a mut Json, Unreadable> 
             ),
         });
     }
-    for part in parts {
+    Ok(parts)
+}
+
+/// Where a field stands. `labels[team]` is the same as `labels.team`.
+fn place<'a>(all: &'a mut Json, name: &str) -> Result<&'a mut Json, Unreadable> {
+    let mut place = all;
+    for part in name_parts(name)? {
         if place.is_null() {
             *place = Json::Object(Map::new());
         }

@@ -110,10 +110,11 @@ impl HttpApi {
             Found::Nothing if plain.is_some() => return Ok(not_allowed(&["POST"])),
             Found::Nothing => return Err(Problem::no_such_path(&path)),
         };
-        let (body, _share) = self.admit(&binding.grpc_path, &mut parts, body).await?;
-        let body = object(&body)?;
         let query = parts.uri.query().unwrap_or_default().as_bytes();
         let query: Vec<(String, String)> = form_urlencoded::parse(query).into_owned().collect();
+        http::check_query(&query).map_err(Problem::unreadable)?;
+        let (body, _share) = self.admit(&binding.grpc_path, &mut parts, body).await?;
+        let body = object(&body)?;
         let headers = fields_of(binding, &parts.headers, &body)?;
         let fields = fields.into_iter().chain(headers);
         let message = binding.request(body, &query, fields);
