@@ -1,5 +1,5 @@
 //! Compares the batch throughput to a real PostgreSQL server of the binaries that `OLD` and `NEW` name. In each round,
-//! each binary gets a new cluster of three nodes and delivers a backlog of `EVENTS` (default: 50,000) events of 1 KiB.
+//! each binary gets a new cluster of three nodes and delivers a backlog of `EVENTS` (default: 100,000) events of 1 KiB.
 
 #![allow(
     clippy::print_stdout,
@@ -14,7 +14,7 @@ use harness::drain::drained;
 use harness::postgres::{CREDENTIAL, Postgres};
 use pushrail_api::v1;
 
-const ROUNDS: usize = 7;
+const ROUNDS: usize = 9;
 
 #[tokio::main]
 async fn main() {
@@ -23,7 +23,7 @@ async fn main() {
         return;
     }
     let binaries = ["OLD", "NEW"].map(|name| std::env::var(name).expect("OLD and NEW name two binaries"));
-    let events = std::env::var("EVENTS").map_or(50_000, |number| number.parse().unwrap());
+    let events = std::env::var("EVENTS").map_or(100_000, |number| number.parse().unwrap());
     let server = Postgres::start().await;
     let mut rates = [Vec::new(), Vec::new()];
     println!("{:>6} {:>9} {:>9}", "round", "old/s", "new/s");
@@ -34,11 +34,19 @@ async fn main() {
         }
         println!("{round:>6} {:>9.0} {:>9.0}", rates[0][round], rates[1][round]);
     }
-    let [old, new] = rates.map(|mut rates| {
-        rates.sort_by(f64::total_cmp);
-        rates[ROUNDS / 2]
-    });
-    println!("median {old:>9.0} {new:>9.0}  ratio {:.2}", new / old);
+    // The machine's speed drifts, so each round is compared with itself.
+    let mut ratios: Vec<f64> = rates[1]
+        .iter()
+        .zip(&rates[0])
+        .map(|(new, old)| new / old)
+        .collect();
+    ratios.sort_by(f64::total_cmp);
+    println!(
+        "new / old: median {:.2}, from {:.2} to {:.2}",
+        ratios[ROUNDS / 2],
+        ratios[0],
+        ratios[ROUNDS - 1]
+    );
 }
 
 async fn measure(server: &Postgres, binary: &Path, events: usize) -> f64 {
