@@ -191,6 +191,26 @@ fn decoded_tenants(request: &DynamicMessage) -> Vec<String> {
     values.filter_map(|value| tenant(value.as_message()?)).collect()
 }
 
+/// The services' generated decoders reject a map with the wrong wire type, but the dynamic one reads it anyway.
+fn has_misframed_map(descriptor: &prost_reflect::MessageDescriptor, mut message: &[u8]) -> bool {
+    use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
+
+    while let Ok((number, wire_type)) = decode_key(&mut message) {
+        let (field, mut value) = (descriptor.get_field(number), message);
+        if wire_type != WireType::LengthDelimited && field.as_ref().is_some_and(|field| field.is_map()) {
+            return true;
+        }
+        skip_field(wire_type, number, &mut message, DecodeContext::default()).unwrap();
+        if let Some(inner) = field.and_then(|field| field.kind().as_message().cloned()) {
+            let length = usize::try_from(decode_varint(&mut value).unwrap()).unwrap();
+            if has_misframed_map(&inner, &value[..length]) {
+                return true;
+            }
+        }
+    }
+    false
+}
+
 #[test]
 fn every_tenant_that_a_service_would_decode_is_found() {
     // The first byte selects the method.
@@ -226,7 +246,9 @@ fn every_tenant_that_a_service_would_decode_is_found() {
         let binding = &bindings()[usize::from(*index) % bindings().len()];
         let found = access::method(&binding.grpc_path).unwrap().tenants(request);
         oracle(|| {
-            if let Ok(decoded) = DynamicMessage::decode(binding.input(), request) {
+            if let Ok(decoded) = DynamicMessage::decode(binding.input(), request)
+                && !has_misframed_map(&binding.input(), request)
+            {
                 let found = found.as_ref().expect("a request that decodes is accepted");
                 for tenant in decoded_tenants(&decoded) {
                     assert!(found.contains(&tenant), "{tenant:?} is not in {found:?}");
