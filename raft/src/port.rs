@@ -1,6 +1,6 @@
 //! Serves one of a node's three ports, with deadlines and limits for connections that nobody has authenticated yet.
 //!
-//! Invariant: a full port still accepts new connections. It closes one of whoever holds the most instead.
+//! Invariant: a full port still accepts new connections. It closes one of the client that has the most.
 //! Invariant: an established HTTP/2 connection is checked by pings only, so idle channels and long polls stay open.
 
 mod connection;
