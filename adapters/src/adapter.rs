@@ -19,6 +19,9 @@ use crate::settings::{Credential, Invalid};
 use crate::spec::{Batch, Spec};
 use crate::webhooks::overrides::Overrides;
 
+/// The detail of a delivered attempt that found the event's id at the destination, and left that copy unchanged.
+pub const EXISTED: &str = "existed, content not compared";
+
 /// A kind of destination: what it is, as data. One static each, all listed in [`crate::registry`].
 pub trait Adapter: Send + Sync {
     /// What it is.
@@ -36,6 +39,16 @@ pub trait Adapter: Send + Sync {
     /// Returns the parts of a secret field that are sent on their own, so that replies mask them too.
     fn secret_parts(&self, _credential: &Values) -> Vec<String> {
         Vec::new()
+    }
+
+    /// The fields that nodes of data format 2 do not know, such as `settings.mandatory`.
+    fn format_3_fields(&self) -> &'static [&'static str] {
+        &[]
+    }
+
+    /// Returns a field that nodes of data format 2 know, if they reject or misread its value here.
+    fn format_3_value(&self, _given: &Given) -> Option<&'static str> {
+        None
     }
 }
 

@@ -128,6 +128,26 @@ pub fn open_with(
     }
 }
 
+/// Returns a field of a valid destination that only nodes of data format 3 accept.
+pub fn format_3_field(spec: &DestinationSpec) -> Option<&'static str> {
+    let adapter = adapter(&spec.kind)?;
+    let settings = Settings::parse(&spec.settings).ok()?;
+    let credential = Credential::parse(&spec.credential).ok()?;
+    let is_given = |field: &&str| match field.split_once('.') {
+        Some(("settings", name)) => settings.object().contains_key(name),
+        Some((_, name)) => credential.object().contains_key(name),
+        None => false,
+    };
+    if let Some(field) = adapter.format_3_fields().iter().copied().find(is_given) {
+        return Some(field);
+    }
+    adapter.format_3_value(&Given {
+        settings: values::read("settings", adapter.spec().settings, settings.object()).ok()?,
+        credential: credential_of(adapter.spec(), &spec.credential).ok()?,
+        previous: Vec::new(),
+    })
+}
+
 fn credential_of(declared: &Spec, credential: &[u8]) -> Result<Values, Vec<Invalid>> {
     let given = Credential::parse(credential).map_err(|invalid| vec![invalid])?;
     values::read("credential", declared.credential, given.object())

@@ -40,6 +40,8 @@ pub enum On {
     Code(&'static str),
     /// A code of the provider's own that begins so.
     Codes(&'static str),
+    /// Any code of the provider's own. It follows the rules for the known codes.
+    OtherCode,
     /// A status from the first to the second, both included, and no fault.
     Status(u16, u16),
     /// Neither a status nor a fault: the servers of some protocols only say that it is done.
@@ -99,6 +101,14 @@ pub const DRIVER: &[Rule] = &[rule(
     On::Crashed,
     Class::Transient(Cause::Server),
     "the server's response made the driver crash, hang or exceed its memory limit",
+)];
+
+/// The last rule for the codes of a wire protocol or SQL API, which has no 5xx status to fall back on. If such a code
+/// repeats, the node splits the batch.
+pub const OTHER_CODE: &[Rule] = &[rule(
+    On::OtherCode,
+    Class::Transient(Cause::Unknown),
+    "the server returned an error code that is not known to be permanent",
 )];
 
 /// The rules that every kind ends with.
@@ -273,6 +283,7 @@ impl On {
         match self {
             Self::Code(code) => code_of(fault).is_some_and(|seen| seen == code),
             Self::Codes(first) => code_of(fault).is_some_and(|seen| seen.starts_with(first)),
+            Self::OtherCode => code_of(fault).is_some(),
             // A code that no rule knows leaves the status to decide.
             Self::Status(from, to) => {
                 let bare = matches!(fault, None | Some(Fault::Code(_)));
@@ -311,6 +322,7 @@ impl fmt::Display for On {
         match self {
             Self::Code(code) => write!(f, "code {code}"),
             Self::Codes(first) => write!(f, "codes {first}…"),
+            Self::OtherCode => f.write_str("any other code"),
             Self::Status(from, to) if from == to => write!(f, "status {from}"),
             Self::Status(from, to) => write!(f, "status {from} to {to}"),
             Self::Done => f.write_str("done"),

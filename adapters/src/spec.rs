@@ -115,6 +115,9 @@ pub struct Batch {
     pub wait: Duration,
     /// Whether all of them have one type, because their table or object has it in its name.
     pub by_type: bool,
+    /// Whether the destination stores a batch in order, and either whole or up to its first failure. Only then may
+    /// consecutive events of one ordering key share a batch.
+    pub keeps_order: bool,
 }
 
 impl Batch {
@@ -124,5 +127,6 @@ impl Batch {
         bytes_max: limits::PAYLOAD_BYTES_HARD_MAX,
         wait: Duration::ZERO,
         by_type: false,
+        keeps_order: false,
     };
 }

@@ -37,6 +37,7 @@ const BATCH: Batch = Batch {
     bytes_max: 640 * 1024,
     wait: Duration::from_secs(1),
     by_type: false,
+    keeps_order: true,
 };
 const INVALID: &str = "invalid event";
 const SILENCED: &str = "silenced";

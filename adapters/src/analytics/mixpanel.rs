@@ -35,6 +35,7 @@ const BATCH: Batch = Batch {
     bytes_max: 1536 * 1024,
     wait: Duration::from_secs(1),
     by_type: false,
+    keeps_order: false,
 };
 /// Of a request that was refused in part, an event that was taken.
 const IMPORTED: &str = "imported";

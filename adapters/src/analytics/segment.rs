@@ -35,6 +35,7 @@ const BATCH: Batch = Batch {
     bytes_max: 400 * 1024,
     wait: Duration::from_secs(1),
     by_type: false,
+    keeps_order: true,
 };
 /// Bytes of a request.
 const REQUEST_BYTES_MAX: usize = 500_000;

@@ -40,6 +40,7 @@ const BATCH: Batch = Batch {
     bytes_max: 4 * 1024 * 1024,
     wait: Duration::ZERO,
     by_type: false,
+    keeps_order: false,
 };
 /// The most connections in the pool of one server, and to all servers together including their monitors.
 const POOL_SIZE_MAX: u32 = 16;

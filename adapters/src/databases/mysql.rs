@@ -34,6 +34,7 @@ const BATCH: Batch = Batch {
     bytes_max: 4 * 1024 * 1024,
     wait: Duration::ZERO,
     by_type: false,
+    keeps_order: true,
 };
 /// What each connection begins with: rows stay without a `COMMIT`, whatever the server's usual way is; times are UTC; and a
 /// value that does not fit is refused, not cut.

@@ -40,6 +40,7 @@ const BATCH: Batch = Batch {
     bytes_max: 4 * 1024 * 1024,
     wait: Duration::ZERO,
     by_type: false,
+    keeps_order: true,
 };
 
 /// The type.

@@ -44,6 +44,7 @@ const BATCH: Batch = Batch {
     bytes_max: 768 * 1024,
     wait: Duration::from_millis(50),
     by_type: false,
+    keeps_order: true,
 };
 /// How long what is known of topics and their leaders is believed.
 const METADATA_TIME: Duration = Duration::from_secs(60);

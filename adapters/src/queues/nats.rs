@@ -39,6 +39,7 @@ const BATCH: Batch = Batch {
     bytes_max: 2 * 1024 * 1024,
     wait: Duration::ZERO,
     by_type: false,
+    keeps_order: false,
 };
 /// Headers that Pushrail sets itself.
 const OWN: &[&str] = &["nats-msg-id", "event-type", "content-type", "tenant"];

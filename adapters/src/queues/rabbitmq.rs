@@ -40,6 +40,7 @@ const BATCH: Batch = Batch {
     bytes_max: 2 * 1024 * 1024,
     wait: Duration::ZERO,
     by_type: false,
+    keeps_order: false,
 };
 /// Seconds between two signs of life.
 const HEARTBEAT: u16 = 30;

@@ -49,6 +49,7 @@ const BATCH: Batch = Batch {
     bytes_max: 192 * 1024,
     wait: Duration::from_millis(100),
     by_type: false,
+    keeps_order: false,
 };
 
 /// The type.

@@ -73,6 +73,7 @@ pub(crate) fn of(settings: &Values, usual: Batch) -> Batch {
         by_type: ["table", "collection", "key"]
             .iter()
             .any(|name| settings.text(name).contains("{type}")),
+        keeps_order: usual.keeps_order,
     }
 }
 

@@ -22,6 +22,7 @@ pub(super) const BATCH: Batch = Batch {
     bytes_max: 8 * 1024 * 1024,
     wait: Duration::from_secs(60),
     by_type: false,
+    keeps_order: true,
 };
 const BATCH_NAMES: &str = "events/{date}/{digest}.ndjson.gz";
 const EVENT_NAMES: &str = "events/{date}/{id}";

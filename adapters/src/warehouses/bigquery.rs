@@ -41,6 +41,7 @@ const BATCH: Batch = Batch {
     bytes_max: 4 * 1024 * 1024,
     wait: Duration::from_secs(1),
     by_type: false,
+    keeps_order: true,
 };
 /// An answer that cannot be read.
 const UNREADABLE: &str = "unreadable";

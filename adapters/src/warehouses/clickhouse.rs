@@ -32,6 +32,7 @@ const BATCH: Batch = Batch {
     bytes_max: 4 * 1024 * 1024,
     wait: std::time::Duration::from_secs(1),
     by_type: false,
+    keeps_order: true,
 };
 
 /// The kind.

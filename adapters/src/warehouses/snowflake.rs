@@ -39,6 +39,7 @@ const BATCH: Batch = Batch {
     bytes_max: 4 * 1024 * 1024,
     wait: Duration::from_secs(10),
     by_type: false,
+    keeps_order: true,
 };
 
 /// The type.

@@ -43,6 +43,7 @@ const BATCH: Batch = Batch {
     bytes_max: 1024 * 1024,
     wait: Duration::from_secs(1),
     by_type: false,
+    keeps_order: true,
 };
 /// Letters of an extension's name.
 const NAME_MAX: usize = 20;

@@ -8,8 +8,10 @@ pub const FIRST: u32 = 1;
 /// Event ids that are never given twice, longer ids of tenants, destinations and routes, members that change, keys for the
 /// API, indexes of events and failed attempts, and other kinds of destinations than webhooks.
 pub const SECOND: u32 = 2;
+/// Destination settings and values that nodes of the second format reject.
+pub const THIRD: u32 = 3;
 /// The newest format that this version reads: it reads all up to this one.
-pub const NEWEST: u32 = SECOND;
+pub const NEWEST: u32 = THIRD;
 
 /// Bytes of an id in the first format.
 const FIRST_NAME_BYTES_MAX: usize = 64;
