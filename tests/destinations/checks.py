@@ -1,6 +1,6 @@
 """The checks, the same for every type."""
 
-from collections.abc import Callable
+import json
 
 from gate import Gate
 from product import REFUSED, Failed, Product, eventually
@@ -157,8 +157,6 @@ def down_and_up(product: Product, target: Target) -> None:
 
 def rotated(product: Product, target: Target) -> None:
     """After a rotation the new credential counts."""
-    import json
-
     name = made(product, target)
     product.delivered(name, product.publish(name, [b"{}"]))
     credential = json.dumps(target.rotate())
@@ -196,21 +194,3 @@ def arrived(target: Target, events: list[str]) -> dict[str, list[bytes]]:
 
     eventually("the server has all events", all_there, 10)
     return found
-
-
-CHECKS: dict[str, Callable[[Product, Target], None]] = {
-    "test call": test_call,
-    "one event": one_event,
-    "many at once": many_events,
-    "special payloads": special_payloads,
-    "lost answer": lost_answer,
-    "one bad event": bad_event,
-    "wrong credential": wrong_credential,
-    "missing target": missing_target,
-    "too large": too_large,
-    "throttled": throttled,
-    "down, then up": down_and_up,
-    "rotated": rotated,
-    "refused address": refused_address,
-    "SRV records": srv_records,
-}

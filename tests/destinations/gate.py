@@ -1,7 +1,9 @@
-"""Stands between Pushrail and a server, and can lose an answer."""
+"""Stands between Pushrail and a server, counts connections, and can lose or delay responses."""
 
 import socket
 import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
 
 from ports import free_ports
 
@@ -14,6 +16,9 @@ class Gate:
         self.port = free_ports(1)[0]
         self._losses = 0
         self.lost = 0
+        # Connections that Pushrail has not closed.
+        self.open = 0
+        self._stalls = False
         self._lock = threading.Lock()
         self._listener = socket.create_server(("127.0.0.1", self.port))
         threading.Thread(target=self._serve, daemon=True).start()
@@ -22,6 +27,15 @@ class Gate:
         """The next so many answers do not arrive: their connections end instead."""
         with self._lock:
             self._losses = count
+
+    @contextmanager
+    def stalled(self) -> Iterator[None]:
+        """While this lasts, a connection goes silent for ever at its next response."""
+        self._stalls = True
+        try:
+            yield
+        finally:
+            self._stalls = False
 
     def close(self) -> None:
         """Takes no more connections."""
@@ -36,12 +50,20 @@ class Gate:
                 if self._listener.fileno() < 0:
                     return
                 continue
+            for end in (near, far):
+                end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            with self._lock:
+                self.open += 1
             for source, sink, is_answer in [(near, far, False), (far, near, True)]:
                 threading.Thread(target=self._pass, args=(source, sink, is_answer), daemon=True).start()
 
     def _pass(self, source: socket.socket, sink: socket.socket, is_answer: bool) -> None:
+        silent = False
         try:
             while data := source.recv(65_536):
+                silent = silent or (is_answer and self._stalls)
+                if silent:
+                    continue
                 with self._lock:
                     loses = is_answer and self._losses > 0
                     self._losses -= loses
@@ -51,6 +73,8 @@ class Gate:
                 sink.sendall(data)
         except OSError:
             pass
+        with self._lock:
+            self.open -= not is_answer
         for end in (source, sink):
             try:
                 end.shutdown(socket.SHUT_RDWR)

@@ -2,15 +2,19 @@
 
 import argparse
 import importlib
+import importlib.util
 import json
 import os
 import sys
 import tempfile
 import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 
-from checks import CHECKS
+import checks
+import promises
 from product import Failed, Product, started
 from target import Missing, Named, NotHere, Target
 
@@ -22,6 +26,32 @@ TYPES = [
     "postgres", "mysql", "mongodb",
     "segment", "mixpanel", "amplitude",
 ]  # fmt: skip
+# Servers that run at a time. Most checks wait for retries and timeouts.
+JOBS = 3
+OWN = "own cases"
+
+Check = Callable[[Product, Target], None]
+CHECKS: dict[str, Check] = {
+    "test call": checks.test_call,
+    "one event": checks.one_event,
+    "many at once": checks.many_events,
+    "special payloads": checks.special_payloads,
+    "lost answer": checks.lost_answer,
+    "one bad event": checks.bad_event,
+    "wrong credential": checks.wrong_credential,
+    "missing target": checks.missing_target,
+    "too large": checks.too_large,
+    "throttled": checks.throttled,
+    "down, then up": checks.down_and_up,
+    "rotated": checks.rotated,
+    "refused address": checks.refused_address,
+    "SRV records": checks.srv_records,
+    "new content": promises.new_content,
+    "values": promises.values,
+    "nothing left": promises.nothing_left,
+    "bad host": promises.bad_host,
+    "one key": promises.one_key,
+}
 
 
 def start(kind: str, stack: ExitStack, cache: Path) -> Target:
@@ -34,32 +64,60 @@ def start(kind: str, stack: ExitStack, cache: Path) -> Target:
     return target
 
 
+def cases(kind: str) -> dict[str, Check]:
+    """The checks of one type alone: the functions `case_…` in `cases/<kind>.py`."""
+    if not importlib.util.find_spec(f"cases.{kind}"):
+        return {}
+    module = vars(importlib.import_module(f"cases.{kind}"))
+    return {name.replace("_", " "): case for name, case in module.items() if name.startswith("case_")}
+
+
+def outcome(product: Product, target: Target, name: str, check: Check) -> str:
+    """Runs one check, and prints why it failed or was skipped."""
+    began = time.monotonic()
+    try:
+        check(product, target)
+        result = "ok"
+    except NotHere:
+        result = "n/a"
+    except Missing as why:
+        result = "skipped"
+        print(f"{name}: skipped: {why}", file=sys.stderr)
+    except Failed as failed:
+        result = "FAILED"
+        print(f"{name}: {failed}", file=sys.stderr)
+    if os.environ.get("VERBOSE"):
+        print(f"{name}: {result} after {time.monotonic() - began:.1f} s", file=sys.stderr)
+    return result
+
+
 def row(product: Product, target: Target, kind: str, only: str) -> dict[str, str]:
-    """What each check says."""
-    said: dict[str, str] = {}
-    for name, check in CHECKS.items():
-        if only and only not in name:
-            continue
-        began = time.monotonic()
+    """The result of each check. The type's own cases share one column."""
+
+    def run(named: dict[str, Check]) -> dict[str, str]:
+        chosen = {name: check for name, check in named.items() if only in name}
+        return {name: outcome(product, target, f"{kind}, {name}", check) for name, check in chosen.items()}
+
+    results = run(CHECKS)
+    own = list(run({} if isinstance(target, Named) else cases(kind)).values())
+    results[OWN] = next((bad for bad in ("FAILED", "skipped") if bad in own), f"{own.count('ok')} ok")
+    return results
+
+
+def served(product: Product, kind: str, only: str) -> dict[str, str]:
+    """Starts a type's server and checks it. The row is empty if the server is missing."""
+    with ExitStack() as stack:
         try:
-            check(product, target)
-            said[name] = "ok"
-        except NotHere:
-            said[name] = "n/a"
+            target = start(kind, stack, Path(os.environ["DESTINATIONS_CACHE"]))
         except Missing as why:
-            said[name] = "skipped"
-            print(f"{kind}, {name}: skipped: {why}", file=sys.stderr)
-        except Failed as failed:
-            said[name] = "FAILED"
-            print(f"{kind}, {name}: {failed}", file=sys.stderr)
-        if os.environ.get("VERBOSE"):
-            print(f"{kind}, {name}: {said[name]} after {time.monotonic() - began:.1f} s", file=sys.stderr)
-    return said
+            print(f"{kind}: skipped: {why}", file=sys.stderr)
+            return {}
+        return row(product, target, kind, only)
 
 
 def show(rows: dict[str, dict[str, str]]) -> None:
     """Prints the matrix."""
-    names = [name for name in CHECKS if any(name in row for row in rows.values())]
+    names = [name for name in [*CHECKS, OWN] if any(name in row for row in rows.values())]
     widths = {name: max(len(name), 6) for name in names}
     print(" " * 12 + "  ".join(name.ljust(widths[name]) for name in names))
     for kind, said in rows.items():
@@ -80,26 +138,19 @@ def main() -> int:
         parser.error(f"unknown types: {', '.join(sorted(unknown))}; known: {', '.join(TYPES)}")
     if args.settings and len(args.types) != 1:
         parser.error("--settings goes with one type")
-    cache = Path(os.environ["DESTINATIONS_CACHE"])
-    rows: dict[str, dict[str, str]] = {}
-    missing = 0
-    with started(os.environ["PUSHRAIL"]) as product:
-        for kind in args.types or TYPES:
-            with ExitStack() as stack:
-                if args.settings:
-                    credential = json.loads(args.credential_file.read_text()) if args.credential_file else {}
-                    target: Target = Named(kind, json.loads(args.settings.read_text()), credential)
-                    rows[kind] = row(product, target, kind, args.check)
-                    continue
-                try:
-                    target = start(kind, stack, cache)
-                except Missing as why:
-                    missing += 1
-                    rows[kind] = {}
-                    print(f"{kind}: skipped: {why}", file=sys.stderr)
-                    continue
-                rows[kind] = row(product, target, kind, args.check)
+    kinds = args.types or TYPES
+    binary = os.environ["PUSHRAIL"]
+    with started(binary) as product, started(binary, overrides={"PUSHRAIL_DELIVERY__ATTEMPT_TIMEOUT": "2s"}) as twin:
+        product.twin = twin
+        if args.settings:
+            credential = json.loads(args.credential_file.read_text()) if args.credential_file else {}
+            target = Named(kinds[0], json.loads(args.settings.read_text()), credential)
+            rows = {kinds[0]: row(product, target, kinds[0], args.check)}
+        else:
+            with ThreadPoolExecutor(JOBS) as pool:
+                rows = dict(zip(kinds, pool.map(lambda kind: served(product, kind, args.check), kinds), strict=True))
     show(rows)
+    missing = sum(not row for row in rows.values())
     missing += sum(said == "skipped" for row in rows.values() for said in row.values())
     failed = sum(said == "FAILED" for row in rows.values() for said in row.values())
     return int(failed > 0 or (args.all and missing > 0))

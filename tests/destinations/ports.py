@@ -5,6 +5,11 @@ A program that waits for one of them cannot meet itself.
 
 import random
 import socket
+import threading
+
+# Each port is given out once, because a server may not have bound its port yet.
+_given: set[int] = set()
+_lock = threading.Lock()
 
 
 def free_ports(count: int) -> list[int]:
@@ -18,6 +23,8 @@ def free_ports(count: int) -> list[int]:
                 probe.bind(("127.0.0.1", port))
             except OSError:
                 continue
-        if port not in found:
-            found.append(port)
+        with _lock:
+            if port not in _given:
+                _given.add(port)
+                found.append(port)
     return found

@@ -1,5 +1,7 @@
 """One node of Pushrail, used as anybody uses it: by its command line."""
 
+import base64
+import itertools
 import json
 import os
 import shutil
@@ -8,6 +10,8 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from dataclasses import dataclass, field
+from datetime import datetime
 from pathlib import Path
 from typing import Any
 
@@ -24,13 +28,25 @@ class Failed(Exception):
     """Something is not as it should be."""
 
 
-def eventually(what: str, probe: Callable[[], bool], patience: float = PATIENCE) -> None:
+@dataclass
+class Event:
+    """An event to publish."""
+
+    payload: bytes
+    attributes: dict[str, str] = field(default_factory=lambda: {"user_id": "ann"})
+    time: datetime | None = None
+    key: str | None = None
+    content_type: str | None = None
+
+
+def eventually(what: str | Callable[[], str], probe: Callable[[], bool], patience: float = PATIENCE) -> None:
     """Waits until this is so."""
-    end = time.monotonic() + patience
+    end, pause = time.monotonic() + patience, 0.05
     while not probe():
         if time.monotonic() > end:
-            raise Failed(f"not within {patience:.0f} s: {what}")
-        time.sleep(0.05)
+            raise Failed(f"not within {patience:.0f} s: {what() if callable(what) else what}")
+        time.sleep(pause)
+        pause = min(pause * 1.3, 0.5)
 
 
 class Product:
@@ -39,7 +55,12 @@ class Product:
     def __init__(self, binary: str, server: str) -> None:
         self.binary = binary
         self.environment = {**os.environ, "PUSHRAIL_SERVER": server, "PUSHRAIL_TENANT": "acme"}
-        self.count = 0
+        self.numbers = itertools.count(1)
+        self.twin: Product | None = None
+
+    def impatient(self) -> "Product":
+        """A second node, whose attempts time out after 2 seconds."""
+        return self.twin or self
 
     def run(self, *args: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
         """Runs a command, however it ends."""
@@ -54,10 +75,9 @@ class Product:
             raise Failed(f"`pushrail {' '.join(args)}`: {done.stderr.strip()}")
         return json.loads(done.stdout)
 
-    def destination(self, kind: str, settings: dict[str, Any], credential: dict[str, Any]) -> str:
+    def destination(self, kind: str, settings: dict[str, Any], credential: dict[str, Any], *flags: str) -> str:
         """Makes a destination, and routes events of its name to it."""
-        self.count += 1
-        name = f"{kind.replace('_', '-')}-{self.count}"
+        name = f"{kind.replace('_', '-')}-{next(self.numbers)}"
         with tempfile.TemporaryDirectory() as folder:
             files = [Path(folder, "settings"), Path(folder, "credential")]
             for file, content in zip(files, [settings, credential], strict=True):
@@ -66,30 +86,49 @@ class Product:
                 "destinations", "create", name, "--kind", kind,
                 "--settings-file", str(files[0]), "--credential-file", str(files[1]),
                 # Many, and soon: servers come back when they like.
-                "--retry-waits", ",".join(["500ms"] * 10 + ["1s"] * 40), "--retry-floor", "500ms",
+                "--retry-waits", ",".join(["500ms"] * 10 + ["1s"] * 40), "--retry-floor", "500ms", *flags,
             )  # fmt: skip
         self.ask("routes", "create", "--pattern", f"{name}.**", "--destination", name)
         return name
 
     def publish(self, destination: str, payloads: list[bytes], kind: str = "paid") -> list[str]:
         """Publishes events for a destination, all at once; answers with their ids."""
-        import base64
+        return self.send(destination, [Event(payload) for payload in payloads], kind)
 
+    def send(self, destination: str, events: list[Event], kind: str = "paid") -> list[str]:
+        """Publishes events with their attributes, times and ordering keys, and returns their ids."""
         lines = [
             json.dumps(
                 {
                     "type": f"{destination}.{kind}",
-                    "base64": base64.b64encode(payload).decode(),
-                    "content_type": "application/json" if is_json(payload) else "application/octet-stream",
-                    "attributes": {"user_id": "ann"},
+                    "base64": base64.b64encode(event.payload).decode(),
+                    "content_type": event.content_type
+                    or ("application/json" if is_json(event.payload) else "application/octet-stream"),
+                    "attributes": event.attributes,
+                    "time": event.time and event.time.isoformat(),
+                    "ordering_key": event.key,
                 }
             )
-            for payload in payloads
+            for event in events
         ]
         done = self.run("publish", "--batch-file", "-", "-o", "json", stdin="\n".join(lines))
         if done.returncode != 0:
             raise Failed(f"publish: {done.stderr.strip()}")
         return [json.loads(line)["event"] for line in done.stdout.splitlines()]
+
+    def replay(self, destination: str, events: list[str], *flags: str) -> None:
+        """Replays all of a destination's deliveries, and waits until these events are delivered again."""
+        self.ask("deliveries", "replay", "--destination", destination, "--since", "1h", "--wait", *flags)
+        self.delivered(destination, events)
+
+    @staticmethod
+    def instant(time: str) -> datetime:
+        """Parses a time of the command line's JSON."""
+        return datetime.fromisoformat(time)
+
+    def failures(self, destination: str) -> list[dict[str, Any]]:
+        """The failed attempts, the newest first."""
+        return [attempt for attempt in self.attempts(destination) if attempt["failure"]]
 
     def deliveries(self, destination: str) -> dict[str, dict[str, Any]]:
         """Each event's delivery."""
@@ -123,8 +162,7 @@ class Product:
 
     def why(self, destination: str) -> str:
         """What came back last."""
-        attempts = self.attempts(destination)
-        failed = [attempt for attempt in attempts if attempt["failure"]]
+        failed = self.failures(destination)
         if not failed:
             return "no attempt has failed"
         last = failed[0]
@@ -133,7 +171,7 @@ class Product:
 
     def causes(self, destination: str) -> set[str]:
         """Why attempts failed."""
-        return {attempt["failure"]["cause"] for attempt in self.attempts(destination) if attempt["failure"]}
+        return {attempt["failure"]["cause"] for attempt in self.failures(destination)}
 
 
 def is_json(payload: bytes) -> bool:

@@ -2,11 +2,15 @@
 
 import shutil
 import subprocess
+import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import dataclass
+from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Any, ClassVar
 
+from generated import same_json
 from product import Product
 
 
@@ -18,12 +22,34 @@ class Missing(Exception):
     """There is no such server on this machine."""
 
 
+@dataclass
+class Stored:
+    """An event as another client reads it. `None` is a part that the type does not send."""
+
+    payload: bytes
+    attributes: dict[str, str] | None
+    time: datetime | None
+
+
 class Target:
     """A running server with a place for events. What a server does not offer stays as it is here."""
 
     kind: ClassVar[str]
     # Whether a repeat leaves one copy; otherwise there are several with the same id, as the type's page says.
     folds_repeats: ClassVar[bool] = True
+    # Whether the server keeps the first copy of an id, so that an attempt may report that one existed.
+    keeps_first_copy: ClassVar[bool] = False
+    # What `generated.events` omits. The type's page must list each as something that the server cannot store.
+    cannot_store: ClassVar[frozenset[str]] = frozenset()
+    # The precision of stored times.
+    time_step: ClassVar[timedelta] = timedelta(microseconds=1)
+    # Requests in the check for leaks, and how many connections or statements each concurrent request may leave open.
+    leak_events: ClassVar[int] = 1000
+    held_per_request: ClassVar[int] = 1
+    # Whether events of one ordering key share a batch.
+    batches_one_key: ClassVar[bool] = False
+    # Whether `arrived` lists events in the order of their first arrival.
+    reads_in_order: ClassVar[bool] = False
     # Where the server listens, for checks that stand between it and Pushrail.
     address: tuple[str, int]
 
@@ -49,6 +75,44 @@ class Target:
     def same(self, sent: bytes, found: bytes) -> bool:
         """Whether a payload is there as it was sent."""
         return sent == found
+
+    def layouts(self, address: tuple[str, int]) -> list[dict[str, Any]]:
+        """Settings for each way in which the type recognises a repeat. `arrived` reads them all."""
+        return [self.settings(address)]
+
+    def every_part(self, address: tuple[str, int]) -> dict[str, Any]:
+        """Settings that send payload, attributes and time to where `stored` reads them."""
+        return self.settings(address)
+
+    def stored(self) -> dict[str, Stored]:
+        """The events of `every_part`, by id."""
+        raise NotHere
+
+    def same_values(self, sent: bytes, found: bytes) -> bool:
+        """Whether a JSON payload kept its values and the order of its keys."""
+        return same_json(sent, found)
+
+    def one_by_one(self, address: tuple[str, int]) -> dict[str, Any]:
+        """Settings that send one event in each request."""
+        return {**self.settings(address), "batch": {"events": 1}}
+
+    def held(self) -> dict[str, int]:
+        """The server's own counts of `connections`, statements and whatever else a client can leave behind."""
+        return {}
+
+    @contextmanager
+    def stalled(self) -> Iterator[None]:
+        """While this lasts the server accepts writes and does not finish them, as with a locked table."""
+        raise NotHere
+        yield
+
+    def listed(self, addresses: list[tuple[str, int]]) -> dict[str, Any]:
+        """Settings with these hosts, for a type that accepts a list."""
+        raise NotHere
+
+    def batched(self, address: tuple[str, int]) -> dict[str, Any]:
+        """Settings that use batches, if the type has them."""
+        return self.settings(address)
 
     def unfit(self) -> set[str]:
         """Payloads that this type refuses, as its page says: `binary`, `empty`, `large`, `text`."""
@@ -107,8 +171,17 @@ def program(name: str, *folders: str) -> str:
     return found
 
 
+# Servers start side by side, and two may need the same packages.
+INSTALLING = threading.Lock()
+
+
 def conda(cache: Path, *packages: str) -> Path:
     """The programs of these conda-forge packages."""
+    with INSTALLING:
+        return _conda(cache, *packages)
+
+
+def _conda(cache: Path, *packages: str) -> Path:
     folder = cache / ("conda-" + "-".join(package.split("=")[0] for package in packages))
     if not (folder / "done").exists():
         micromamba = program("micromamba")
@@ -122,6 +195,11 @@ def conda(cache: Path, *packages: str) -> Path:
 
 def venv(cache: Path, name: str, *packages: str) -> Path:
     """The programs of these Python packages, in an environment of their own."""
+    with INSTALLING:
+        return _venv(cache, name, *packages)
+
+
+def _venv(cache: Path, name: str, *packages: str) -> Path:
     folder = cache / f"venv-{name}"
     done = folder / "done"
     if not done.exists() or done.read_text() != " ".join(packages):
