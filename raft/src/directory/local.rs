@@ -305,8 +305,13 @@ impl DataDir {
     }
 
     fn mark(&self, name: &str, text: &str) -> Result<(), StartError> {
+        let path = self.root.join(name);
+        // Writing it again would truncate it first, and the process is about to exit.
+        if fs::metadata(&path).is_ok_and(|file| file.len() > 0) {
+            return Ok(());
+        }
         let write = || {
-            let mut file = File::create(self.root.join(name))?;
+            let mut file = File::create(&path)?;
             writeln!(file, "{text}")?;
             file.sync_all()?;
             File::open(&self.root)?.sync_all()

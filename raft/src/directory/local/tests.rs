@@ -113,6 +113,18 @@ fn a_directory_of_another_version_is_whole_and_says_which_program_fits() {
 }
 
 #[test]
+fn a_diverged_directory_keeps_its_first_reason() {
+    let root = tempfile::tempdir().unwrap();
+    let dir = made(root.path());
+
+    dir.mark_diverged("the first reason").unwrap();
+    dir.mark_diverged("the second reason").unwrap();
+    drop(dir);
+
+    assert!(refusal(root.path(), 1).contains("the first reason"));
+}
+
+#[test]
 fn a_start_that_died_before_the_first_record_leaves_an_empty_directory() {
     let root = tempfile::tempdir().unwrap();
     fs::write(root.path().join(LOCK), b"").unwrap();
