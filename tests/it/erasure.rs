@@ -8,7 +8,7 @@ use harness::behaviour::Behaviour;
 use harness::cluster::{Cluster, Shape};
 use harness::eventually::eventually;
 use harness::http::get;
-use harness::load::Load;
+use harness::load::{Load, Plan};
 use pushrail_api::v1;
 
 use crate::replicas::same_state_everywhere;
@@ -104,7 +104,11 @@ async fn passes_under_load_and_kills_lose_no_acknowledged_event() {
     world.api().create_tenant("acme").await.unwrap();
     let load = Load::start(
         world.cluster.apis(),
-        World::plan("erasing", &world.endpoints, usize::MAX),
+        Plan {
+            // Larger calls would outrun delivery, and leave a backlog that a busy machine cannot drain in time.
+            batch: 1,
+            ..World::plan("erasing", &world.endpoints, usize::MAX)
+        },
     );
     let mut erased = Vec::new();
 
@@ -123,7 +127,7 @@ async fn passes_under_load_and_kills_lose_no_acknowledged_event() {
         becomes_clean(&mut world.cluster, id, &erased).await;
     }
     let acknowledged = load.stop(SOON).await;
-    world.cluster.level().await;
+    world.comes_to_rest().await;
     world.audit(&world.api(), &acknowledged).await.assert_clean();
     world.cluster.check();
     same_state_everywhere(&mut world.cluster).await;

@@ -30,7 +30,7 @@ async fn a_follower_killed_is_missed_by_nobody_and_catches_up_when_it_is_back() 
     let acknowledged = load.finish(SOON).await.unwrap();
     world.cluster.restart(follower);
     world.cluster.ready().await;
-    world.cluster.level().await;
+    world.comes_to_rest().await;
 
     let pause = longest_pause(began, &acknowledged);
     assert!(pause < Duration::from_secs(2), "no acknowledgement for {pause:?}");

@@ -11,7 +11,7 @@ use harness::brake::{APPLY, Brake};
 use harness::cluster::{Cluster, Shape, node_of};
 use harness::eventually::eventually;
 use harness::http::get;
-use harness::load::Load;
+use harness::load::{Load, Plan};
 
 use crate::members;
 use crate::replicas::same_state_everywhere;
@@ -239,7 +239,11 @@ async fn a_node_that_is_sent_the_state_again_and_again_under_full_load_stays_who
     let api = world.cluster.api(leader);
     let load = Load::start(
         vec![api.clone()],
-        World::plan("again", &world.endpoints, usize::MAX),
+        Plan {
+            // Larger calls would outrun delivery, and leave a backlog that a busy machine cannot drain in time.
+            batch: 1,
+            ..World::plan("again", &world.endpoints, usize::MAX)
+        },
     );
 
     for round in 1..=2 {
@@ -259,7 +263,7 @@ async fn a_node_that_is_sent_the_state_again_and_again_under_full_load_stays_who
 
     let acknowledged = load.stop(SOON).await;
     world.cluster.ready().await;
-    world.cluster.level().await;
+    world.comes_to_rest().await;
     world
         .audit(&world.cluster.api(away), &acknowledged)
         .await

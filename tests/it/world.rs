@@ -128,6 +128,13 @@ impl World {
         }
     }
 
+    /// Waits until all deliveries have ended and all nodes have applied that. The log grows until then.
+    pub(crate) async fn comes_to_rest(&self) {
+        let api = self.cluster.api(self.cluster.leader().await);
+        settled(&api, &self.endpoints, SOON).await.unwrap();
+        self.cluster.level().await;
+    }
+
     /// Waits until a path has accepted this many different events; returns how often it got each.
     pub(crate) async fn arrived(&self, endpoint: &Endpoint, events: usize) -> BTreeMap<String, usize> {
         eventually("the events arrive", SOON, || async {
