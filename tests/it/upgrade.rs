@@ -76,19 +76,7 @@ async fn a_cluster_of_the_first_release_is_upgraded_under_load_and_back_until_it
     world.api().create_tenant("cus_9s6XKzk").await.unwrap();
     load.reaches(load.acknowledged() + 200, SOON).await;
 
-    // There is no way back now, and the old version says so.
-    let refusing = world.cluster.follower().await;
-    world.cluster.node(refusing).terminate(SOON).await;
-    world.cluster.node(refusing).run_with(&old);
-    world.cluster.restart(refusing);
-    let ended = world.cluster.node(refusing).process().end(SOON).await.unwrap();
-    assert!(!ended.success());
-    let said = world.cluster.node(refusing).tail();
-    assert!(said.contains("written by a later version"), "{said}");
-    world.cluster.kill(refusing);
-    world.cluster.node(refusing).run_with(&pushrail());
-    world.cluster.restart(refusing);
-    world.cluster.ready().await;
+    refuses_its_directory(&mut world, &old).await;
 
     let acknowledged = load.stop(SOON).await;
     let audit = world.audit(&world.api(), &acknowledged).await;
@@ -125,11 +113,30 @@ async fn a_cluster_of_the_second_release_is_upgraded_under_load_and_back() {
 
     let status = world.api().status().await.unwrap();
     assert_eq!((status.format, versions(&status)), (2, vec![VERSION; 3]));
+    assert_eq!(world.api().raise_format().await.unwrap(), 3);
+    load.reaches(load.acknowledged() + 200, SOON).await;
+    refuses_its_directory(&mut world, &old).await;
     let acknowledged = load.stop(SOON).await;
     let audit = world.audit(&world.api(), &acknowledged).await;
     audit.assert_clean();
     assert_eq!(audit.delivered, acknowledged.len());
     same_state_everywhere(&mut world.cluster).await;
+}
+
+/// Once the format is raised there is no way back, and the old version says so.
+async fn refuses_its_directory(world: &mut World, old: &Path) {
+    let refusing = world.cluster.follower().await;
+    world.cluster.node(refusing).terminate(SOON).await;
+    world.cluster.node(refusing).run_with(old);
+    world.cluster.restart(refusing);
+    let ended = world.cluster.node(refusing).process().end(SOON).await.unwrap();
+    assert!(!ended.success());
+    let said = world.cluster.node(refusing).tail();
+    assert!(said.contains("written by a later version"), "{said}");
+    world.cluster.kill(refusing);
+    world.cluster.node(refusing).run_with(&pushrail());
+    world.cluster.restart(refusing);
+    world.cluster.ready().await;
 }
 
 fn versions(status: &ClusterStatusResponse) -> Vec<&str> {

@@ -30,10 +30,10 @@ const REMOVED_FILE: &str = "removed";
 const DIVERGED_FILE: &str = "diverged";
 /// What stands in every directory of a node beside that.
 const OURS: [&str; 3] = ["log", "watermark", "state"];
-/// The file's version while the cluster's data have the first format, and from the second one on: a program that does not
-/// know that would apply the log in another way, so it must not open this directory.
+/// The file's version while the cluster has the first data format. Each later format adds one, so that a program that
+/// does not know the format refuses the directory.
 const FIRST_VERSION: u8 = 3;
-const VERSION: u8 = 4;
+const VERSION: u8 = version_for(format::NEWEST);
 /// Far above what the record needs.
 const RECORD_BYTES_MAX: usize = 4096;
 
@@ -268,10 +268,10 @@ impl DataDir {
 
     /// Remembers that the cluster's data have taken up `format`: earlier programs refuse the directory from now on.
     pub(crate) fn raise(&mut self, format: u32) -> Result<(), StartError> {
-        if format == format::FIRST || self.version == VERSION {
+        if self.version >= version_for(format) {
             return Ok(());
         }
-        self.version = VERSION;
+        self.version = version_for(format);
         self.save()
     }
 
@@ -426,6 +426,14 @@ enum Unreadable {
 fn read(path: &Path) -> io::Result<Result<(u8, Identity), Unreadable>> {
     let bytes = fs::read(path)?;
     Ok(parse(&bytes))
+}
+
+const fn version_for(format: u32) -> u8 {
+    match format {
+        ..=format::FIRST => FIRST_VERSION,
+        format::SECOND => FIRST_VERSION + 1,
+        format::THIRD.. => FIRST_VERSION + 2,
+    }
 }
 
 /// Its version, and what it holds.

@@ -122,6 +122,12 @@ pub(crate) enum ApiError {
     LastInService(Vec<Unfit>),
     /// The change needs a newer data format.
     FormatNeeded { needed: u32, present: u32 },
+    /// A destination's field, or its value, needs a newer data format.
+    FieldNeedsFormat {
+        field: &'static str,
+        needed: u32,
+        present: u32,
+    },
     /// The cluster has not been formed.
     NotFormed,
     /// No quorum, and the change was certainly not accepted.

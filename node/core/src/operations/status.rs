@@ -88,6 +88,7 @@ fn status(error: &ApiError, call: Call) -> Status {
             | ApiError::MembersOutdated(_)
             | ApiError::LastInService(_)
             | ApiError::FormatNeeded { .. }
+            | ApiError::FieldNeedsFormat { .. }
             | ApiError::NotFormed
             | ApiError::NotAccepted { .. }
             | ApiError::RoutingUnsettled
@@ -156,7 +157,7 @@ pub(crate) fn reason(error: &ApiError) -> Reason {
         ApiError::QuorumAtRisk(_) => reasons::QUORUM_AT_RISK,
         ApiError::MembersOutdated(_) => reasons::MEMBERS_OUTDATED,
         ApiError::LastInService(_) => reasons::LAST_NODE_IN_SERVICE,
-        ApiError::FormatNeeded { .. } => reasons::FORMAT_NEEDED,
+        ApiError::FormatNeeded { .. } | ApiError::FieldNeedsFormat { .. } => reasons::FORMAT_NEEDED,
         ApiError::NotFormed => reasons::CLUSTER_NOT_FORMED,
         ApiError::NotAccepted { .. } | ApiError::Unknown { .. } | ApiError::NoLeader { .. } => {
             reasons::NO_QUORUM
@@ -251,6 +252,14 @@ fn message(error: &ApiError) -> String {
              of the states, a destination \
              that is no webhook, an id that is longer than 64 characters or has others than a-z, 0-9 and -, or \
              attempts that are followed"
+        ),
+        ApiError::FieldNeedsFormat {
+            field,
+            needed,
+            present,
+        } => format!(
+            "{field}: this value needs data format {needed}, because older nodes would reject it; the cluster has \
+             format {present}"
         ),
         ApiError::NotFormed => {
             "the node runs, but its cluster has not been formed yet, or has not taken it in".to_owned()
@@ -399,7 +408,7 @@ fn add_details(error: &ApiError, details: &mut ErrorDetails, metadata: &mut Hash
         }
         // The caller gets no details of this node's failure; they go to its log.
         ApiError::Unreadable { why } => tracing::error!(error = %why, "own state unreadable"),
-        ApiError::FormatNeeded { needed, .. } => {
+        ApiError::FormatNeeded { needed, .. } | ApiError::FieldNeedsFormat { needed, .. } => {
             metadata.insert("format".to_owned(), needed.to_string());
         }
         ApiError::ClusterExists

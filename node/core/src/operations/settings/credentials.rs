@@ -3,7 +3,9 @@
 
 use bytes::Bytes;
 use pushrail_adapters::registry;
+use pushrail_machine::query;
 use pushrail_model::destination::{Destination, DestinationSpec};
+use pushrail_model::format::THIRD;
 use pushrail_model::ids::{DestinationId, TenantId};
 use pushrail_model::response::Response;
 use pushrail_raft::replica::Proposed;
@@ -56,7 +58,23 @@ impl Operations {
         };
         let mut validator = Validator::default();
         validator.adapter_result(registry::open(&spec, &self.inner.net).map(|_| ()));
-        validator.finish(Some(()))
+        validator.finish(Some(()))?;
+        self.check_fields_format(&spec)
+    }
+
+    /// Checks that every node that the data format admits can use these settings and this decrypted credential.
+    pub(super) fn check_fields_format(&self, spec: &DestinationSpec) -> Result<(), ApiError> {
+        let Some(field) = registry::format_3_field(spec) else {
+            return Ok(());
+        };
+        match query::format(&self.replica().view())? {
+            present if present < THIRD => Err(ApiError::FieldNeedsFormat {
+                field,
+                needed: THIRD,
+                present,
+            }),
+            _ => Ok(()),
+        }
     }
 
     /// Returns the fields of the present credential that this request set. Returns nothing if a later request

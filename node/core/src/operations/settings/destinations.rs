@@ -80,6 +80,7 @@ impl Operations {
             validator.adapter_result(registry::open(&plain, &self.inner.net).map(|_| ()));
         }
         let (tenant, id) = validator.finish(tenant.zip(id))?;
+        self.check_fields_format(&plain)?;
         self.check_script(&tenant, ScriptKind::Transform, &request.transform)
             .await?;
         let credential = match self.seal(&tenant, &id, &plain.credential) {

@@ -133,7 +133,9 @@ impl Operations {
             ..present.spec.clone()
         };
         validator.adapter_result(registry::open(&plain, self.net()).map(|_| ()));
-        validator.finish(Some(plain.credential))
+        validator.finish(Some(()))?;
+        self.check_fields_format(&plain)?;
+        Ok(plain.credential)
     }
 }
 
