@@ -1,11 +1,18 @@
-//! Events with an ordering key arrive one at a time and in order, over retries and the death of their owner.
+//! Events with an ordering key arrive in order, singly or in batches, over retries and the death of their owner.
 
-use std::time::Duration;
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::time::{Duration, SystemTime};
 
 use harness::api_client::event;
 use harness::behaviour::{Answer, Behaviour};
 use harness::eventually::eventually;
+use harness::receiver::Request;
+use pushrail_api::v1;
+use serde_json::Value;
 
+use crate::rows::{destination, publish_events, settled};
+use crate::terminal::Terminal;
 use crate::world::{SOON, World};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -53,4 +60,140 @@ async fn events_of_one_key_keep_their_order_over_retries_and_the_death_of_their_
     taken.dedup();
     assert_eq!(taken, (0..EVENTS).collect::<Vec<_>>());
     assert_eq!(world.receiver.most_at_once(&hook.path), 1);
+}
+
+/// Creates the destination `rows`, which posts CloudEvents in batches to `/batches`.
+async fn batches(world: &mut World, batch: &str, behaviour: Behaviour) -> Terminal {
+    world.receiver.script("/batches", behaviour);
+    let url = world.receiver.url("/batches");
+    let settings = format!(r#"{{"url":"{url}","mode":"batch","batch":{batch}}}"#);
+    destination(&world.api(), "cloudevents", settings, "").await;
+    Terminal::of(world)
+}
+
+fn numbered(key: &str, numbers: Range<u64>) -> Vec<v1::NewEvent> {
+    let keyed = |number: u64| v1::NewEvent {
+        ordering_key: key.to_owned(),
+        ..event("acme", "order.paid", number.to_string())
+    };
+    numbers.map(keyed).collect()
+}
+
+/// The numbers in each request to `/batches` that got this status.
+fn requests(world: &World, status: u16) -> Vec<Vec<u64>> {
+    let requests = world.receiver.requests_to("/batches");
+    let requests = requests.iter().filter(|request| request.answered == Some(status));
+    let numbers = |request: &Request| {
+        let events: Vec<Value> = serde_json::from_slice(&request.body).unwrap();
+        events
+            .iter()
+            .map(|event| event["data"].as_u64().unwrap())
+            .collect()
+    };
+    requests.map(numbers).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn batches_of_one_key_first_arrive_in_order_over_failures_and_the_death_of_their_owner() {
+    let mut world = World::three().await;
+    // The fourth request is in flight when its owner dies.
+    let unsteady = Behaviour::of(|seen| match seen.of_path {
+        1 | 6 => Answer::status(500),
+        3 => Answer::Hold(200),
+        _ => Answer::status(200),
+    });
+    let terminal = batches(&mut world, r#"{"events":100,"wait":"0s"}"#, unsteady).await;
+    terminal.runs("pushrail destinations pause rows");
+    publish_events(&world.api(), numbered("a", 0..500)).await;
+    publish_events(&world.api(), numbered("a", 500..1000)).await;
+    terminal.runs("pushrail destinations resume rows");
+
+    eventually("a batch is in flight", SOON, || async {
+        let count = world.receiver.count("/batches");
+        (count >= 4).then_some(()).ok_or(format!("{count} requests"))
+    })
+    .await;
+    let owner = world.api().destination("acme", "rows").await.unwrap().owner_node;
+    world.cluster.kill(owner);
+    let api = world.cluster.api(world.cluster.leader().await);
+    assert_eq!(settled(&api).await, (1000, 0));
+
+    let stored = requests(&world, 200);
+    let mut seen = BTreeSet::new();
+    let first: Vec<u64> = stored
+        .concat()
+        .into_iter()
+        .filter(|one| seen.insert(*one))
+        .collect();
+    assert_eq!(first, (0..1000).collect::<Vec<_>>());
+    assert!(stored.iter().all(|batch| batch.len() == 100), "{stored:?}");
+    let failed = terminal.json("pushrail attempts list --all");
+    let failed = failed["attempts"].as_array().unwrap().iter();
+    assert_eq!(failed.filter(|attempt| attempt["status"] == 500).count(), 2);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn events_of_one_key_fill_a_waiting_batch_and_stop_before_one_that_is_not_due() {
+    let mut world = World::three().await;
+    let terminal = batches(&mut world, r#"{"events":10,"wait":"5m"}"#, Behaviour::default()).await;
+    terminal.runs("pushrail destinations update rows --transform 'function handler(w) { w.cancel = w.payload == 1; return w }'");
+    let mut events = numbered("a", 0..10);
+    events[6].deliver_at = Some((SystemTime::now() + Duration::from_secs(3600)).into());
+
+    publish_events(&world.api(), events).await;
+
+    eventually("the batch arrives", SOON, || async {
+        let found = requests(&world, 200);
+        (found == [[0, 2, 3, 4, 5]])
+            .then_some(())
+            .ok_or(format!("{found:?}"))
+    })
+    .await;
+    eventually("its attempts are recorded", SOON, || async {
+        let counts = world.api().destination("acme", "rows").await.unwrap().counts;
+        let counts = counts.unwrap_or_default();
+        let is_recorded = (counts.delivered, counts.scheduled) == (5, 4);
+        is_recorded.then_some(()).ok_or(format!("{counts:?}"))
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_wait_of_a_batch_counts_from_acceptance() {
+    let mut world = World::three().await;
+    batches(
+        &mut world,
+        r#"{"events":100,"bytes":"10B","wait":"8s"}"#,
+        Behaviour::default(),
+    )
+    .await;
+    // Each event is a batch of its own, and none fills it. Waiting from each turn would take 160 s.
+    let api = world.api();
+    for number in 100_000..100_020 {
+        publish_events(&api, numbered("a", number..number + 1)).await;
+    }
+
+    assert_eq!(settled(&api).await, (20, 0));
+    assert_eq!(
+        requests(&world, 200).concat(),
+        (100_000..100_020).collect::<Vec<_>>()
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_permanent_failure_of_a_batch_ends_only_its_first_event_and_shrinks_the_next_batch() {
+    let mut world = World::three().await;
+    batches(
+        &mut world,
+        r#"{"events":80,"wait":"0s"}"#,
+        Behaviour::first(1, 403),
+    )
+    .await;
+
+    publish_events(&world.api(), numbered("a", 0..80)).await;
+
+    assert_eq!(settled(&world.api()).await, (79, 1));
+    let stored = requests(&world, 200);
+    assert_eq!(stored.concat(), (1..80).collect::<Vec<_>>());
+    assert_eq!(stored[0].len(), 10);
 }

@@ -177,3 +177,41 @@ async fn a_server_of_a_private_authority_is_trusted_by_its_certificate() {
 
     assert_eq!(settled(&api).await, (10, 0));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unknown_code_that_repeats_splits_the_batch_and_keeps_the_order_of_a_key() {
+    let server = Postgres::start().await;
+    server.ask(TABLE);
+    server.ask(
+        "ALTER TABLE events ADD arrival bigint GENERATED ALWAYS AS IDENTITY; \
+         CREATE FUNCTION picky() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN \
+         IF NEW.payload = '70' THEN RAISE SQLSTATE 'ZZ123'; END IF; RETURN NEW; END $$; \
+         CREATE TRIGGER picky BEFORE INSERT ON events FOR EACH ROW EXECUTE FUNCTION picky()",
+    );
+    let cluster = Cluster::three().await;
+    let api = cluster.api(1);
+    let url = server.url("?sslmode=disable");
+    let settings = format!(r#"{{"url":"{url}","table":"events"}}"#);
+    destination(&api, "postgres", settings, CREDENTIAL).await;
+    let keyed = |number: u32| v1::NewEvent {
+        ordering_key: "customer 7".to_owned(),
+        ..event("acme", "order.paid", number.to_string())
+    };
+
+    let events = publish_events(&api, (0..100).map(keyed).collect()).await;
+
+    // The first event fails once with its batch. All further failures are those of the bad event.
+    failed(&api, 3).await;
+    let attempts = attempts(&api).await;
+    let failures = attempts.iter().filter(|attempt| attempt.failure.is_some());
+    let others: Vec<_> = failures.filter(|attempt| attempt.event != events[70]).collect();
+    assert_eq!(
+        others.iter().map(|one| &one.event).collect::<Vec<_>>(),
+        [&events[0]]
+    );
+    assert_eq!(server.ask("SELECT count(*) FROM events"), "70");
+    server.ask("DROP TRIGGER picky ON events");
+    assert_eq!(settled(&api).await, (100, 0));
+    let stored = server.ask("SELECT event_id FROM events ORDER BY arrival");
+    assert_eq!(stored.lines().collect::<Vec<_>>(), events);
+}

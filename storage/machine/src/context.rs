@@ -16,7 +16,7 @@ use pushrail_model::time::{Span, Timestamp};
 
 use crate::change_chain::ChangeChain;
 use crate::command::Entry;
-use crate::keys::{AssignmentKey, CauseCountingKey, ClockKey, DestinationKey, Key, TenantKey};
+use crate::keys::{AssignmentKey, CauseCountingKey, ClockKey, DestinationKey, Key, OrderedKey, TenantKey};
 use crate::record_order::RecordOrder;
 use crate::store::StoreError;
 use crate::tables::cluster::Clock;
@@ -82,6 +82,8 @@ pub(crate) struct Context<'t, 'b> {
     pub(crate) record_order: RecordOrder,
     /// The changes that the entry puts on record; filled by `changes` alone.
     pub(crate) change_chain: ChangeChain,
+    /// For each order group that the entry has read, an event below which it has no delivery; filled by `ordering`.
+    pub(crate) group_starts: BTreeMap<OrderedKey, EventSeq>,
     events: u32,
     counting: Option<CauseCounting>,
     tenant_context: BTreeMap<(Partition, TenantNo), Option<TenantContext>>,
@@ -112,6 +114,7 @@ impl<'t, 'b> Context<'t, 'b> {
             tally: Tally::default(),
             record_order: RecordOrder::default(),
             change_chain: ChangeChain::default(),
+            group_starts: BTreeMap::new(),
             events: 0,
             counting: None,
             tenant_context: BTreeMap::new(),

@@ -1,6 +1,6 @@
-//! Order groups: the open deliveries of one destination whose events have the same ordering key. They go one at a time,
-//! the event that was accepted first before all others; one that is replayed joins its group again.
-//! Invariant: one of a group is due or dead; all others wait, with a due time that never comes.
+//! Order groups: the open deliveries of one destination whose events have the same ordering key. They take turns in
+//! the order of acceptance, and a replayed delivery joins its group again.
+//! Invariant: one delivery of a group is due or dead. All others wait, with a due time that never comes.
 
 use pushrail_model::delivery::{Delivery, DeliveryKey, DeliveryState, NEVER};
 use pushrail_model::ids::EventSeq;
@@ -19,7 +19,9 @@ pub(crate) fn of(ordering_key: &str) -> Option<u64> {
 
 /// A delivery joins its group; returns whether it has to wait.
 pub(crate) fn join(context: &mut Context<'_, '_>, key: &DeliveryKey, group: u64) -> Result<bool, StoreError> {
-    let waits = first(context.txn, key, group)?.is_some();
+    let waits = first(context, key, group)?.is_some();
+    let start = context.group_starts.entry(name(key, group)).or_insert(key.seq);
+    *start = key.seq.min(*start);
     tables::mark(context.txn, &OrderedKey::of(key, group));
     Ok(waits)
 }
@@ -35,7 +37,7 @@ pub(crate) fn leave(
         return Ok(None);
     }
     tables::delete(context.txn, &row);
-    let Some(seq) = first(context.txn, key, group)? else {
+    let Some(seq) = first(context, key, group)? else {
         return Ok(None);
     };
     let next = DeliveryKey { seq, ..*key };
@@ -63,12 +65,11 @@ pub(crate) fn present(
     group: u64,
 ) -> Result<Option<EventSeq>, StoreError> {
     const LOOKED_AT_MAX: usize = 100;
-    let mut rows = Vec::new();
-    tables::scan_keys(read, of_group(key, group), |row: OrderedKey| {
-        rows.push(row.seq);
-        Ok(tables::more(rows.len() < LOOKED_AT_MAX))
-    })?;
-    for seq in rows {
+    let start = DeliveryKey {
+        seq: EventSeq::ZERO,
+        ..*key
+    };
+    for seq in members(read, &start, group, LOOKED_AT_MAX)? {
         let delivery: Option<Delivery> = tables::get(read, &DeliveryKey { seq, ..*key })?;
         if delivery.is_some_and(|delivery| delivery.state != DeliveryState::Scheduled { due: NEVER }) {
             return Ok(Some(seq));
@@ -77,15 +78,53 @@ pub(crate) fn present(
     Ok(None)
 }
 
-fn first(read: &dyn Read, key: &DeliveryKey, group: u64) -> Result<Option<EventSeq>, StoreError> {
-    let mut first = None;
-    tables::scan_keys(read, of_group(key, group), |row: OrderedKey| {
-        first = Some(row.seq);
-        Ok(tables::more(false))
+/// Returns up to `limit` deliveries of a group, from the event of `from` on. `limit` is at least 1.
+pub(crate) fn members(
+    read: &dyn Read,
+    from: &DeliveryKey,
+    group: u64,
+    limit: usize,
+) -> Result<Vec<EventSeq>, StoreError> {
+    let range = KeyRange {
+        start: OrderedKey::of(from, group).encode(),
+        ..KeyRange::prefix(&prefix(&[
+            &from.partition,
+            &from.tenant,
+            &from.destination,
+            &group,
+        ]))
+    };
+    let mut members = Vec::new();
+    tables::scan_keys(read, range, |row: OrderedKey| {
+        members.push(row.seq);
+        Ok(tables::more(members.len() < limit))
     })?;
+    Ok(members)
+}
+
+/// Returns the first delivery of a group. The scan starts where the entry's last one ended, because skipping the
+/// deleted rows again for each attempt of a batch would take quadratic time.
+fn first(
+    context: &mut Context<'_, '_>,
+    key: &DeliveryKey,
+    group: u64,
+) -> Result<Option<EventSeq>, StoreError> {
+    let start = context.group_starts.get(&name(key, group));
+    let from = DeliveryKey {
+        seq: start.copied().unwrap_or(EventSeq::ZERO),
+        ..*key
+    };
+    let first = members(context.txn, &from, group, 1)?.pop();
+    context
+        .group_starts
+        .extend(first.map(|seq| (name(key, group), seq)));
     Ok(first)
 }
 
-fn of_group(key: &DeliveryKey, group: u64) -> KeyRange {
-    KeyRange::prefix(&prefix(&[&key.partition, &key.tenant, &key.destination, &group]))
+/// Identifies a group.
+fn name(key: &DeliveryKey, group: u64) -> OrderedKey {
+    OrderedKey {
+        seq: EventSeq::ZERO,
+        ..OrderedKey::of(key, group)
+    }
 }

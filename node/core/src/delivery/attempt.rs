@@ -1,7 +1,7 @@
 //! Runs one exchange, which sends a batch of deliveries in a single request and returns the outcome and verdict of
 //! each. The delivery loop spawns the exchanges.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -18,17 +18,18 @@ use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::destination::Destination;
 use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::{AttemptNumber, DeliveryId, Epoch, EventSeq, NodeId, Run};
-use pushrail_model::outcome::{Failure, FailureClass, Observed, Outcome};
+use pushrail_model::outcome::{Cause, Failure, FailureClass, Observed, Outcome};
 use pushrail_model::retry::Jitter;
 use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::verdict::{DeathReason, Verdict};
 use pushrail_raft::replica::Replica;
 use pushrail_scripts::Scripts;
 
-use crate::delivery::batch_reply::{SentBatch, SplitReply};
+use crate::delivery::batch_reply::{SentBatch, SplitReply, is_unknown_code};
 use crate::delivery::fence::FenceGuard;
 use crate::delivery::link_cache::OpenLink;
 use crate::delivery::message::ReturnedDelivery;
+use crate::delivery::order;
 use crate::delivery::outgoing::{self, Outgoing, Withheld};
 use crate::delivery::sealing::Sealing;
 use crate::delivery::verdict::{self, VerdictInput};
@@ -83,14 +84,12 @@ fn number(due: &DueDelivery) -> AttemptNumber {
 }
 
 fn requeued(due: &DueDelivery) -> ReturnedDelivery {
-    ReturnedDelivery {
-        seq: due.event.id.seq,
-        refused: None,
-    }
+    ReturnedDelivery::unsent(due.event.id.seq)
 }
 
 /// Makes one attempt for each delivery. Returned deliveries had none: the lease was over before anything was sent,
-/// their driver process was replaced, or their batch was refused because of another event.
+/// their driver process was replaced, their batch was rejected because of another event, or an earlier event with
+/// their ordering key failed.
 pub(crate) async fn make(
     context: &AttemptContext,
     job: Job,
@@ -112,23 +111,41 @@ pub(crate) async fn make(
     let start = lease.state_now().max(job.decided);
     // Order: from here on the attempt counts as started, and the fence may pass it.
     drop(fence_guard);
-    let (mut sent, mut attempts, mut replies) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut sent, mut unsent, mut behind) = (Vec::new(), Vec::new(), Vec::new());
+    let mut stopped = HashSet::new();
     for (due, outgoing) in job.due.iter().zip(made) {
+        let group = due.delivery.order_group;
+        if group.is_some_and(|group| stopped.contains(&group)) {
+            behind.push(requeued(due));
+            continue;
+        }
         let expired = verdict::expiry(due).is_some_and(|at| at <= start);
-        match (&job.link, outgoing) {
-            _ if expired => replies.push((due, Reply::expired("its `expires_at` had passed"))),
-            _ if job.window_over => replies.push((due, Reply::expired(WINDOW_OVER))),
-            (Err(invalid), _) => replies.push((due, Reply::unopened(invalid))),
-            (Ok(_), Err(why)) => attempts.push(withheld(context, &job, due, start, &why)),
-            (Ok(_), Ok(outgoing)) => sent.push((due, outgoing)),
+        let failed = |reply| conclude_reply(context, &job, due, start, Span::ZERO, reply);
+        let attempt = match (&job.link, outgoing) {
+            _ if expired => failed(Reply::expired("its `expires_at` had passed")).await,
+            _ if job.window_over => failed(Reply::expired(WINDOW_OVER)).await,
+            (Err(invalid), _) => failed(Reply::unopened(invalid)).await,
+            (Ok(_), Err(why)) => withheld(context, &job, due, start, &why),
+            (Ok(_), Ok(outgoing)) => {
+                sent.push((due, outgoing));
+                continue;
+            }
+        };
+        stopped.extend(group.filter(|_| !order::passes_turn(due, &attempt)));
+        unsent.push(attempt);
+    }
+    let (attempts, mut returned) = match &job.link {
+        Ok(ready) if !sent.is_empty() => exchange(context, &job, ready, start, &sent, unsent).await,
+        Ok(_) | Err(_) => (unsent, Vec::new()),
+    };
+    returned.extend(behind);
+    // Attempts have the order of the job.
+    let mut rest = job.due.iter();
+    for attempt in attempts.iter().filter(|one| one.verdict != Verdict::Cancel) {
+        if let Some(due) = rest.find(|due| due.event.id.seq == attempt.delivery.seq) {
+            count(&job, due, attempt);
         }
     }
-    let (own, returned) = match &job.link {
-        Ok(ready) if !sent.is_empty() => exchange(context, &job, ready, start, &sent).await,
-        Ok(_) | Err(_) => Default::default(),
-    };
-    attempts.extend(conclude_all(context, &job, start, Instant::now(), replies).await);
-    attempts.extend(own);
     (attempts, returned)
 }
 
@@ -146,13 +163,14 @@ fn is_unchanged(context: &AttemptContext, job: &Job) -> bool {
         && ownership.is_some_and(|ownership| ownership.epoch == job.epoch)
 }
 
-/// Sends one request.
+/// Sends one request. Returns the attempts to record, among them those of `unsent`, in the order of the job.
 async fn exchange(
     context: &AttemptContext,
     job: &Job,
     ready: &OpenLink,
     start: Timestamp,
     sent: &[(&DueDelivery, Outgoing<'_>)],
+    unsent: Vec<Attempt>,
 ) -> (Vec<Attempt>, Vec<ReturnedDelivery>) {
     let now = context.replica.lease().wall_now();
     let batch: Vec<_> = sent
@@ -162,15 +180,24 @@ async fn exchange(
     let began = Instant::now();
     let reply = send(ready.link.as_ref(), &batch, context.attempt_timeout + GRACE).await;
     if reply.fault == Some(Fault::Interrupted) {
-        return (Vec::new(), sent.iter().map(|(due, _)| requeued(due)).collect());
+        let mut returned = sent.iter().map(|(due, _)| requeued(due)).collect();
+        return (order::in_turn(&job.due, unsent, &mut returned), returned);
     }
     let sent_batch = SentBatch {
         sent: sent.iter().map(|(due, _)| *due).collect(),
         start,
         took: Span::from_duration(began.elapsed()),
     };
-    let SplitReply { own, mut returned } = sent_batch.split(&reply, |reply| classify(job, reply));
-    let mut attempts = conclude_all(context, job, start, began, own).await;
+    let repeats = unknown_code_repeats(context, job, &reply, &sent_batch.sent).await;
+    let SplitReply { own, mut returned } = sent_batch.split(&reply, repeats, |reply| classify(job, reply));
+    let mut all = unsent;
+    for (due, reply) in own {
+        all.push(conclude_reply(context, job, due, start, sent_batch.took, reply).await);
+    }
+    let mut all = order::in_turn(&job.due, all, &mut returned);
+    let were_sent: HashSet<EventSeq> = sent.iter().map(|(due, _)| due.event.id.seq).collect();
+    let attempts = all.iter_mut().filter(|one| were_sent.contains(&one.delivery.seq));
+    let mut attempts: Vec<&mut Attempt> = attempts.collect();
     sent_batch.link_attempts(&mut attempts);
 
     let elsewhere = batch
@@ -204,7 +231,7 @@ async fn exchange(
     {
         let refusals = returned
             .iter_mut()
-            .filter_map(|one| Some(&mut one.refused.as_mut()?.refusal.observed));
+            .filter_map(|one| Some(&mut one.refusal.as_mut()?.observed));
         for observed in attempts
             .iter_mut()
             .map(|attempt| &mut attempt.observed)
@@ -213,7 +240,45 @@ async fn exchange(
             private.sealing.conceal(observed);
         }
     }
-    (attempts, returned)
+    (all, returned)
+}
+
+/// Whether several events failed with an unknown code, and one of them did so in its last attempt or batch as well.
+async fn unknown_code_repeats(
+    context: &AttemptContext,
+    job: &Job,
+    reply: &Reply,
+    sent: &[&DueDelivery],
+) -> bool {
+    let is_unknown = |place: &usize| {
+        let reply = reply.of(*place);
+        reply.fault.is_some()
+            && matches!(classify(job, &reply), Outcome::Failed(failure) if is_unknown_code(&reply, &failure))
+    };
+    let failed = (0..sent.len())
+        .filter(is_unknown)
+        .filter_map(|place| sent.get(place));
+    let failed: Vec<&DueDelivery> = failed.copied().collect();
+    if failed.len() < 2 {
+        return false;
+    }
+    let mut refusals = failed
+        .iter()
+        .filter_map(|due| job.refusals.get(&due.event.id.seq)?.last());
+    if refusals.any(|refusal| refusal.failure.cause == Cause::Unknown) {
+        return true;
+    }
+    let retried = failed.iter().filter(|due| due.delivery.attempts_made > 0);
+    let retried: Vec<_> = retried.map(|due| (job.key(due), due.delivery.clone())).collect();
+    let view = context.replica.view();
+    let found = tokio::task::spawn_blocking(move || {
+        let last = retried
+            .iter()
+            .filter_map(|(key, delivery)| query::attempts::of_delivery(&view, key, delivery, 1).ok()?.pop());
+        last.map(|record| record.attempt.outcome)
+            .any(|outcome| matches!(outcome, Outcome::Failed(failure) if failure.cause == Cause::Unknown))
+    });
+    found.await.unwrap_or(false)
 }
 
 /// The attempt of a delivery for which nothing is sent.
@@ -240,47 +305,34 @@ fn withheld(
     );
     if matches!(why, Withheld::Cancelled) {
         attempt.verdict = Verdict::Cancel;
-    } else {
-        count(job, due, &attempt);
     }
     attempt
 }
 
-async fn conclude_all(
+/// Creates the attempt that a reply stands for.
+async fn conclude_reply(
     context: &AttemptContext,
     job: &Job,
+    due: &DueDelivery,
     start: Timestamp,
-    began: Instant,
-    replies: Vec<(&DueDelivery, Reply)>,
-) -> Vec<Attempt> {
-    let took = Span::from_duration(began.elapsed());
-    let mut attempts = Vec::with_capacity(replies.len());
-    for (due, reply) in replies {
-        let mut attempt = conclude(
-            context,
-            job,
-            due,
-            start,
-            took,
-            classify(job, &reply),
-            reply.observed,
-        );
-        count(job, due, &attempt);
-        if attempt.verdict == Verdict::DeadLetter(DeathReason::WindowExhausted)
-            && let Some(now) = current_destination(context, job, due).await
-        {
-            attempt.verdict = decide(due, &now, &attempt);
-        }
-        if let Outcome::Failed(failure) = &mut attempt.outcome
-            && failure.disables
-            && let Some(now) = current_destination(context, job, due).await
-        {
-            // The 410 applies to the old URL; the destination may have a new one.
-            failure.disables = now.spec.settings == due.destination.spec.settings;
-        }
-        attempts.push(attempt);
+    took: Span,
+    reply: Reply,
+) -> Attempt {
+    let outcome = classify(job, &reply);
+    let mut attempt = conclude(context, job, due, start, took, outcome, reply.observed);
+    if attempt.verdict == Verdict::DeadLetter(DeathReason::WindowExhausted)
+        && let Some(now) = current_destination(context, job, due).await
+    {
+        attempt.verdict = decide(due, &now, &attempt);
     }
-    attempts
+    if let Outcome::Failed(failure) = &mut attempt.outcome
+        && failure.disables
+        && let Some(now) = current_destination(context, job, due).await
+    {
+        // The 410 applies to the old URL; the destination may have a new one.
+        failure.disables = now.spec.settings == due.destination.spec.settings;
+    }
+    attempt
 }
 
 fn dispatch<'a>(

@@ -30,15 +30,35 @@ pub(crate) struct Backlog {
     gathered: Option<Gathered>,
 }
 
-/// What has gathered for a batch that waits: from its first row to the last one that was looked at.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// What has gathered for a batch that waits.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Gathered {
     /// The first row.
     pub(crate) first: Row,
-    /// The last one.
-    pub(crate) last: Row,
-    /// Bytes of their payloads.
+    /// The last row that was read.
+    pub(crate) last: Option<Row>,
+    /// Since when the oldest event has waited.
+    pub(crate) since: Timestamp,
+    /// The order groups whose followers may join, each with the last event that was counted.
+    pub(crate) groups: Vec<(u64, EventSeq)>,
+    /// The number of followers.
+    pub(crate) followers: usize,
+    /// Bytes of all payloads.
     pub(crate) bytes: usize,
+}
+
+impl Gathered {
+    /// Starts a batch at this row.
+    pub(crate) fn at(first: Row) -> Self {
+        Self {
+            first,
+            last: None,
+            since: first.0,
+            groups: Vec::new(),
+            followers: 0,
+            bytes: 0,
+        }
+    }
 }
 
 impl Backlog {
@@ -68,9 +88,9 @@ impl Backlog {
         self.gathered = Some(gathered);
     }
 
-    /// What has gathered behind this row, if it was looked at before.
-    pub(crate) fn gathered(&self, first: Row) -> Option<Gathered> {
-        self.gathered.filter(|gathered| gathered.first == first)
+    /// Takes what has gathered behind this row, if its batch has waited before.
+    pub(crate) fn take_gathered(&mut self, first: Row) -> Option<Gathered> {
+        self.gathered.take().filter(|gathered| gathered.first == first)
     }
 
     /// Moves past this row: all rows up to it are started or gone.

@@ -2,16 +2,27 @@
 //! resent because they failed only on account of another event. The functions are pure.
 
 use bytes::Bytes;
-use pushrail_adapters::adapter::Reply;
+use pushrail_adapters::adapter::{Fault, Reply};
 use pushrail_machine::query::due::DueDelivery;
 use pushrail_model::attempt::{Attempt, Exchange, Refusal};
 use pushrail_model::outcome::{Cause, Failure, FailureClass, Observed, Outcome};
 use pushrail_model::time::{Span, Timestamp};
 
-use crate::delivery::message::{BatchRefusal, ReturnedDelivery};
+use crate::delivery::message::ReturnedDelivery;
 
 /// After a refusal the next batch is smaller by this factor, so a few refusals single out the rejected event.
 const SHRINK_FACTOR: usize = 8;
+
+/// The size of the batches that follow a rejected one.
+pub(crate) fn smaller(events: usize) -> usize {
+    (events / SHRINK_FACTOR).max(1)
+}
+
+/// Whether a reply is an error code that the destination type does not list.
+pub(crate) fn is_unknown_code(reply: &Reply, failure: &Failure) -> bool {
+    matches!(reply.fault, Some(Fault::Code(_) | Fault::EventCode(_)))
+        && (failure.class, failure.cause) == (FailureClass::Transient, Cause::Unknown)
+}
 
 /// The deliveries of one request; at least one.
 pub(crate) struct SentBatch<'a> {
@@ -29,15 +40,22 @@ pub(crate) struct SplitReply<'a> {
 }
 
 impl<'a> SentBatch<'a> {
-    /// Splits a reply.
-    pub(crate) fn split(&self, reply: &Reply, classify: impl Fn(&Reply) -> Outcome) -> SplitReply<'a> {
+    /// Splits a reply. An unknown code is blamed on a single event only if it `repeats`, since most such codes are
+    /// about the server.
+    pub(crate) fn split(
+        &self,
+        reply: &Reply,
+        repeats: bool,
+        classify: impl Fn(&Reply) -> Outcome,
+    ) -> SplitReply<'a> {
         let (mut own, mut others) = (Vec::new(), Vec::new());
         for (place, due) in self.sent.iter().enumerate() {
             let own_reply = reply.of(place);
             match classify(&own_reply) {
                 Outcome::Failed(failure)
                     if self.sent.len() > 1
-                        && may_be_caused_by_another(&failure, !reply.events.is_empty()) =>
+                        && (may_be_caused_by_another(&failure, !reply.events.is_empty())
+                            || (repeats && is_unknown_code(&own_reply, &failure))) =>
                 {
                     others.push((*due, own_reply, failure));
                 }
@@ -46,7 +64,7 @@ impl<'a> SentBatch<'a> {
         }
         // If the reply names the rejected event, the others need no smaller batches to find it.
         let batch_max = match own.is_empty() {
-            true => (self.sent.len() / SHRINK_FACTOR).max(1),
+            true => smaller(self.sent.len()),
             false => others.len(),
         };
         let own_first = own.first().map(|(due, _)| *due);
@@ -68,7 +86,8 @@ impl<'a> SentBatch<'a> {
             };
             ReturnedDelivery {
                 seq: due.event.id.seq,
-                refused: Some(BatchRefusal { batch_max, refusal }),
+                batch_max: Some(batch_max),
+                refusal: Some(refusal),
             }
         });
         SplitReply {
@@ -78,7 +97,7 @@ impl<'a> SentBatch<'a> {
     }
 
     /// Makes all attempts refer to the first, which alone keeps the response.
-    pub(crate) fn link_attempts(&self, attempts: &mut [Attempt]) {
+    pub(crate) fn link_attempts(&self, attempts: &mut [&mut Attempt]) {
         let (Some(first), true) = (attempts.first(), self.sent.len() > 1) else {
             return;
         };
@@ -115,7 +134,7 @@ fn may_be_caused_by_another(failure: &Failure, reported_by_event: bool) -> bool 
 
 #[cfg(test)]
 mod tests {
-    use pushrail_adapters::adapter::{EventReply, Fault};
+    use pushrail_adapters::adapter::EventReply;
     use pushrail_model::delivery::Content;
     use pushrail_model::delivery::{Delivery, DeliveryState};
     use pushrail_model::destination::{Destination, DestinationSpec, DestinationState};
@@ -197,9 +216,11 @@ mod tests {
         let cause = match &reply.fault {
             None => return Outcome::Delivered,
             Some(Fault::EventCode(code)) if code == "stopped" => Cause::FailedWithBatch,
+            Some(Fault::Code(code)) if code == "unknown" => Cause::Unknown,
+            Some(Fault::Crashed) => Cause::Unknown,
             Some(_) => Cause::Rejected,
         };
-        let class = if cause == Cause::FailedWithBatch {
+        let class = if cause != Cause::Rejected {
             FailureClass::Transient
         } else {
             FailureClass::Permanent
@@ -216,22 +237,22 @@ mod tests {
     /// Which event, with how many it goes next time, who has the answer, and whether that is itself.
     type Again = (u64, usize, u64, bool);
 
-    fn split(count: u64, reply: &Reply) -> (Vec<u64>, Vec<Again>) {
+    fn split(count: u64, reply: &Reply, repeats: bool) -> (Vec<u64>, Vec<Again>) {
         let due: Vec<DueDelivery> = (1..=count).map(due).collect();
         let batch_max = SentBatch {
             sent: due.iter().collect(),
             start: Timestamp(5),
             took: Span(7),
         };
-        let split = batch_max.split(reply, classify);
+        let split = batch_max.split(reply, repeats, classify);
         let own = split.own.iter().map(|(due, _)| due.event.id.seq.index);
         let returned = split.returned.iter().map(|returned| {
-            let refused = returned.refused.as_ref().unwrap();
-            let tells = !refused.refusal.observed.detail.is_empty();
+            let refused = returned.refusal.as_ref().unwrap();
+            let tells = !refused.observed.detail.is_empty();
             (
                 returned.seq.index,
-                refused.batch_max,
-                refused.refusal.first.index,
+                returned.batch_max.unwrap(),
+                refused.first.index,
                 tells,
             )
         });
@@ -242,11 +263,25 @@ mod tests {
     fn where_nobody_says_which_one_is_refused_all_go_again_in_smaller_batches() {
         let refused = Reply::failed(Fault::Code("27".to_owned()), "cannot parse");
 
-        let (own, returned) = split(16, &refused);
+        let (own, returned) = split(16, &refused, false);
 
         assert_eq!((own.len(), returned.len()), (0, 16));
         assert_eq!(returned[..2], [(1, 2, 1, true), (2, 2, 1, false)]);
-        assert_eq!(split(1, &refused), (vec![1], vec![]), "alone, it is the one");
+        assert_eq!(
+            split(1, &refused, false),
+            (vec![1], vec![]),
+            "alone, it is the one"
+        );
+    }
+
+    #[test]
+    fn only_an_unknown_code_that_repeats_splits_a_batch() {
+        let unknown = Reply::failed(Fault::Code("unknown".to_owned()), "");
+        let returned = |reply: &Reply, repeats| split(16, reply, repeats).1.len();
+
+        assert_eq!((returned(&unknown, false), returned(&unknown, true)), (0, 16));
+        assert_eq!(returned(&Reply::failed(Fault::Crashed, ""), true), 0);
+        assert_eq!(split(1, &unknown, true), (vec![1], vec![]));
     }
 
     #[test]
@@ -265,7 +300,7 @@ mod tests {
             ..Reply::default()
         };
 
-        let (own, returned) = split(4, &answer);
+        let (own, returned) = split(4, &answer, false);
 
         assert_eq!(own, [1, 2]);
         assert_eq!(returned, [(3, 2, 1, false), (4, 2, 1, false)]);

@@ -9,12 +9,11 @@ use std::time::{Duration, Instant};
 use metrics::gauge;
 use pushrail_adapters::spec::Batch;
 use pushrail_machine::query;
-use pushrail_machine::query::due::DueDelivery;
 use pushrail_machine::store::StoreError;
 use pushrail_model::destination::DestinationSpec;
 use pushrail_model::hint::{Hint, QueueKey};
 use pushrail_model::ids::LogIndex;
-use pushrail_model::time::{Span, Timestamp};
+use pushrail_model::time::Timestamp;
 use pushrail_raft::hints::{HintStream, Notice};
 use pushrail_raft::replica::Replica;
 use pushrail_raft::state::view::View;
@@ -24,7 +23,8 @@ use tracing::{debug, error};
 
 use crate::convert;
 use crate::delivery::attempt::Job;
-use crate::delivery::backlog::{Gathered, Row};
+use crate::delivery::backlog::Row;
+use crate::delivery::batching::Collector;
 use crate::delivery::inspect::{Inspection, inspect};
 use crate::delivery::launch::Launcher;
 use crate::delivery::link_cache::{LinkCache, Opened};
@@ -39,10 +39,6 @@ use crate::metrics::{ATTEMPTS_IN_FLIGHT, OLDEST_PENDING_AGE_SECONDS, PENDING, SH
 const ROUND_STEPS: usize = 64;
 /// How often the loop wakes up without a hint, to check its lease, the clock and shards to release.
 const TICK: Duration = Duration::from_millis(100);
-/// How often it checks whether a batch is full.
-const BATCH_RECHECK: Span = Span::from_secs(1);
-/// Payload bytes of one slot: those of a usual large event.
-const SLOT_BYTES: usize = 256 * 1024;
 /// Rows among which it looks for a delivery that was never tried.
 const UNTRIED_ROWS: usize = 500;
 /// How often it reports its backlog.
@@ -61,38 +57,11 @@ pub(crate) struct DeliveryLoop {
     report_at: Instant,
 }
 
-/// Deliveries of one batch.
-struct DueBatch {
-    rows: Vec<Row>,
-    due: Vec<DueDelivery>,
-    /// The first one between them that has another type.
-    left_out: Option<Row>,
-    /// Slots of the node that they take.
-    slots: usize,
-}
-
 fn limits_of(spec: &DestinationSpec) -> PaceLimits {
     PaceLimits {
         rate: convert::destination::rate_limit(spec),
         longest_delay: spec.retry.longest_delay(),
     }
-}
-
-fn payload_bytes(due: &DueDelivery) -> usize {
-    usize::try_from(due.event.new.payload.plain_bytes).unwrap_or(usize::MAX)
-}
-
-/// Adds the payloads of rows that came since the last look: each event is read once while its batch waits.
-fn gather(view: &View, queue: QueueKey, before: Gathered, rows: &[Row]) -> Result<Gathered, StoreError> {
-    let mut gathered = before;
-    for row in rows.iter().filter(|row| **row > before.last) {
-        let bytes = query::due::payload_bytes(view, queue, row.1)?;
-        gathered.bytes = gathered
-            .bytes
-            .saturating_add(usize::try_from(bytes).unwrap_or(usize::MAX));
-        gathered.last = *row;
-    }
-    Ok(gathered)
 }
 
 /// What is left after a round.
@@ -301,15 +270,18 @@ impl DeliveryLoop {
                         ..batch
                     },
                 };
-                let Some(due_batch) = self.collect_batch(view, queue, (row, *due), &batch, now)? else {
+                let collector = Collector {
+                    view,
+                    queue: &mut self.queue,
+                    node: self.launcher.context.node,
+                    key: queue,
+                    limits: batch,
+                    now,
+                };
+                let Some(batch) = collector.collect(row, *due)? else {
                     return Ok(());
                 };
-                let DueBatch {
-                    rows,
-                    due,
-                    left_out,
-                    slots,
-                } = due_batch;
+                let (slots, due) = (batch.slots(), batch.due);
                 let spec = due.first().map(|due| &due.destination.spec);
                 // Retries run on while a destination fails: what has used up its time does not wait for a turn.
                 let window_over = probes && due.iter().all(|due| verdict::window_is_over(due, now));
@@ -322,8 +294,9 @@ impl DeliveryLoop {
                 if let Some(spec) = spec.filter(|_| !window_over) {
                     self.queue.pace(queue, due.len(), limits_of(spec), now);
                 }
-                self.queue.started(queue, &rows, concurrency, slots, now);
-                if let Some(row) = left_out {
+                self.queue.started(queue, &batch.rows, concurrency, slots, now);
+                self.queue.followed(queue, &batch.followers, now);
+                if let Some(row) = batch.skipped {
                     self.queue.go_back(queue, row, now);
                 }
                 let refusals = due.iter().map(|due| due.event.id.seq);
@@ -358,68 +331,6 @@ impl DeliveryLoop {
             self.queue.put_back(queue, row);
         }
         Ok(untried.unwrap_or(row))
-    }
-
-    /// Collects the batch of a due delivery; `None` if it should wait for more.
-    fn collect_batch(
-        &mut self,
-        view: &View,
-        queue: QueueKey,
-        (row, first): (Row, DueDelivery),
-        batch: &Batch,
-        now: Timestamp,
-    ) -> Result<Option<DueBatch>, StoreError> {
-        let mut bytes = payload_bytes(&first);
-        let event_type = first.event.new.event_type.clone();
-        let mut due_batch = DueBatch {
-            rows: vec![row],
-            due: vec![first],
-            left_out: None,
-            slots: 1,
-        };
-        if batch.events_max == 1 {
-            return Ok(Some(due_batch));
-        }
-        let mut batch_max = self.queue.batch_max(queue, row.1, batch.events_max);
-        let rows = query::due::after(view, queue, row, now, batch_max)?;
-        let full_wait_over = row.0.plus(Span::from_duration(batch.wait));
-        if rows.len() < batch_max && batch_max == batch.events_max && now < full_wait_over {
-            let before = self.queue.gathered(queue, row).unwrap_or(Gathered {
-                first: row,
-                last: row,
-                bytes,
-            });
-            let gathered = gather(view, queue, before, &rows)?;
-            if gathered.bytes < batch.bytes_max {
-                // Checks again earlier, in case the batch fills up.
-                let until = full_wait_over.min(now.plus(BATCH_RECHECK));
-                self.queue.wait_for_batch(queue, gathered, until, now);
-                return Ok(None);
-            }
-        }
-        for row in rows.into_iter().skip(1) {
-            batch_max = batch_max.min(self.queue.batch_max(queue, row.1, batch.events_max));
-            if due_batch.rows.len() >= batch_max {
-                break;
-            }
-            if self.queue.is_unrecorded(queue, row.1) {
-                continue;
-            }
-            if let Inspection::Due(due, _) = inspect(view, self.launcher.context.node, queue, row, now)? {
-                if batch.by_type && due.event.new.event_type != event_type {
-                    due_batch.left_out.get_or_insert(row);
-                    continue;
-                }
-                bytes += payload_bytes(&due);
-                if bytes > batch.bytes_max {
-                    break;
-                }
-                due_batch.rows.push(row);
-                due_batch.due.push(*due);
-            }
-        }
-        due_batch.slots = (bytes / SLOT_BYTES).max(1);
-        Ok(Some(due_batch))
     }
 
     fn report(&mut self, view: &View) -> Result<(), StoreError> {

@@ -33,17 +33,21 @@ pub(crate) enum Message {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ReturnedDelivery {
     pub(crate) seq: EventSeq,
-    /// Set if its batch was refused because of another event.
-    pub(crate) refused: Option<BatchRefusal>,
+    /// The largest batch for its next attempt, if this one was rejected.
+    pub(crate) batch_max: Option<usize>,
+    /// The rejection, which is recorded with its next attempt.
+    pub(crate) refusal: Option<Refusal>,
 }
 
-/// A refused batch, as seen by a delivery that did not cause the refusal.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct BatchRefusal {
-    /// Largest batch for its next attempt.
-    pub(crate) batch_max: usize,
-    /// Recorded with its next attempt.
-    pub(crate) refusal: Refusal,
+impl ReturnedDelivery {
+    /// A delivery whose next batch is not restricted.
+    pub(crate) fn unsent(seq: EventSeq) -> Self {
+        Self {
+            seq,
+            batch_max: None,
+            refusal: None,
+        }
+    }
 }
 
 /// When the loop stops its work.

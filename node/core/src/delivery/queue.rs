@@ -8,6 +8,7 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use pushrail_model::attempt::Refusal;
+use pushrail_model::delivery::NEVER;
 use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::{DestinationNo, EventSeq, TenantNo};
 use pushrail_model::shard::ShardId;
@@ -15,7 +16,7 @@ use pushrail_model::time::Timestamp;
 
 use crate::delivery::backlog::{AHEAD_MIN, Backlog, Gathered, Row};
 use crate::delivery::backlog_states::{BacklogState, BacklogStates};
-use crate::delivery::message::{BatchRefusal, ReturnedDelivery};
+use crate::delivery::message::ReturnedDelivery;
 use crate::delivery::pace::{ExchangeResult, PaceLimits, Paces};
 use crate::delivery::round_robin::InFlight;
 use crate::delivery::unrecorded::{Unrecorded, UnrecordedDeliveries};
@@ -137,6 +138,7 @@ impl Queue {
     pub(crate) fn drop_shard(&mut self, shard: ShardId) {
         self.shards.remove(&shard);
         self.paces.drop_shard(shard);
+        self.refused.retain(|(queue, _), _| queue.shard != shard);
         let queues: Vec<QueueKey> = self.in_shard(shard).map(|(queue, _)| queue).collect();
         for queue in queues {
             self.forget(queue);
@@ -174,7 +176,7 @@ impl Queue {
                 return Some(Step::Read { queue, from, limit });
             };
             self.ahead_total -= 1;
-            if self.unrecorded.note_row(queue, row.1, row.0) {
+            if self.is_started(queue, row) {
                 self.update_state(queue, Some(now));
                 continue;
             }
@@ -221,6 +223,13 @@ impl Queue {
         self.update_state(queue, Some(now));
     }
 
+    /// Notes the deliveries that were sent before their turn, behind a started one with their ordering key.
+    pub(crate) fn followed(&mut self, queue: QueueKey, followers: &[EventSeq], now: Timestamp) {
+        for seq in followers {
+            self.unrecorded.insert(queue, *seq, NEVER, now);
+        }
+    }
+
     /// Makes a destination wait for more rows, because a [`Step::Start`] found too few for a batch.
     pub(crate) fn wait_for_batch(
         &mut self,
@@ -236,9 +245,9 @@ impl Queue {
         }
     }
 
-    /// What has gathered behind this row, if its batch has waited before.
-    pub(crate) fn gathered(&self, queue: QueueKey, first: Row) -> Option<Gathered> {
-        self.backlogs.get(&queue)?.gathered(first)
+    /// Takes what has gathered behind this row, if its batch has waited before.
+    pub(crate) fn take_gathered(&mut self, queue: QueueKey, first: Row) -> Option<Gathered> {
+        self.backlogs.get_mut(&queue)?.take_gathered(first)
     }
 
     /// The largest batch that this delivery may be part of, given the destination's limit `batch` and the room for
@@ -261,6 +270,11 @@ impl Queue {
     /// Whether a delivery was started and is not recorded yet.
     pub(crate) fn is_unrecorded(&self, queue: QueueKey, seq: EventSeq) -> bool {
         self.unrecorded.contains(queue, seq)
+    }
+
+    /// Whether a row's delivery is unrecorded. If so, the row is read again after the recording.
+    pub(crate) fn is_started(&mut self, queue: QueueKey, row: Row) -> bool {
+        self.unrecorded.note_row(queue, row.1, row.0)
     }
 
     /// Notes that a [`Step::Start`] found nothing to start: the row is gone or has another due time.
@@ -317,14 +331,15 @@ impl Queue {
 
     /// Puts a delivery back: it sent nothing, or was refused because of another event of its batch. Then its next
     /// batch is smaller.
-    pub(crate) fn returned(&mut self, queue: QueueKey, ReturnedDelivery { seq, refused }: ReturnedDelivery) {
-        if let Some(BatchRefusal { batch_max, refusal }) = refused {
-            let before = self.refused.entry((queue, seq)).or_default();
+    pub(crate) fn returned(&mut self, queue: QueueKey, returned: ReturnedDelivery) {
+        if let Some(batch_max) = returned.batch_max {
+            let before = self.refused.entry((queue, returned.seq)).or_default();
             before.batch_max = batch_max;
-            before.refusals.push(refusal);
+            before.refusals.extend(returned.refusal);
         }
-        if let Some(unrecorded) = self.unrecorded.remove(queue, seq) {
-            self.note_due(queue, unrecorded.due);
+        if let Some(Unrecorded { due, seen_again, .. }) = self.unrecorded.remove(queue, returned.seq) {
+            // A follower's turn may have come meanwhile.
+            self.note_due(queue, due.min(seen_again.unwrap_or(NEVER)));
         }
     }
 

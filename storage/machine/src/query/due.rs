@@ -13,6 +13,7 @@ use pushrail_model::shard::ShardId;
 use pushrail_model::time::Timestamp;
 
 use crate::keys::{DestinationKey, DueKey, Key, TransformedKey, prefix};
+use crate::ordering;
 use crate::store::{Direction, KeyRange, Read, StoreError, prefix_end};
 use crate::tables::{self, damaged, events};
 use crate::working_keys;
@@ -106,6 +107,21 @@ pub fn newest_untried(
         }
     }
     Ok(None)
+}
+
+/// Returns up to `limit` open deliveries of an order group, in their order: from its start, or those behind `after`.
+pub fn group(
+    read: &dyn Read,
+    queue: QueueKey,
+    group: u64,
+    after: Option<EventSeq>,
+    limit: usize,
+) -> Result<Vec<EventSeq>, StoreError> {
+    let from = delivery_key(queue, after.unwrap_or(EventSeq::ZERO));
+    let mut members = ordering::members(read, &from, group, limit.saturating_add(1))?;
+    members.retain(|seq| Some(*seq) != after);
+    members.truncate(limit);
+    Ok(members)
 }
 
 /// Bytes of an event's payload as it was published; 0 where it has gone.

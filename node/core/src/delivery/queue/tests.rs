@@ -34,7 +34,7 @@ fn row(due: u64, index: u64) -> Row {
 
 /// A delivery that was not sent.
 fn back(seq: EventSeq) -> ReturnedDelivery {
-    ReturnedDelivery { seq, refused: None }
+    ReturnedDelivery::unsent(seq)
 }
 
 impl World {

@@ -6,7 +6,7 @@ use pushrail_model::outcome::{Cause, Failure, FailureClass, Observed};
 use pushrail_model::time::Span;
 
 use super::*;
-use crate::delivery::message::{BatchRefusal, ReturnedDelivery};
+use crate::delivery::message::ReturnedDelivery;
 
 #[test]
 fn rows_that_gather_are_not_started_before_their_time() {
@@ -24,16 +24,14 @@ fn rows_that_gather_are_not_started_before_their_time() {
     );
 
     let gathered = Gathered {
-        first: row(900, 1),
-        last: row(900, 1),
         bytes: 7,
+        ..Gathered::at(row(900, 1))
     };
     world
         .queue
-        .wait_for_batch(queue, gathered, Timestamp(1900), world.now);
+        .wait_for_batch(queue, gathered.clone(), Timestamp(1900), world.now);
     world.publish(queue, [row(1000, 2)]);
-    assert_eq!(world.queue.gathered(queue, row(900, 1)), Some(gathered));
-    assert_eq!(world.queue.gathered(queue, row(1000, 2)), None);
+    assert_eq!(world.queue.take_gathered(queue, row(900, 1)), Some(gathered));
 
     assert_eq!(world.queue.next(world.now), None);
     assert_eq!(world.queue.next_due(), Some(Timestamp(1900)));
@@ -93,15 +91,31 @@ fn what_was_refused_with_its_batch_goes_with_fewer_until_it_is_recorded() {
         },
         observed: Observed::default(),
     };
-    let refused = Some(BatchRefusal {
-        batch_max: 7,
-        refusal: refusal.clone(),
-    });
-    world.queue.returned(queue, ReturnedDelivery { seq, refused });
+    let returned = ReturnedDelivery {
+        seq,
+        batch_max: Some(7),
+        refusal: Some(refusal.clone()),
+    };
+    world.queue.returned(queue, returned);
 
     assert_eq!(world.queue.batch_max(queue, seq, 500), 7);
     assert_eq!(world.queue.refusals(queue, seq), [refusal]);
     assert_eq!(world.start(9), [(queue, row(900, 1))]);
     world.finish(queue, row(900, 1));
     assert_eq!(world.queue.batch_max(queue, seq, 500), 500);
+}
+
+#[test]
+fn a_returned_follower_starts_if_its_turn_came_while_it_was_in_flight() {
+    let mut world = World::new(64, 16);
+    let queue = key(0, 1, 1);
+    let follower = row(900, 2);
+    world.queue.take_shard(queue.shard);
+    world.queue.followed(queue, &[follower.1], world.now);
+    world.publish(queue, [follower]);
+    assert_eq!(world.start(9), []);
+
+    world.queue.returned(queue, ReturnedDelivery::unsent(follower.1));
+
+    assert_eq!(world.start(9), [(queue, follower)]);
 }

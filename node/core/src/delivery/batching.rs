@@ -1,0 +1,227 @@
+//! Chooses the deliveries of one batch, and decides whether the batch waits for more.
+//!
+//! Only the first delivery of an ordering key is due. If the destination keeps the order of a batch, the deliveries
+//! that wait behind it, its *followers*, can share the batch. `order.rs` decides which of their attempts are recorded.
+
+use pushrail_adapters::spec::Batch;
+use pushrail_machine::query;
+use pushrail_machine::query::due::DueDelivery;
+use pushrail_machine::store::{Read, StoreError};
+use pushrail_model::delivery::{DeliveryState, NEVER};
+use pushrail_model::hint::QueueKey;
+use pushrail_model::ids::{EventSeq, NodeId};
+use pushrail_model::time::{Span, Timestamp};
+
+use crate::delivery::backlog::{Gathered, Row};
+use crate::delivery::inspect::{Inspection, inspect};
+use crate::delivery::queue::Queue;
+
+/// How often a waiting batch is checked for being full.
+const RECHECK: Span = Span::from_secs(1);
+/// Payload bytes of one slot: those of a usual large event.
+const SLOT_BYTES: usize = 256 * 1024;
+
+/// The deliveries of one batch.
+pub(crate) struct DueBatch {
+    /// The rows of those that are due.
+    pub(crate) rows: Vec<Row>,
+    /// The followers.
+    pub(crate) followers: Vec<EventSeq>,
+    /// All deliveries. Those of one ordering key are in their order.
+    pub(crate) due: Vec<DueDelivery>,
+    /// The first row that was skipped because its event has another type.
+    pub(crate) skipped: Option<Row>,
+    bytes: usize,
+}
+
+impl DueBatch {
+    /// The slots of the node that the batch occupies.
+    pub(crate) fn slots(&self) -> usize {
+        match self.due.len() {
+            1 => 1,
+            _ => (self.bytes / SLOT_BYTES).max(1),
+        }
+    }
+}
+
+/// Collects one batch of a destination.
+pub(crate) struct Collector<'a> {
+    pub(crate) view: &'a dyn Read,
+    pub(crate) queue: &'a mut Queue,
+    pub(crate) node: NodeId,
+    pub(crate) key: QueueKey,
+    pub(crate) limits: Batch,
+    pub(crate) now: Timestamp,
+}
+
+impl Collector<'_> {
+    /// Returns the batch that starts with a due delivery, or `None` if it waits for more.
+    pub(crate) fn collect(mut self, row: Row, first: DueDelivery) -> Result<Option<DueBatch>, StoreError> {
+        let mut batch = DueBatch {
+            rows: vec![row],
+            followers: Vec::new(),
+            bytes: payload_bytes(&first),
+            due: vec![first],
+            skipped: None,
+        };
+        let mut events_max = self.events_max(row.1);
+        if events_max == 1 {
+            return Ok(Some(batch));
+        }
+        let rows = query::due::after(self.view, self.key, row, self.now, events_max)?;
+        if rows.len() < events_max && events_max == self.limits.events_max && self.waits(row, &rows)? {
+            return Ok(None);
+        }
+        for row in rows.into_iter().skip(1) {
+            events_max = events_max.min(self.events_max(row.1));
+            if batch.due.len() >= events_max {
+                return Ok(Some(batch));
+            }
+            if self.queue.is_started(self.key, row) {
+                continue;
+            }
+            let Inspection::Due(due, _) = inspect(self.view, self.node, self.key, row, self.now)? else {
+                continue;
+            };
+            if self.has_other_type(&batch, &due) {
+                batch.skipped.get_or_insert(row);
+            } else if self.add(&mut batch, *due) {
+                batch.rows.push(row);
+            } else {
+                return Ok(Some(batch));
+            }
+        }
+        let groups: Vec<_> = batch.due.iter().filter_map(|due| self.group_of(due)).collect();
+        for (group, head) in groups {
+            self.add_followers(&mut batch, group, head, &mut events_max)?;
+        }
+        Ok(Some(batch))
+    }
+
+    /// Adds the followers of `head`, up to the first that does not fit or is not due.
+    fn add_followers(
+        &self,
+        batch: &mut DueBatch,
+        group: u64,
+        head: EventSeq,
+        events_max: &mut usize,
+    ) -> Result<(), StoreError> {
+        if batch.due.len() >= *events_max {
+            return Ok(());
+        }
+        // A replayed delivery can precede the head in its group, and is the next in turn.
+        let members = query::due::group(
+            self.view,
+            self.key,
+            group,
+            None,
+            *events_max - batch.due.len() + 1,
+        )?;
+        for seq in members.into_iter().filter(|seq| *seq != head) {
+            let narrowed = (*events_max).min(self.events_max(seq));
+            if batch.due.len() >= narrowed || self.queue.is_unrecorded(self.key, seq) {
+                break;
+            }
+            let Some(mut due) = query::due::dispatch(self.view, self.key, seq)? else {
+                break;
+            };
+            let waits = due.delivery.state == DeliveryState::Scheduled { due: NEVER };
+            if !waits || due.delivery.first_due > self.now || self.has_other_type(batch, &due) {
+                break;
+            }
+            // Its retry window starts with its turn, as it will in the state.
+            due.delivery.first_due = self.now;
+            due.delivery.held_before = due.destination.held_until(self.now);
+            if !self.add(batch, due) {
+                break;
+            }
+            batch.followers.push(seq);
+            *events_max = narrowed;
+        }
+        Ok(())
+    }
+
+    /// Adds a delivery, unless that would exceed the batch's bytes.
+    fn add(&self, batch: &mut DueBatch, due: DueDelivery) -> bool {
+        let bytes = batch.bytes.saturating_add(payload_bytes(&due));
+        let fits = bytes <= self.limits.bytes_max;
+        if fits {
+            batch.bytes = bytes;
+            batch.due.push(due);
+        }
+        fits
+    }
+
+    /// Makes the destination wait, unless the batch is full or one of its events has waited long enough.
+    fn waits(&mut self, first: Row, rows: &[Row]) -> Result<bool, StoreError> {
+        let wait = Span::from_duration(self.limits.wait);
+        if first.0.plus(wait) <= self.now {
+            return Ok(false);
+        }
+        let before = self.queue.take_gathered(self.key, first);
+        let gathered = self.gather(before.unwrap_or_else(|| Gathered::at(first)), rows)?;
+        let over = gathered.since.plus(wait);
+        let is_full = rows.len() + gathered.followers >= self.limits.events_max
+            || gathered.bytes >= self.limits.bytes_max;
+        if is_full || over <= self.now {
+            return Ok(false);
+        }
+        let until = over.min(self.now.plus(RECHECK));
+        self.queue.wait_for_batch(self.key, gathered, until, self.now);
+        Ok(true)
+    }
+
+    /// Adds what came since the last check, so that each event is read once while its batch waits.
+    fn gather(&self, mut gathered: Gathered, rows: &[Row]) -> Result<Gathered, StoreError> {
+        for row in rows {
+            if gathered.last >= Some(*row) {
+                continue;
+            }
+            gathered.last = Some(*row);
+            let Some(due) = query::due::dispatch(self.view, self.key, row.1)? else {
+                continue;
+            };
+            gathered.bytes = gathered.bytes.saturating_add(payload_bytes(&due));
+            gathered.groups.extend(self.group_of(&due));
+            // Its row is due from its turn on, but it has waited since it was accepted.
+            if due.delivery.order_group.is_some() {
+                let published = due.event.new.details.deliver_at.unwrap_or(due.event.accepted);
+                gathered.since = gathered.since.min(published.max(due.event.accepted));
+            }
+        }
+        if gathered.since.plus(Span::from_duration(self.limits.wait)) <= self.now {
+            return Ok(gathered);
+        }
+        for (group, last) in &mut gathered.groups {
+            let room = self.limits.events_max.saturating_sub(gathered.followers);
+            for seq in query::due::group(self.view, self.key, *group, Some(*last), room)? {
+                let bytes = query::due::payload_bytes(self.view, self.key, seq)?;
+                gathered.bytes = gathered
+                    .bytes
+                    .saturating_add(usize::try_from(bytes).unwrap_or(usize::MAX));
+                gathered.followers += 1;
+                *last = seq;
+            }
+        }
+        Ok(gathered)
+    }
+
+    /// The order group and event of a due delivery whose followers may share its batch.
+    fn group_of(&self, due: &DueDelivery) -> Option<(u64, EventSeq)> {
+        let group = due.delivery.order_group.filter(|_| self.limits.keeps_order)?;
+        Some((group, due.event.id.seq))
+    }
+
+    fn has_other_type(&self, batch: &DueBatch, due: &DueDelivery) -> bool {
+        let differs = |first: &DueDelivery| first.event.new.event_type != due.event.new.event_type;
+        self.limits.by_type && batch.due.first().is_some_and(differs)
+    }
+
+    fn events_max(&self, seq: EventSeq) -> usize {
+        self.queue.batch_max(self.key, seq, self.limits.events_max)
+    }
+}
+
+fn payload_bytes(due: &DueDelivery) -> usize {
+    usize::try_from(due.event.new.payload.plain_bytes).unwrap_or(usize::MAX)
+}
