@@ -34,6 +34,12 @@ def test_call(product: Product, target: Target) -> None:
     holds(done.returncode == 0, f"{done.stdout[-600:]} {done.stderr}")
 
 
+def accepted(product: Product, target: Target) -> None:
+    """Events are reported as delivered. This is all that can be seen of a server that the user names."""
+    name = made(product, target)
+    product.delivered(name, product.publish(name, [b'{"number":%d}' % number for number in range(100)]))
+
+
 def one_event(product: Product, target: Target) -> None:
     """One event arrives whole."""
     name = made(product, target)

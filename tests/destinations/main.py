@@ -98,8 +98,10 @@ def row(product: Product, target: Target, kind: str, only: str) -> dict[str, str
         chosen = {name: check for name, check in named.items() if only in name}
         return {name: outcome(product, target, f"{kind}, {name}", check) for name, check in chosen.items()}
 
+    if isinstance(target, Named):
+        return run({"test call": checks.test_call, "delivered": checks.accepted})
     results = run(CHECKS)
-    own = list(run({} if isinstance(target, Named) else cases(kind)).values())
+    own = list(run(cases(kind)).values())
     results[OWN] = next((bad for bad in ("FAILED", "skipped") if bad in own), f"{own.count('ok')} ok")
     return results
 
@@ -117,7 +119,7 @@ def served(product: Product, kind: str, only: str) -> dict[str, str]:
 
 def show(rows: dict[str, dict[str, str]]) -> None:
     """Prints the matrix."""
-    names = [name for name in [*CHECKS, OWN] if any(name in row for row in rows.values())]
+    names = list(dict.fromkeys(name for row in rows.values() for name in row))
     widths = {name: max(len(name), 6) for name in names}
     print(" " * 12 + "  ".join(name.ljust(widths[name]) for name in names))
     for kind, said in rows.items():

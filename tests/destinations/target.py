@@ -34,7 +34,7 @@ class Stored:
 class Target:
     """A running server with a place for events. What a server does not offer stays as it is here."""
 
-    kind: ClassVar[str]
+    kind: str
     # Whether a repeat leaves one copy; otherwise there are several with the same id, as the type's page says.
     folds_repeats: ClassVar[bool] = True
     # Whether the server keeps the first copy of an id, so that an attempt may report that one existed.
@@ -217,7 +217,9 @@ class Named(Target):
     """A server that the user names: what arrived there, only its owner sees."""
 
     def __init__(self, kind: str, settings: dict[str, Any], credential: dict[str, Any]) -> None:
-        self.named = kind
+        self.kind = kind
+        # Only the settings know where it is.
+        self.address = ("", 0)
         self._settings = settings
         self._credential = credential
 

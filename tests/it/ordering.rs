@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 use std::ops::Range;
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use harness::api_client::event;
 use harness::behaviour::{Answer, Behaviour};
 use harness::eventually::eventually;
 use harness::receiver::Request;
 use pushrail_api::v1;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::rows::{destination, publish_events, settled};
 use crate::terminal::Terminal;
@@ -127,7 +127,7 @@ async fn batches_of_one_key_first_arrive_in_order_over_failures_and_the_death_of
         .collect();
     assert_eq!(first, (0..1000).collect::<Vec<_>>());
     assert!(stored.iter().all(|batch| batch.len() == 100), "{stored:?}");
-    let failed = terminal.json("pushrail attempts list --all");
+    let failed = Terminal::of(&mut world).json("pushrail attempts list --all");
     let failed = failed["attempts"].as_array().unwrap().iter();
     assert_eq!(failed.filter(|attempt| attempt["status"] == 500).count(), 2);
 }
@@ -160,24 +160,29 @@ async fn events_of_one_key_fill_a_waiting_batch_and_stop_before_one_that_is_not_
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_wait_of_a_batch_counts_from_acceptance() {
-    let mut world = World::three().await;
-    batches(
-        &mut world,
-        r#"{"events":100,"bytes":"10B","wait":"8s"}"#,
-        Behaviour::default(),
-    )
-    .await;
-    // Each event is a batch of its own, and none fills it. Waiting from each turn would take 160 s.
+    let world = World::three().await;
     let api = world.api();
-    for number in 100_000..100_020 {
-        publish_events(&api, numbered("a", number..number + 1)).await;
+    let settings = json!({
+        "endpoint": world.receiver.url(""),
+        "bucket": "events",
+        "key": "{type}/{digest}",
+        "batch": {"wait": "8s"},
+    });
+    let key = r#"{"access_key_id":"id","secret_access_key":"secret"}"#;
+    destination(&api, "s3", settings.to_string(), key).await;
+    // Alternating types make each event an object of its own. Waiting from each turn would take 160 s.
+    let mut events = numbered("a", 0..20);
+    for event in events.iter_mut().step_by(2) {
+        "order.sent".clone_into(&mut event.event_type);
     }
+    let published = Instant::now();
+
+    publish_events(&api, events).await;
 
     assert_eq!(settled(&api).await, (20, 0));
-    assert_eq!(
-        requests(&world, 200).concat(),
-        (100_000..100_020).collect::<Vec<_>>()
-    );
+    let objects = world.receiver.requests();
+    assert_eq!(objects.len(), 20);
+    assert!(objects[0].at > published + Duration::from_secs(7));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,11 +1,11 @@
-//! The page of each kind: its tables are made from the data that the code runs on, and the golden file of replies
-//! says what the whole of the table makes of every status and fault.
+//! Generates the tables of each type's page and of the shared response rules from the data that the code runs on. A
+//! golden file for each type records how every status and fault is classified.
 
 use std::fmt::Write;
 
 use pushrail_adapters::adapter::{Fault, Reply};
 use pushrail_adapters::registry;
-use pushrail_adapters::rules::{cause_name, classify};
+use pushrail_adapters::rules::{BASE, Effects, Rule, cause_name, classify};
 use pushrail_adapters::spec::{Field, Presence, Spec};
 use pushrail_model::outcome::{Failure, FailureClass, Outcome};
 
@@ -18,13 +18,29 @@ const END: &str = "<!-- end -->\n";
 fn every_page_shows_the_tables_that_the_code_runs_on() {
     for adapter in registry::all() {
         let spec = adapter.spec();
-        let path = format!("pages/{}.md", spec.kind);
-        let file = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join(&path);
-        let page = std::fs::read_to_string(&file).unwrap();
-        let (before, rest) = page.split_once(BEGIN).unwrap();
-        let (_, after) = rest.split_once(END).unwrap();
+        check_generated(&format!("pages/{}.md", spec.kind), &tables(spec));
+    }
+    check_generated(
+        "../node/docs/response-rules.md",
+        &format!("\n{}", rules(BASE.iter())),
+    );
+}
 
-        golden(&path, &format!("{before}{BEGIN}{}{END}{after}", tables(spec)));
+#[test]
+fn every_page_says_what_is_stored_and_what_it_was_tested_against() {
+    let summary = read("../node/docs/destination-servers.md");
+    for adapter in registry::all() {
+        let kind = adapter.spec().kind;
+        let page = read(&format!("pages/{kind}.md")).replace('\n', " ");
+        for words in [
+            "## Repeats",
+            " cannot store",
+            "## Tested against",
+            "No vendor's hosted service",
+        ] {
+            assert!(page.contains(words), "{kind}.md lacks `{words}`");
+        }
+        assert!(summary.contains(&format!("| [`{kind}`]")), "{kind}");
     }
 }
 
@@ -36,43 +52,68 @@ fn every_status_and_fault_means_what_the_golden_file_says() {
     }
 }
 
+fn read(path: &str) -> String {
+    std::fs::read_to_string(std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join(path)).unwrap()
+}
+
+fn check_generated(path: &str, generated: &str) {
+    let page = read(path);
+    let (before, rest) = page.split_once(BEGIN).unwrap();
+    let (_, after) = rest.split_once(END).unwrap();
+    golden(path, &format!("{before}{BEGIN}{generated}{END}{after}"));
+}
+
 fn tables(spec: &Spec) -> String {
     let mut out = String::new();
     for (title, fields) in [("Settings", spec.settings), ("Credential", spec.credential)] {
         writeln!(
             out,
-            "\n## {title}\n\n| field | value | | what it does |\n|---|---|---|---|"
+            "\n## {title}\n\n| field | value | default | description |\n|---|---|---|---|"
         )
         .unwrap();
-        for Field { name, form, docs, .. } in fields {
-            writeln!(out, "| `{name}` | {form} | {} | {docs} |", presence(fields, name)).unwrap();
+        for Field {
+            name,
+            form,
+            presence,
+            docs,
+            ..
+        } in fields
+        {
+            let default = match presence {
+                Presence::Required => "required".to_owned(),
+                Presence::Made => "generated".to_owned(),
+                Presence::Default("") => "optional".to_owned(),
+                Presence::Default(value) => format!("`{value}`"),
+            };
+            writeln!(out, "| `{name}` | {form} | {default} | {docs} |").unwrap();
         }
     }
-    writeln!(
-        out,
-        "\n## What an answer means\n\nThe first row that fits decides.\n\n| seen | class | cause | why | and |\n|---|---|---|---|---|"
-    )
-    .unwrap();
-    for rule in spec.rules() {
-        let cause = rule.class.cause().map_or("", cause_name);
-        let (class, effects) = (rule.class.name(), rule.effects.words());
-        writeln!(
+    let shared = "[shared rules](../../node/docs/response-rules.md)";
+    let own = rules(spec.own_rules.iter().copied().flatten());
+    match spec.own_rules.iter().all(|rules| rules.is_empty()) {
+        true => writeln!(out, "\n## Responses\n\nThe {shared} apply.\n"),
+        false => write!(
             out,
-            "| {} | {class} | {cause} | {} | {effects} |",
-            rule.on, rule.why
-        )
-        .unwrap();
+            "\n## Responses\n\nThe first matching row applies. The {shared} follow these.\n\n{own}"
+        ),
     }
-    out.push('\n');
+    .unwrap();
     out
 }
 
-fn presence(fields: &[Field], name: &str) -> String {
-    match fields.iter().find(|field| field.name == name).unwrap().presence {
-        Presence::Required => "required".to_owned(),
-        Presence::Made => "made if left out".to_owned(),
-        Presence::Default(value) => format!("`{value}` if left out"),
+fn rules<'a>(rules: impl Iterator<Item = &'a Rule>) -> String {
+    let mut out = "| response | class | cause | explanation | effect |\n|---|---|---|---|---|\n".to_owned();
+    for rule in rules {
+        let cause = rule.class.cause().map_or("", cause_name);
+        let effect = match rule.effects {
+            Effects::None => "",
+            Effects::Disables => "disables the destination",
+            Effects::Floors => "minimum delay",
+        };
+        let Rule { on, class, why, .. } = rule;
+        writeln!(out, "| {on} | {} | {cause} | {why} | {effect} |", class.name()).unwrap();
     }
+    out + "\n"
 }
 
 /// Neighbouring statuses of one meaning in one line, then each fault.
