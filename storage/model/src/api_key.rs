@@ -1,25 +1,25 @@
-//! Keys by which callers of the API prove who they are, and what each may do.
+//! API keys, which authenticate callers, and the roles that authorize them.
 
 use crate::ids::{ApiKeyId, TenantId};
 use crate::time::Timestamp;
 
-/// What a caller may do.
+/// The permissions of an API key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Role {
-    /// Everything: the cluster, its keys, and all tenants.
+    /// Full access to the cluster, its API keys and all tenants.
     Admin,
-    /// Everything with all tenants.
+    /// Full access to all tenants.
     Operator,
-    /// Everything with one tenant's destinations, routes, events and deliveries.
+    /// Full access to one tenant's destinations, routes, events and deliveries.
     Tenant,
-    /// Publishes for one tenant, and nothing else.
+    /// May only publish events for one tenant.
     Publisher,
-    /// Reads what one tenant has, and changes nothing.
+    /// Read-only access to one tenant.
     Reader,
 }
 
 impl Role {
-    /// Whether it is for one tenant.
+    /// Whether the role is limited to one tenant.
     pub fn is_of_tenant(self) -> bool {
         match self {
             Self::Admin | Self::Operator => false,
@@ -28,43 +28,43 @@ impl Role {
     }
 }
 
-/// A key.
+/// An API key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ApiKey {
-    /// Its name; part of its secret.
+    /// The key's id, which is also part of its secret.
     pub id: ApiKeyId,
-    /// Of its secret, which only its owner knows. It has so much chance in it that nobody guesses it from this.
+    /// The hash of the secret, which only the key's owner knows. The secret has too much entropy to be guessed from it.
     pub secret_hash: u128,
-    /// What it allows.
+    /// The key's permissions.
     pub role: Role,
-    /// With whose; exactly where the role is for one tenant.
+    /// The tenant that the key is limited to. Set if and only if the role is limited to one tenant.
     pub tenant: Option<TenantId>,
-    /// For people.
+    /// A human-readable description.
     pub description: String,
-    /// When it was made.
+    /// When the key was created.
     pub created: Timestamp,
-    /// From when on it counts no more.
+    /// When the key expires, if ever.
     pub expires: Option<Timestamp>,
 }
 
 impl ApiKey {
-    /// Whether its time is over.
+    /// Whether the key has expired at `now`.
     pub fn is_expired(&self, now: Timestamp) -> bool {
         self.expires.is_some_and(|end| end <= now)
     }
 }
 
-/// Requests that a node refused in one minute.
+/// A summary of the requests that a node denied in one minute.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Denied {
-    /// With which valid key; `None`: with none.
+    /// The API key that the requests used, or `None` if they had no valid key.
     pub key: Option<ApiKeyId>,
-    /// How many.
+    /// The number of denied requests.
     pub count: u64,
-    /// What the last one asked for, such as `pushrail.v1.Events/Get`.
+    /// The method of the last request, such as `pushrail.v1.Events/Get`.
     pub method: String,
-    /// From where the last one came.
+    /// The client address of the last request.
     pub address: String,
-    /// Why it was refused.
+    /// Why the last request was denied.
     pub why: String,
 }

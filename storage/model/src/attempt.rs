@@ -1,4 +1,4 @@
-//! One try of a delivery, as the owner reports it and as the attempt log keeps it.
+//! Delivery attempts, as a shard's owner reports them and as the attempt log stores them.
 
 use crate::delivery::{AttemptMark, DeliveryKey};
 use crate::event::EventType;
@@ -8,81 +8,83 @@ use crate::payload::Transformed;
 use crate::time::{Span, Timestamp};
 use crate::verdict::Verdict;
 
-/// An exchange that several events of a batch had together. What came back stands in the record of the first of them.
+/// One request that delivered a batch of events. The response is stored only in the first event's attempt record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Exchange {
-    /// The first event.
+    /// The first event of the batch.
     pub first: EventSeq,
-    /// The place of its delivery.
+    /// The index of the first event's delivery in that event's list of destinations.
     pub place: u16,
-    /// In which run of that.
+    /// The run of the first event's delivery.
     pub run: Run,
-    /// Its number there.
+    /// The number of the first event's attempt within that run.
     pub number: AttemptNumber,
-    /// How many events it had.
+    /// The number of events in the batch.
     pub events: u32,
-    /// Bytes of their payloads.
+    /// The total size of the batch's payloads, in bytes.
     pub bytes: u64,
 }
 
-/// A batch that was refused because of some event in it; all others go again.
+/// A batch that the destination rejected because of one of its events. The other events are sent again.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal {
-    /// The first event in it: only there stands what came back.
+    /// The first event of the batch. The response is stored only with this event.
     pub first: EventSeq,
-    /// The place of its delivery.
+    /// The index of the first event's delivery in that event's list of destinations.
     pub place: u16,
-    /// When it began: the state's time as the owner knew it.
+    /// When the request started, in cluster time as the shard's owner knew it.
     pub start: Timestamp,
-    /// How long it took.
+    /// The duration of the request.
     pub took: Span,
-    /// How many events it had.
+    /// The number of events in the batch.
     pub events: u32,
-    /// Why it was refused.
+    /// Why the batch was rejected.
     pub failure: Failure,
-    /// What was seen on the wire.
+    /// The destination's response.
     pub observed: Observed,
 }
 
-/// An attempt.
+/// One attempt to deliver an event to a destination.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Attempt {
-    /// What was tried.
+    /// The delivery that was attempted.
     pub delivery: DeliveryKey,
-    /// The delivery's place in its event's list of destinations; `None` in what was recorded before it was told.
+    /// The delivery's index in its event's list of destinations. `None` in records that predate this field.
     pub place: Option<u16>,
-    /// The type of its event, which may go long before this; `None` in what was recorded before it was told.
+    /// The event's type, stored here because attempts can outlive their event. `None` in records that predate this
+    /// field.
     pub event_type: Option<EventType>,
-    /// In which life of it.
+    /// The run of the delivery that the attempt belongs to.
     pub run: Run,
-    /// Its number there.
+    /// The attempt's number within the run.
     pub number: AttemptNumber,
-    /// Under which ownership of the shard.
+    /// The shard's epoch at the time of the attempt.
     pub epoch: Epoch,
-    /// Which node made it.
+    /// The node that made the attempt.
     pub node: NodeId,
-    /// When it began: the state's time as the owner knew it.
+    /// When the attempt started, in cluster time as the shard's owner knew it.
     pub start: Timestamp,
-    /// How long it took.
+    /// The duration of the attempt.
     pub took: Span,
-    /// What came of it.
+    /// Whether the attempt succeeded or failed.
     pub outcome: Outcome,
-    /// What was seen on the wire.
+    /// The destination's response, or the connection error.
     pub observed: Observed,
-    /// What the owner made of it.
+    /// What the shard's owner decided to do next with the delivery.
     pub verdict: Verdict,
-    /// The exchange that it had with others; `None`: with none.
+    /// The batch request that the attempt was part of, or `None` if the event was sent alone.
     pub exchange: Option<Exchange>,
-    /// Batches that were refused before it with this event in them, oldest first: they used up no attempt.
+    /// Earlier batches with this event that were rejected, oldest first. They do not count as attempts.
     pub refusals: Vec<Refusal>,
-    /// The attempt that ran the transform whose result this one sent; `None`: it sent the event as it was published.
+    /// The attempt that ran the transform whose result was sent, or `None` if the event was sent as published.
     pub transformed_by: Option<AttemptMark>,
-    /// That result, where this attempt ran the transform. It is stored once, apart from the record.
+    /// The transform's result, if this attempt ran the transform. It is stored once, separately from the attempt
+    /// record.
     pub transformed: Option<Transformed>,
 }
 
 impl Attempt {
-    /// What its delivery remembers it by.
+    /// Returns the reference to this attempt that its delivery stores.
     pub fn mark(&self) -> AttemptMark {
         AttemptMark {
             start: self.start,
@@ -92,22 +94,22 @@ impl Attempt {
         }
     }
 
-    /// What was seen on the wire, also of the batches that were refused before.
+    /// Returns the responses to the earlier rejected batches, followed by the response to this attempt.
     pub fn observations(&mut self) -> impl Iterator<Item = &mut Observed> {
         let refused = self.refusals.iter_mut().map(|refusal| &mut refusal.observed);
         refused.chain([&mut self.observed])
     }
 }
 
-/// An attempt in the log.
+/// An attempt as the attempt log stores it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AttemptRecord {
-    /// As the owner reported it.
+    /// The attempt as the shard's owner reported it.
     pub attempt: Attempt,
-    /// When it was recorded, in the state's time.
+    /// When the attempt was recorded, in cluster time.
     pub recorded: Timestamp,
-    /// Whether the verdict moved the delivery; an attempt that came late is on record all the same.
+    /// Whether the verdict changed the delivery. A late attempt changes nothing, but is still recorded.
     pub effective: bool,
-    /// When the next attempt became due by it.
+    /// When the next attempt is due, if this attempt scheduled a retry.
     pub next_due: Option<Timestamp>,
 }

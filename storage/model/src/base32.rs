@@ -1,5 +1,5 @@
-//! Crockford base32 over fixed-length big-endian bytes: the text of every public id.
-//! Invariant: equal lengths sort as text exactly as their bytes sort.
+//! Crockford base32 for fixed-length big-endian bytes, used to format public ids.
+//! Invariant: encoded strings of equal length sort in the same order as their bytes.
 
 const ALPHABET: &[u8; 32] = b"0123456789abcdefghjkmnpqrstvwxyz";
 
@@ -23,8 +23,8 @@ pub(crate) fn encode(bytes: &[u8]) -> String {
     text
 }
 
-/// Decodes exactly `N` bytes; `None` for a wrong length, a foreign letter, or padding bits that are set
-/// (so that one id has one text).
+/// Decodes exactly `N` bytes. Returns `None` for a wrong length, an invalid character or non-zero padding bits, so that
+/// each id has only one valid encoding.
 pub(crate) fn decode<const N: usize>(text: &str) -> Option<[u8; N]> {
     if text.len() != (N * 8).div_ceil(5) {
         return None;

@@ -1,5 +1,5 @@
-//! The audit trail of people: who changed what, when and from where, with what was there before and after.
-//! Invariant: no credential is ever in it.
+//! The change log, an audit trail of who changed what, when and from where, with the object's state before and after.
+//! Invariant: the change log never contains a credential.
 
 use bytes::Bytes;
 
@@ -14,27 +14,27 @@ use crate::retention::Retention;
 use crate::route::Pattern;
 use crate::time::Timestamp;
 
-/// Who asked for a change, as far as is known: until callers prove who they are, the name is what they say.
+/// The caller who requested a change. Unless callers are authenticated, the name is whatever the caller claims.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Actor {
-    /// The name that the caller gave; empty where it gave none.
+    /// The name that the caller gave, or empty.
     pub name: String,
-    /// From where the call came: address and port.
+    /// The caller's address and port.
     pub address: String,
-    /// The node that was asked.
+    /// The node that received the request.
     pub received_by: NodeId,
 }
 
-/// What was done.
+/// The kind of a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Action {
-    /// A tenant was made.
+    /// A tenant was created.
     TenantCreated,
     /// A tenant was changed.
     TenantUpdated,
     /// A tenant was removed.
     TenantRemoved,
-    /// A destination was made.
+    /// A destination was created.
     DestinationCreated,
     /// A destination was changed.
     DestinationUpdated,
@@ -46,145 +46,145 @@ pub enum Action {
     DestinationRemoved,
     /// The last of a removed destination's open deliveries was cancelled.
     DeliveriesCancelled,
-    /// A destination's credential was followed by another.
+    /// A destination's credential was rotated.
     CredentialRotated,
-    /// A route was made.
+    /// A route was created.
     RouteCreated,
     /// A route was changed.
     RouteUpdated,
     /// A route was removed, by itself or with its destination.
     RouteRemoved,
-    /// Dead letters were started again.
+    /// Dead letters were replayed.
     DeadLettersReplayed,
-    /// Dead letters were given up.
+    /// Dead letters were discarded.
     DeadLettersDiscarded,
-    /// Dead letters expired, since nobody had dealt with them in time.
+    /// Dead letters expired because they were not replayed or discarded in time.
     DeadLettersExpired,
-    /// A replay or a discard of all dead letters of a destination was begun.
+    /// A job was started.
     JobStarted,
-    /// A job has met all that it was started for.
+    /// A job processed all of its deliveries.
     JobDone,
-    /// A job was ended before.
+    /// A job was cancelled before it finished.
     JobCancelled,
-    /// A destination was disabled by what its receiver said.
+    /// A destination was disabled, because of a receiver's response or after failing for too long.
     DestinationDisabled,
-    /// A node was to join the cluster.
+    /// A node was requested to join the cluster.
     MemberAdded,
-    /// A member was to have other addresses.
+    /// A change of a member's addresses was requested.
     MemberMoved,
-    /// A member was to leave for good.
+    /// The permanent removal of a member was requested.
     MemberRemoved,
-    /// A key for the API was made.
+    /// An API key was created.
     ApiKeyCreated,
-    /// A key for the API was revoked.
+    /// An API key was revoked.
     ApiKeyRevoked,
-    /// Chosen deliveries were started again, whatever had become of them.
+    /// Selected deliveries were replayed, regardless of how they had ended.
     DeliveriesReplayed,
-    /// Chosen deliveries that waited for a retry became due.
+    /// Selected deliveries that were waiting for a retry were made due immediately.
     DeliveriesRetried,
-    /// A job was stopped, and may go on.
+    /// A job was paused.
     JobPaused,
-    /// A job that was stopped goes on.
+    /// A paused job was resumed.
     JobResumed,
-    /// Chosen deliveries were started again, with their destination's present transform.
+    /// Selected deliveries were replayed with their destination's current transform.
     DeliveriesRetransformed,
     /// The payload of an event was erased.
     EventExpunged,
-    /// All payloads of a tenant are being erased.
+    /// The erasure of all of a tenant's payloads started.
     ExpungeStarted,
-    /// All payloads of a tenant were erased.
+    /// The erasure of all of a tenant's payloads finished.
     ExpungeDone,
     /// A restored cluster was resumed.
     ClusterResumed,
 }
 
-/// How an object stood, without its credential.
+/// A snapshot of an object, without its credential.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ObjectState {
     /// A tenant.
     Tenant {
-        /// For people.
+        /// A human-readable description.
         description: String,
-        /// How long its rows are kept.
+        /// How long the tenant's data is kept.
         retention: Retention,
-        /// How much it may publish.
+        /// The tenant's publishing limits.
         quota: Quota,
-        /// For whom the payloads of new events are sealed; none: they are not.
+        /// The public keys that new payloads are encrypted for. If empty, payloads are not encrypted.
         recipients: Vec<String>,
     },
     /// A destination.
     Destination {
-        /// With an empty credential.
+        /// The destination's configuration, with an empty credential.
         spec: Box<DestinationSpec>,
-        /// Whether it was served.
+        /// Whether the destination was active, paused, disabled or removed.
         state: DestinationState,
     },
     /// A route.
     Route {
-        /// Which event types.
+        /// The event types that the route matches.
         pattern: Pattern,
-        /// To which destination.
+        /// The route's destination.
         destination: DestinationId,
-        /// Its filter; empty: none.
+        /// The route's filter, or empty.
         filter: String,
     },
     /// A job.
     Job {
-        /// What it does.
+        /// What the job does with its deliveries.
         kind: JobKind,
-        /// Only with dead letters whose last attempt failed of this.
+        /// If set, the job covers only dead letters whose last attempt failed with this cause.
         cause: Option<Cause>,
-        /// How far it was.
+        /// The job's state.
         state: JobState,
-        /// How many it was started for; unknown where causes were not counted yet.
+        /// The number of deliveries that the job was started for, or `None` if it could not be counted.
         total: Option<u64>,
-        /// Dead letters that it had replayed or discarded.
+        /// The number of deliveries that the job had replayed, discarded or retried.
         taken: u64,
-        /// Dead letters that it had met and left.
+        /// The number of deliveries that the job had examined and skipped.
         passed: u64,
-        /// Which deliveries it replays; `None`: dead letters.
+        /// The time range that the job replays, or `None` if it is not a replay of a time range.
         window: Option<JobWindow>,
-        /// Whether deliveries run their destination's present transform, instead of sending the same again.
+        /// Whether deliveries run their destination's current transform instead of reusing the earlier result.
         retransform: bool,
     },
     /// A member of the cluster.
     Member {
-        /// Where it was reached.
+        /// The member's addresses.
         addresses: NodeAddresses,
     },
-    /// A key for the API, without what is known of its secret.
+    /// An API key, without the hash of its secret.
     ApiKey(Box<ApiKey>),
 }
 
-/// What was done to what.
+/// The action of a change and the object that it affected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChangeDetails {
-    /// Whose; [`TenantId::none`]: the cluster's.
+    /// The object's tenant, or [`TenantId::none`] for a change to the cluster.
     pub tenant: TenantId,
-    /// The destination, route, event or member; empty where it was the tenant itself, or several destinations.
+    /// The id of the destination, route, event or member. Empty for the tenant itself or for several destinations.
     pub object: String,
-    /// What was done.
+    /// The kind of change.
     pub action: Action,
-    /// The object's version afterwards; 0 where it has none.
+    /// The object's version after the change, or 0 if it has no version.
     pub version: u64,
-    /// How it stood; `None` where it was not there, or nothing of it changed that is shown.
+    /// The object before the change. `None` if it did not exist, or if none of the recorded fields changed.
     pub before: Option<ObjectState>,
-    /// How it stands; the same.
+    /// The object after the change. `None` if it no longer exists, or if none of the recorded fields changed.
     pub after: Option<ObjectState>,
-    /// How many deliveries it touched.
+    /// The number of affected deliveries.
     pub count: u64,
-    /// Which, where they were chosen one by one.
+    /// The affected deliveries, if the caller selected them individually.
     pub deliveries: Vec<DeliveryId>,
-    /// Until when the credential before counts too.
+    /// After a rotation, when the credential that it replaced expires.
     pub overlap_until: Option<Timestamp>,
-    /// Until when the one before that would have counted.
+    /// After a rotation, when the overlap of the preceding rotation was due to end.
     pub overlap_before: Option<Timestamp>,
-    /// The job that it was about.
+    /// The affected job, if any.
     pub job: Option<JobNo>,
 }
 
 impl ChangeDetails {
-    /// This fact of this object, and nothing more to say yet.
+    /// Creates the details for `action` on `object`, with all other fields empty.
     pub fn new(tenant: &TenantId, object: &str, action: Action) -> Self {
         Self {
             tenant: tenant.clone(),
@@ -202,28 +202,28 @@ impl ChangeDetails {
     }
 }
 
-/// One change, as it is kept.
+/// An entry of the change log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
-    /// When, in the state's time.
+    /// When the change was applied, in cluster time.
     pub at: Timestamp,
-    /// Who.
+    /// Who requested the change.
     pub actor: Actor,
-    /// The request that asked for it.
+    /// The id of the request.
     pub request_id: String,
-    /// What.
+    /// What was changed.
     pub details: ChangeDetails,
-    /// Its place in the chain of its tenant's changes; `None`: from before there was one.
+    /// The entry's link in its tenant's hash chain, or `None` if it predates the chain.
     pub link: Option<ChangeLink>,
 }
 
-/// A change's place in a chain: whoever has all of it can tell that nothing was altered, left out or put in between.
+/// A link in the change log's hash chain. The complete chain proves that no entry was altered, removed or inserted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChangeLink {
-    /// Its number, from 1.
+    /// The entry's position in the chain, starting at 1.
     pub number: u64,
-    /// The hash of the change before it; empty where it is the first.
+    /// The hash of the previous entry, or empty for the first entry.
     pub previous: Bytes,
-    /// The SHA-256 of its record, which has the two others in it.
+    /// The SHA-256 of the entry's record, which includes `number` and `previous`.
     pub hash: Bytes,
 }

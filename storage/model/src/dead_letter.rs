@@ -1,4 +1,4 @@
-//! A delivery that gave up or failed permanently, waiting for somebody to deal with it.
+//! Dead letters: deliveries that failed permanently or ran out of retries, and wait to be replayed or discarded.
 
 use crate::delivery::DeliveryKey;
 use crate::event::EventType;
@@ -10,24 +10,24 @@ use crate::verdict::DeathReason;
 /// A dead letter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeadLetter {
-    /// Which delivery.
+    /// The failed delivery.
     pub delivery: DeliveryKey,
-    /// Place in the event's list of destinations.
+    /// The delivery's index in its event's list of destinations.
     pub place: u16,
-    /// The type of its event, as its last attempt told it.
+    /// The event's type, as reported by the last attempt.
     pub event_type: Option<EventType>,
-    /// When it died, in the state's time.
+    /// When the delivery became a dead letter, in cluster time.
     pub died: Timestamp,
-    /// In which run.
+    /// The run that failed.
     pub run: Run,
-    /// Why.
+    /// Why the delivery is no longer retried.
     pub reason: DeathReason,
-    /// What its last attempt failed of.
+    /// The cause of the last attempt's failure.
     pub cause: Cause,
-    /// That attempt's status.
+    /// The status code of the last attempt.
     pub status: Option<u16>,
-    /// That attempt's detail.
+    /// The error message of the last attempt.
     pub detail: String,
-    /// Attempts made in that run.
+    /// The number of attempts in the failed run.
     pub attempts_made: u32,
 }

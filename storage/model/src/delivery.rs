@@ -1,125 +1,126 @@
-//! One event owed to one destination: what is queued, retried, dead-lettered and replayed.
+//! Deliveries. A delivery is one event for one destination, and is the unit that is queued, retried, dead-lettered and
+//! replayed.
 
 use crate::ids::{AttemptNumber, DestinationNo, Epoch, EventSeq, Run, TenantNo};
 use crate::shard::Partition;
 use crate::time::{Span, Timestamp};
 use crate::verdict::DeathReason;
 
-/// Where a delivery stands inside the state: its key.
+/// The key that a delivery is stored under.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct DeliveryKey {
     /// The tenant's partition.
     pub partition: Partition,
-    /// Whose it is.
+    /// The tenant.
     pub tenant: TenantNo,
-    /// Where it goes.
+    /// The destination.
     pub destination: DestinationNo,
-    /// What is owed.
+    /// The event to deliver.
     pub seq: EventSeq,
 }
 
-/// When a delivery is due that waits for others with its ordering key.
+/// The due time of a delivery that waits behind others with the same ordering key.
 pub const NEVER: Timestamp = Timestamp::MAX;
 
-/// What has become of it.
+/// The state of a delivery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DeliveryState {
-    /// Its next attempt is due at this time.
+    /// The delivery is waiting for its next attempt.
     Scheduled {
-        /// In the state's time.
+        /// When the next attempt is due, in cluster time.
         due: Timestamp,
     },
-    /// The receiver took it.
+    /// The destination accepted the event.
     Delivered {
-        /// In the state's time.
+        /// When the success was recorded, in cluster time.
         at: Timestamp,
     },
-    /// It gave up, or failed permanently, and lies in the dead-letter queue.
+    /// The delivery failed permanently or ran out of retries, and is in the dead-letter queue.
     Dead {
-        /// In the state's time; part of the dead letter's key.
+        /// When it became a dead letter, in cluster time. This is part of the dead letter's key.
         at: Timestamp,
-        /// Why.
+        /// Why it is no longer retried.
         reason: DeathReason,
     },
-    /// It was dead, and its retention ended before anybody dealt with it.
+    /// The delivery was a dead letter, and its retention ended before it was replayed or discarded.
     Expired {
-        /// In the state's time.
+        /// When it expired, in cluster time.
         at: Timestamp,
-        /// When it had died.
+        /// When it became a dead letter.
         died: Timestamp,
-        /// Why it had died.
+        /// Why it became a dead letter.
         reason: DeathReason,
     },
-    /// Somebody gave it up: it is never tried again.
+    /// The delivery was discarded on request, and is never attempted again.
     Discarded {
-        /// In the state's time.
+        /// When it was discarded, in cluster time.
         at: Timestamp,
     },
     /// Its destination was removed before it was delivered, or its transform cancelled it.
     Cancelled {
-        /// In the state's time.
+        /// When it was cancelled, in cluster time.
         at: Timestamp,
     },
 }
 
 impl DeliveryState {
-    /// Whether it still needs its event's payload: it is scheduled or dead.
+    /// Whether the delivery is scheduled or dead, and so still needs its event's payload.
     pub fn is_open(self) -> bool {
         matches!(self, Self::Scheduled { .. } | Self::Dead { .. })
     }
 }
 
-/// How the payload of a delivery's event is kept.
+/// How the payload of a delivery's event is stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Content {
-    /// Readable.
+    /// Not encrypted.
     Plain,
-    /// Sealed; the cluster has its key while a delivery is open.
+    /// Encrypted. The cluster keeps the key while any delivery of the event is open.
     Sealed,
     /// Erased on request.
     Expunged,
 }
 
-/// Remembers an attempt, so that its record is found without an index.
+/// A delivery's reference to one of its attempts, which locates the attempt record without an index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AttemptMark {
-    /// When it began: part of the record's key.
+    /// When the attempt started. This is part of the record's key.
     pub start: Timestamp,
-    /// In which run.
+    /// The run that the attempt belongs to.
     pub run: Run,
-    /// Its number there.
+    /// The attempt's number within the run.
     pub number: AttemptNumber,
-    /// Under which ownership.
+    /// The shard's epoch at the time of the attempt.
     pub epoch: Epoch,
 }
 
 /// A delivery.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Delivery {
-    /// Place in the event's list of destinations.
+    /// The delivery's index in its event's list of destinations.
     pub place: u16,
-    /// What has become of it.
+    /// The current state.
     pub state: DeliveryState,
-    /// Its present life.
+    /// The current run.
     pub run: Run,
-    /// Attempts counted in this run: the next one bears the number after it.
+    /// The number of attempts in the current run. The next attempt has this number plus one.
     pub attempts_made: u32,
-    /// When the first attempt of this run was due: the window counts from here.
+    /// When the first attempt of this run was due. The retry window starts here.
     pub first_due: Timestamp,
-    /// How long its destination had been held by then: what came later is not counted.
+    /// The destination's total paused or disabled time when the run started. Any later pause extends the retry window.
     pub held_before: Span,
-    /// How many retries the policy last in force allows; 0 before the first failure.
+    /// The maximum number of retries under the policy of the last failure, or 0 before the first failure.
     pub retries_max: u32,
-    /// The attempts of all runs, oldest first, the newest [`crate::limits::ATTEMPT_MARKS_MAX`].
+    /// The latest attempts of all runs, oldest first, up to [`crate::limits::ATTEMPT_MARKS_MAX`].
     pub marks: Vec<AttemptMark>,
-    /// Who discarded it; empty where nobody said, or nobody did.
+    /// Who discarded the delivery. Empty if it was not discarded or the caller gave no name.
     pub discarded_by: String,
-    /// The group that it shares with others of its event's ordering key; `None`: it has no such key.
+    /// The group of deliveries with the same ordering key, or `None` if the event has no ordering key.
     pub order_group: Option<u64>,
-    /// How its event's payload is kept.
+    /// How the event's payload is stored.
     pub content: Content,
-    /// The attempt that ran its transform; retries and replays send the same. `None`: none has run.
+    /// The attempt that ran the transform, or `None` if it has not run. Retries and replays reuse its result.
     pub transformed_by: Option<AttemptMark>,
-    /// Whether it is cancelled because its transform said so.
+    /// Whether the transform cancelled the delivery.
     pub cancelled_by_transform: bool,
 }

@@ -1,4 +1,4 @@
-//! A configured place to deliver to.
+//! Destinations: the configured systems that events are delivered to.
 
 use std::collections::BTreeMap;
 
@@ -11,59 +11,60 @@ use crate::retry::RetryPolicy;
 use crate::shard::ShardId;
 use crate::time::{Span, Timestamp};
 
-/// Whether a destination is served.
+/// Whether a destination receives deliveries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DestinationState {
     /// Deliveries start as they become due.
     Active,
-    /// Stopped by a person until resumed.
+    /// Paused by a user until it is resumed.
     Paused,
-    /// Stopped by what a receiver said (HTTP 410), or since nothing had arrived for days, until resumed.
+    /// Disabled until it is resumed, because the receiver asked for it (HTTP 410) or all attempts failed for too long.
     Disabled {
-        /// In words.
+        /// A human-readable reason.
         why: String,
     },
-    /// Gone, and its name free; its row stays for those of its deliveries that are on record.
+    /// Removed. Its id can be reused, but its row is kept for the stored deliveries that refer to it.
     Removed {
-        /// When, in the state's time.
+        /// When it was removed, in cluster time.
         at: Timestamp,
-        /// The name of who removed it.
+        /// The name of the caller who removed it.
         by: String,
     },
 }
 
 impl DestinationState {
-    /// Whether its queue rests.
+    /// Whether deliveries are on hold, which they are in every state except `Active`.
     pub fn holds(&self) -> bool {
         !matches!(self, Self::Active)
     }
 }
 
-/// What a caller says about a destination. Settings and credential are opaque here: the kind's adapter has
-/// checked them by the node that took it.
+/// A destination's configuration, as the caller provides it. The settings and the credential are opaque here: the
+/// adapter has validated them on the node that received the request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DestinationSpec {
-    /// `webhook`, …
+    /// The destination type, such as `webhook`.
     pub kind: String,
-    /// JSON object of the kind's settings.
+    /// The type-specific settings, as a JSON object.
     pub settings: Bytes,
-    /// The kind's credential: a JSON object, or one sealed by a key of the nodes. Never shown, never logged.
+    /// The credential: a JSON object, possibly encrypted with the nodes' key ring. It is never displayed or logged.
     pub credential: Bytes,
-    /// When to retry.
+    /// The retry policy.
     pub retry: RetryPolicy,
-    /// Attempts at a time.
+    /// The maximum number of concurrent attempts.
     pub concurrency: u32,
-    /// Events a second; 0: as many as its kind allows.
+    /// The maximum number of events per second, or 0 for as many as the destination type allows.
     pub rate_limit: u32,
-    /// Whether events wait behind a dead letter with their ordering key, until it is replayed, discarded or expired.
+    /// Whether a dead letter blocks later events with its ordering key until it is replayed, discarded or expired.
     pub hold_behind_dead: bool,
-    /// After how long without a delivery it is disabled; zero: never; `None`: [`limits::DISABLE_AFTER`].
+    /// How long the destination may fail without a success before it is disabled. Zero means never, and `None` means
+    /// [`limits::DISABLE_AFTER`].
     pub disable_after: Option<Span>,
-    /// JavaScript that makes what is sent out of an event; empty: none.
+    /// JavaScript that transforms an event before it is sent, or empty.
     pub transform: String,
-    /// For people.
+    /// A human-readable description.
     pub description: String,
-    /// Short texts by name, to find it by.
+    /// Key-value labels for finding the destination.
     pub labels: BTreeMap<String, String>,
 }
 
@@ -86,7 +87,7 @@ impl Default for DestinationSpec {
 }
 
 impl DestinationSpec {
-    /// The oldest format of the data that has such a destination: the first release sends to webhooks alone.
+    /// Returns the oldest data format that supports this configuration. The first format supports only plain webhooks.
     pub fn format(&self) -> u32 {
         let is_plain = self.labels.is_empty()
             && self.rate_limit == 0
@@ -100,48 +101,48 @@ impl DestinationSpec {
         }
     }
 
-    /// After how long without a delivery it is disabled, unless that never happens.
+    /// Returns how long the destination may fail before it is disabled, or `None` if it is never disabled for that.
     pub fn disabled_after(&self) -> Option<Span> {
         let after = self.disable_after.unwrap_or(limits::DISABLE_AFTER);
         (after > Span::ZERO).then_some(after)
     }
 }
 
-/// A credential that was followed by another and still counts for a while.
+/// A credential that has been rotated out but is still valid during the overlap.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PreviousCredential {
-    /// As it was.
+    /// The credential.
     pub credential: Bytes,
-    /// It counts up to here, in the state's time.
+    /// When the credential expires, in cluster time.
     pub until: Timestamp,
 }
 
 /// A destination.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Destination {
-    /// Its public id.
+    /// The public id.
     pub id: DestinationId,
-    /// Its number inside keys.
+    /// The number that identifies the destination in storage keys.
     pub number: DestinationNo,
     /// The shard whose owner delivers to it.
     pub shard: ShardId,
-    /// What the caller said.
+    /// The configuration.
     pub spec: DestinationSpec,
-    /// Whether it is served.
+    /// Whether the destination receives deliveries.
     pub state: DestinationState,
-    /// How long it has been held in all, closed intervals only.
+    /// The total time that the destination was paused or disabled, excluding the current interval.
     pub held: Span,
-    /// Since when it is held, if it is.
+    /// When the current paused or disabled interval started, if there is one.
     pub held_since: Option<Timestamp>,
-    /// Above all that was ever removed from its tenant when made, one more with each change.
+    /// Increases by one with each change. It starts above the version of any object removed from the tenant.
     pub version: u64,
-    /// When it was made, in the state's time.
+    /// When the destination was created, in cluster time.
     pub created: Timestamp,
-    /// The version with which the present credential came: only the request that led to it is shown it.
+    /// The version that introduced the current credential. Only the request that created this version may see it.
     pub credential_version: u64,
-    /// One more with each credential, and with each other key that it is sealed by.
+    /// Increases by one whenever the credential is replaced or re-encrypted.
     pub credential_revision: u64,
-    /// Credentials before the present one, newest first; at most [`crate::limits::PREVIOUS_CREDENTIALS_MAX`].
+    /// The previous credentials, newest first, up to [`crate::limits::PREVIOUS_CREDENTIALS_MAX`].
     pub previous: Vec<PreviousCredential>,
 }
 
@@ -151,7 +152,7 @@ impl Destination {
         matches!(self.state, DestinationState::Removed { .. })
     }
 
-    /// How long it has been held up to `now`, the present interval included.
+    /// Returns the total time that the destination was paused or disabled up to `now`, including the current interval.
     pub fn held_until(&self, now: Timestamp) -> Span {
         match self.held_since {
             Some(since) => self.held.plus(now.since(since)),

@@ -1,4 +1,4 @@
-//! Something that happened, as the caller told us.
+//! Events, as callers publish them and as they are stored.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,12 +10,12 @@ use crate::payload::{Payload, WorkingKey};
 use crate::route::{DecisionReason, RoutingDecision};
 use crate::time::Timestamp;
 
-/// An event's name, such as `order.paid`: segments of `[A-Za-z0-9_-]` with dots between.
+/// An event's type, such as `order.paid`: dot-separated segments of `[A-Za-z0-9_-]`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct EventType(Box<str>);
 
 impl EventType {
-    /// The name itself.
+    /// Returns the type as a string.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -47,63 +47,63 @@ impl fmt::Display for EventType {
     }
 }
 
-/// How a repeat of a publish is recognised. Hashes are made by the node that took it with a key of the cluster.
+/// Identifies a repeated publish request. The receiving node computes the hashes with the cluster's hash key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IdempotencyKey {
     /// The caller's key.
     pub key: String,
-    /// Hash of the key: what the row is found by.
+    /// The hash of the key, used to look up its row.
     pub key_hash: u128,
-    /// Hash of type, content type and payload: what *same content* means.
+    /// The hash of the type, content type and payload, used to check that a repeated request has the same content.
     pub content_hash: u128,
 }
 
-/// What a caller may say of an event beside its type and payload.
+/// The optional fields of an event.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Details {
-    /// Short texts by name: for receivers, and to find it by.
+    /// Key-value attributes, which receivers get and searches can use.
     pub attributes: BTreeMap<String, String>,
-    /// Destinations that keep an order keep it among events of the same key; empty: none.
+    /// Destinations that preserve order deliver events with the same key in order. Empty if the event has no key.
     pub ordering_key: String,
-    /// When it happened; `None`: when it was accepted.
+    /// When the event occurred. Defaults to the time at which it was accepted.
     pub time: Option<Timestamp>,
-    /// Nothing is sent before; `None`: it is due at once.
+    /// The earliest time of delivery. If `None`, the event is due immediately.
     pub deliver_at: Option<Timestamp>,
-    /// Nothing is sent after, but for replays; `None`: its retries end with the policy's.
+    /// The time after which only replays are sent. If `None`, only the retry policy limits retries.
     pub expires_at: Option<Timestamp>,
 }
 
-/// An event on its way into the state: everything about it decided, but its place in the log.
+/// An event that is ready to be stored. Everything is decided except its position in the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewEvent {
-    /// Whose it is.
+    /// The tenant.
     pub tenant: TenantNo,
-    /// Its type.
+    /// The event type.
     pub event_type: EventType,
-    /// What the payload is.
+    /// The media type of the payload.
     pub content_type: String,
     /// The body.
     pub payload: Payload,
-    /// The caller's key against repeats.
+    /// The caller's idempotency key, if any.
     pub idempotency: Option<IdempotencyKey>,
-    /// The tenant's routing revision that the decisions below were made under.
+    /// The tenant's routing revision under which `decisions` were made.
     pub routing_revision: LogIndex,
-    /// Every decision, those against it too.
+    /// The decision of every route, including routes that did not match.
     pub decisions: Vec<RoutingDecision>,
-    /// The destinations chosen, each once; a delivery's place is its place here.
+    /// The selected destinations, without duplicates. A delivery's `place` is its index in this list.
     pub destinations: Vec<DestinationNo>,
-    /// The node that took it.
+    /// The node that received the event.
     pub received_by: NodeId,
-    /// What the caller said of it beside type and payload.
+    /// The optional fields.
     pub details: Details,
-    /// Why filters could not be evaluated: one for each such decision, in their order.
+    /// The error messages of failed filters: one for each `FilterFailed` decision, in the same order.
     pub filter_errors: Vec<String>,
-    /// The key to a sealed payload. It is stored apart from the event.
+    /// The key to an encrypted payload. It is stored separately from the event.
     pub working_key: Option<WorkingKey>,
 }
 
 impl NewEvent {
-    /// Each decision, with the error of its filter where that failed.
+    /// Returns each decision together with its filter's error message, if the filter failed.
     pub fn decisions_with_errors(&self) -> impl Iterator<Item = (&RoutingDecision, Option<&str>)> {
         let mut errors = self.filter_errors.iter().map(String::as_str);
         self.decisions.iter().map(move |decision| {
@@ -112,7 +112,7 @@ impl NewEvent {
         })
     }
 
-    /// Why nobody knows whether it is meant for this destination: a filter failed, and no other route matched.
+    /// Returns the error of a failed filter on a route to `destination`, unless another route to it matched.
     pub fn filter_error(&self, destination: DestinationNo) -> Option<&str> {
         let own = || {
             self.decisions_with_errors()
@@ -123,15 +123,15 @@ impl NewEvent {
     }
 }
 
-/// An event as it is kept.
+/// A stored event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event {
-    /// Its public id.
+    /// The public id.
     pub id: EventId,
-    /// What the node made of it.
+    /// The event as the receiving node prepared it.
     pub new: NewEvent,
-    /// When it was accepted, in the state's time.
+    /// When the event was accepted, in cluster time.
     pub accepted: Timestamp,
-    /// When its payload went, if it has: the event stands for the record alone.
+    /// When the payload was deleted, if it was. Only the event's metadata remains.
     pub stripped: Option<Timestamp>,
 }

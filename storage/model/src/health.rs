@@ -1,25 +1,25 @@
-//! How deliveries to a destination go: what is counted of their attempts, and one word for it with its reason.
+//! Destination health: the counters of attempts, and the status and reason that are derived from them.
 
 use crate::outcome::Cause;
 use crate::time::{Span, Timestamp};
 
-/// What came of the attempts of some time.
+/// Counters for the attempts in a period of time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counted {
-    /// Deliveries that arrived.
+    /// The number of successful deliveries.
     pub delivered: u64,
-    /// Deliveries that became dead letters.
+    /// The number of deliveries that became dead letters.
     pub dead: u64,
-    /// Attempts that failed.
+    /// The number of failed attempts.
     pub failed: u64,
-    /// How long all attempts took together.
+    /// The total duration of all attempts.
     pub took: Span,
-    /// How long the slowest took.
+    /// The duration of the slowest attempt.
     pub slowest: Span,
 }
 
 impl Counted {
-    /// Both together.
+    /// Combines the counters of two periods.
     #[must_use]
     pub fn plus(self, other: Self) -> Self {
         Self {
@@ -31,45 +31,45 @@ impl Counted {
         }
     }
 
-    /// How many of a thousand attempts delivered something; `None` where there were none.
+    /// Returns the successes per thousand attempts, or `None` if there were no attempts.
     fn per_mille(self) -> Option<u64> {
         let attempts = self.delivered.saturating_add(self.failed);
         self.delivered.saturating_mul(1000).checked_div(attempts)
     }
 }
 
-/// A failure, as far as health speaks of it.
+/// The details of a failed attempt that health reports use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LastFailure {
-    /// Of what sort.
+    /// The cause of the failure.
     pub cause: Cause,
-    /// What was answered, where something was.
+    /// The response's status code, if there was one.
     pub status: Option<u16>,
-    /// When it was recorded.
+    /// When the attempt was recorded.
     pub at: Timestamp,
 }
 
-/// What came of a destination's latest attempts.
+/// A summary of a destination's latest attempts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Latest {
-    /// When something last arrived.
+    /// When a delivery last succeeded.
     pub delivered: Option<Timestamp>,
-    /// Attempts that have failed since.
+    /// The number of consecutive failures since the last success.
     pub failures: u64,
-    /// When the first of these was recorded.
+    /// When the first of the consecutive failures was recorded.
     pub failing_since: Option<Timestamp>,
-    /// The last of these.
+    /// The last of the consecutive failures.
     pub last_failure: Option<LastFailure>,
-    /// When these were so many, or so grave, that the destination counts as failing; until something arrives.
+    /// When the failures became so many or so severe that the destination counts as failing. A success clears this.
     pub failing: Option<Timestamp>,
-    /// When something last arrived at a destination that counted as failing.
+    /// When the destination last recovered, that is, had a success while it counted as failing.
     pub recovered: Option<Timestamp>,
-    /// When an attempt last failed before something last arrived.
+    /// When an attempt last failed before the last success.
     pub failed_earlier: Option<Timestamp>,
 }
 
 impl Latest {
-    /// Something has arrived.
+    /// Records a successful delivery.
     pub fn succeed(&mut self, now: Timestamp) {
         *self = Self {
             delivered: Some(now),
@@ -79,7 +79,7 @@ impl Latest {
         };
     }
 
-    /// An attempt has failed.
+    /// Records a failed attempt.
     pub fn fail(&mut self, failure: LastFailure) {
         self.failures = self.failures.saturating_add(1);
         self.failing_since.get_or_insert(failure.at);
@@ -87,7 +87,7 @@ impl Latest {
         self.look();
     }
 
-    /// What it becomes with what came after it.
+    /// Merges this summary with the summary of later attempts.
     #[must_use]
     pub fn followed_by(self, later: Self) -> Self {
         if let Some(delivered) = later.delivered {
@@ -109,12 +109,12 @@ impl Latest {
         both
     }
 
-    /// When an attempt last failed, whether or not something has arrived since.
+    /// Returns when an attempt last failed, even if a delivery has succeeded since.
     pub fn last_failed(&self) -> Option<Timestamp> {
         self.last_failure.map(|last| last.at).or(self.failed_earlier)
     }
 
-    /// Whether no event can arrive: the credential was refused, or the target is not there.
+    /// Whether the last failure affects all events: the credential was rejected, or the target does not exist.
     fn is_refused(&self) -> bool {
         self.last_failure
             .is_some_and(|last| matches!(last.cause, Cause::Auth | Cause::Missing))
@@ -127,68 +127,68 @@ impl Latest {
     }
 }
 
-/// How long health looks back.
+/// The period of recent attempts that health is computed from.
 pub const LOOKS_BACK: Span = Span::from_secs(15 * 60);
-/// Failures in a row from which on a destination is no longer healthy.
+/// The number of consecutive failures at which a destination is degraded.
 const DEGRADED_FAILURES: u64 = 3;
-/// Failures in a row from which on it fails.
+/// The number of consecutive failures at which a destination is failing.
 const FAILING_FAILURES: u64 = 10;
-/// With fewer attempts a rate says nothing.
+/// The minimum number of attempts for the success rate to be meaningful.
 const RATE_ATTEMPTS_MIN: u64 = 20;
-/// Of a thousand attempts: fewer delivered, and it is no longer healthy.
+/// A destination is degraded below this number of successes per thousand attempts.
 const DEGRADED_PER_MILLE: u64 = 950;
-/// Of a thousand attempts: fewer delivered, and it fails.
+/// A destination is failing below this number of successes per thousand attempts.
 const FAILING_PER_MILLE: u64 = 500;
-/// Due for longer than this, and nothing holds it: the destination cannot keep up.
+/// An active destination cannot keep up if a delivery has been due for this long.
 const OVERDUE: Span = Span::from_secs(5 * 60);
 
-/// One word.
+/// The health status of a destination.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Health {
-    /// Deliveries arrive.
+    /// Deliveries succeed.
     Healthy,
-    /// Some fail, or they are late.
+    /// Some attempts fail, or deliveries are late.
     Degraded,
-    /// Hardly any arrives.
+    /// Few or no deliveries succeed.
     Failing,
 }
 
-/// Why it is that word.
+/// The reason for a health status.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reason {
     /// Nothing is wrong.
     Fine,
-    /// A receiver said that nothing is to be sent.
+    /// The destination is disabled.
     Disabled,
     /// The last attempts all failed.
     Failures,
-    /// Its credential was refused, or its target is not there: no event can arrive.
+    /// The credential was rejected or the target does not exist, so no event can be delivered.
     Refused,
-    /// Too many attempts of the last quarter of an hour failed.
+    /// Too many attempts failed in the last 15 minutes.
     Rate,
     /// Events wait behind a dead letter with their ordering key.
     Blocked,
-    /// Something has been due for so long.
+    /// The oldest due delivery has been waiting for this long.
     Overdue(Span),
 }
 
-/// What health is judged by.
+/// The inputs from which a destination's health is computed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Signs {
-    /// Its latest attempts.
+    /// The summary of the latest attempts.
     pub latest: Latest,
-    /// Those of the last quarter of an hour.
+    /// The counters of the last 15 minutes.
     pub recent: Counted,
-    /// For how long the oldest due delivery has been due; nothing while the destination is held.
+    /// How long the oldest due delivery has been waiting. Zero while the destination is paused or disabled.
     pub overdue: Span,
-    /// Whether a receiver has disabled it.
+    /// Whether the destination is disabled.
     pub disabled: bool,
     /// Whether events wait behind a dead letter with their ordering key.
     pub blocked: bool,
 }
 
 impl Signs {
-    /// The word and its reason.
+    /// Returns the health status and its reason.
     pub fn judge(&self) -> (Health, Reason) {
         let failures = self.latest.failures;
         let attempts = self.recent.delivered.saturating_add(self.recent.failed);
@@ -197,7 +197,7 @@ impl Signs {
             .per_mille()
             .filter(|_| attempts >= RATE_ATTEMPTS_MIN)
             .unwrap_or(1000);
-        // One that has recovered and has not failed since is on its way back.
+        // A destination that has recovered and not failed since is at worst degraded by its success rate.
         let recovering = self.latest.recovered.is_some() && failures == 0;
         if self.disabled {
             (Health::Failing, Reason::Disabled)

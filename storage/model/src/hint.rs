@@ -1,35 +1,35 @@
-//! Where something may now deserve attention.
+//! Hints, which tell a node that it may have new work.
 
 use crate::ids::{DestinationNo, TenantNo};
 use crate::shard::ShardId;
 use crate::time::Timestamp;
 
-/// A destination inside keys.
+/// Identifies a destination's delivery queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct QueueKey {
-    /// Its shard.
+    /// The destination's shard.
     pub shard: ShardId,
-    /// Its tenant.
+    /// The tenant.
     pub tenant: TenantNo,
-    /// Itself.
+    /// The destination.
     pub destination: DestinationNo,
 }
 
-/// Says where something may now deserve attention. Drop every one, and the system is slower but not wrong.
+/// Tells a node that it may have new work. Hints are an optimization: losing them only delays deliveries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Hint {
-    /// A delivery became due, or will at this time.
+    /// A delivery is due, or will be at the given time.
     Due {
-        /// Whose queue.
+        /// The delivery's queue.
         queue: QueueKey,
-        /// When.
+        /// When the delivery is due.
         due: Timestamp,
     },
-    /// A destination was made, paused, resumed or disabled.
+    /// A destination was created or changed, for example paused, resumed or disabled.
     Destination {
-        /// Which.
+        /// The destination's queue.
         queue: QueueKey,
     },
-    /// A shard changed hands, or was asked to.
+    /// A shard has a new owner, or its owner was asked to release it.
     Shard(ShardId),
 }

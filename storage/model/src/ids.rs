@@ -1,4 +1,4 @@
-//! Who is who: names that callers choose, numbers that the state gives out, and public ids made of them.
+//! Identifiers: names that callers choose, numbers that the state machine assigns, and public ids built from them.
 
 use std::fmt;
 use std::str::FromStr;
@@ -8,15 +8,15 @@ use crate::base32;
 use crate::limits;
 use crate::shard::Partition;
 
-/// A text is not an id of the kind that was asked for.
+/// A string is not a valid id of the expected kind.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("`{value}` is no {kind}: {rule}")]
 pub struct InvalidId {
-    /// What it should have been: `tenant`, `event id`, …
+    /// The expected kind of id, such as `tenant id` or `event id`.
     pub kind: &'static str,
-    /// The rule it breaks.
+    /// The rule that the string violates.
     pub rule: &'static str,
-    /// What was given, cut to a readable length.
+    /// The string, truncated to a readable length.
     pub value: String,
 }
 
@@ -35,7 +35,7 @@ macro_rules! name {
         pub struct $type(Arc<str>);
 
         impl $type {
-            /// The name itself.
+            /// Returns the id as a string.
             pub fn as_str(&self) -> &str {
                 &self.0
             }
@@ -44,7 +44,7 @@ macro_rules! name {
         impl FromStr for $type {
             type Err = InvalidId;
 
-            /// Takes what products use as ids. Not `.` and `..`, which mean something else in a path.
+            /// Accepts the ids that products commonly use, except `.` and `..`, which are special in paths.
             fn from_str(text: &str) -> Result<Self, InvalidId> {
                 let rule = "1 to 128 characters of a-z, A-Z, 0-9, -, _ and ., but not . or .. alone";
                 let known = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.');
@@ -65,12 +65,12 @@ macro_rules! name {
 }
 
 name!(
-    /// A tenant's public id, chosen by the caller or made.
+    /// A tenant's public id, chosen by the caller or generated.
     TenantId,
     "tenant id"
 );
 impl TenantId {
-    /// Nobody's: in the change log, what was done to the cluster itself. No caller can name it.
+    /// Returns the empty id, which the change log uses for changes to the cluster itself. Callers cannot use it.
     pub fn none() -> Self {
         Self(Arc::from(""))
     }
@@ -87,7 +87,7 @@ name!(
     "route id"
 );
 name!(
-    /// The public id of a key for the API.
+    /// An API key's public id.
     ApiKeyId,
     "API key id"
 );
@@ -107,39 +107,39 @@ macro_rules! number {
 }
 
 number!(
-    /// A tenant inside keys: given out once by the state within its partition, never again.
+    /// A tenant's number in storage keys. It is unique within the partition and never reused.
     TenantNo, u32
 );
 number!(
-    /// A destination inside keys: given out once within its tenant, never again.
+    /// A destination's number in storage keys. It is unique within the tenant and never reused.
     DestinationNo, u32
 );
 number!(
-    /// A route inside events' decisions: given out once within its tenant, never again.
+    /// A route's number in routing decisions. It is unique within the tenant and never reused.
     RouteNo, u32
 );
 number!(
-    /// A node of the cluster; never reused.
+    /// A node's id, which is never reused.
     NodeId, u64
 );
 number!(
-    /// A place in the replicated log.
+    /// An index in the replicated log.
     LogIndex, u64
 );
 number!(
-    /// One start of a node's process: larger than all before it on that node.
+    /// Identifies one start of a node's process. It is greater than that of all earlier starts of the node.
     BootId, u64
 );
 number!(
-    /// A node's own number of one of its batches within one boot, from 1.
+    /// The number that a node gives one of its batches. It starts at 1 with each boot.
     BatchNumber, u64
 );
 number!(
-    /// The number of one ownership of a shard; only rises.
+    /// A counter that increases whenever a shard is assigned to an owner.
     Epoch, u64
 );
 number!(
-    /// A delivery's life: 1 when accepted, one more for each replay.
+    /// The number of a delivery's run, a series of attempts. It starts at 1 and increases with each replay.
     Run, u32
 );
 number!(
@@ -148,7 +148,7 @@ number!(
 );
 
 number!(
-    /// A job inside keys: counted from 1 within its tenant.
+    /// A job's number within its tenant, starting at 1.
     JobNo, u64
 );
 
@@ -174,23 +174,23 @@ impl FromStr for JobId {
     }
 }
 
-/// Where an event stands in the log: the entry's index, and its place among all events of that entry.
+/// An event's position in the log: the index of its entry, and its position among that entry's events.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct EventSeq {
-    /// Index of the entry that accepted it.
+    /// The index of the entry that accepted the event.
     pub index: u64,
-    /// Place over the whole entry, from 0.
+    /// The position among all events of the entry, starting at 0.
     pub position: u32,
 }
 
 impl EventSeq {
-    /// Before every event.
+    /// A position that sorts before every event.
     pub const ZERO: Self = Self {
         index: 0,
         position: 0,
     };
 
-    /// Big-endian, as it stands in keys.
+    /// Returns the big-endian encoding that keys use.
     pub fn to_bytes(self) -> [u8; 12] {
         let mut out = [0; 12];
         out[..8].copy_from_slice(&self.index.to_be_bytes());
@@ -198,7 +198,7 @@ impl EventSeq {
         out
     }
 
-    /// Reads back what [`EventSeq::to_bytes`] wrote.
+    /// Decodes the output of [`EventSeq::to_bytes`].
     pub fn from_bytes(bytes: [u8; 12]) -> Self {
         let [a, b, c, d, e, f, g, h, i, j, k, l] = bytes;
         Self {
@@ -208,13 +208,13 @@ impl EventSeq {
     }
 }
 
-/// An event's public id, `evt_…`: its partition and place in the log, so it sorts by acceptance and is found
-/// without an index.
+/// An event's public id, `evt_…`. It encodes the partition and the log position, so ids sort in order of acceptance and
+/// an event can be looked up without an index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct EventId {
     /// The tenant's partition.
     pub partition: Partition,
-    /// Its place.
+    /// The event's position in the log.
     pub seq: EventSeq,
 }
 
@@ -253,12 +253,12 @@ impl FromStr for EventId {
     }
 }
 
-/// A delivery's public id, `dlv_…`: its event and its place in the event's list of destinations.
+/// A delivery's public id, `dlv_…`. It encodes the event and an index into the event's list of destinations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct DeliveryId {
-    /// The event owed.
+    /// The event to deliver.
     pub event: EventId,
-    /// Place in the event's destinations, from 0.
+    /// The index in the event's list of destinations, starting at 0.
     pub place: u16,
 }
 
@@ -296,16 +296,16 @@ impl FromStr for DeliveryId {
     }
 }
 
-/// An attempt's public id, `att_…`: delivery, run, number and the epoch of the owner that made it.
+/// An attempt's public id, `att_…`. It encodes the delivery, the run, the attempt number and the shard's epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AttemptId {
-    /// What was tried.
+    /// The delivery that was attempted.
     pub delivery: DeliveryId,
-    /// In which life of it.
+    /// The run that the attempt belongs to.
     pub run: Run,
-    /// The how manyeth time.
+    /// The attempt's number within the run.
     pub number: AttemptNumber,
-    /// Under which ownership of the shard.
+    /// The shard's epoch at the time of the attempt.
     pub epoch: Epoch,
 }
 
@@ -320,7 +320,7 @@ impl fmt::Display for AttemptId {
     }
 }
 
-/// A change's public id, `chg_…`: its place in the log, so that it sorts by when it was made.
+/// The public id of a change log entry, `chg_…`. It encodes the log position, so ids sort chronologically.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ChangeId(pub EventSeq);
 

@@ -1,37 +1,36 @@
-//! A job: a replay or a discard of many deliveries, or a retry of all that wait at a destination, done in bounded steps
-//! that the leader proposes.
+//! Jobs, which replay, discard or retry many deliveries in bounded steps that the leader proposes.
 
 use crate::change::Actor;
 use crate::ids::{DestinationNo, EventSeq, JobNo};
 use crate::outcome::Cause;
 use crate::time::Timestamp;
 
-/// What a job does with the deliveries it meets.
+/// What a job does with its deliveries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JobKind {
-    /// They run again.
+    /// Sends the deliveries again.
     Replay,
-    /// They are given up for good.
+    /// Discards the deliveries permanently.
     Discard,
-    /// They wait for a retry, and become due at once.
+    /// Makes deliveries that are waiting for a retry due immediately.
     Retry,
 }
 
-/// How far a job is.
+/// The state of a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JobState {
-    /// The leader moves it on.
+    /// The leader is advancing the job.
     Running,
-    /// It has met all that it was started for.
+    /// The job has processed all of its deliveries.
     Done,
-    /// Somebody ended it, or its destination went.
+    /// A user cancelled the job, or its destination was removed.
     Cancelled,
-    /// Somebody stopped it, and may let it go on.
+    /// A user paused the job, and can resume it.
     Paused,
 }
 
 impl JobState {
-    /// Whether it has ended for good.
+    /// Whether the job is done or cancelled.
     pub fn is_over(self) -> bool {
         match self {
             Self::Running | Self::Paused => false,
@@ -40,72 +39,72 @@ impl JobState {
     }
 }
 
-/// A replay of deliveries by the acceptance of their events, instead of one of dead letters.
+/// Selects the deliveries to replay by the time at which their events were accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct JobWindow {
-    /// Of events accepted at or after this.
+    /// The start of the time range, inclusive.
     pub since: Timestamp,
-    /// Of events accepted before this; [`Timestamp::MAX`]: up to the job's beginning.
+    /// The end of the time range, exclusive. [`Timestamp::MAX`] means up to the start of the job.
     pub until: Timestamp,
-    /// Only what was given up, not what was delivered.
+    /// Whether to skip deliveries that succeeded.
     pub failed_only: bool,
-    /// The first event that may belong to it.
+    /// The first event that may be in the range.
     pub first: EventSeq,
-    /// The first event beyond.
+    /// The first event after the range.
     pub end: EventSeq,
-    /// Also what a transform cancelled.
+    /// Whether to include deliveries that a transform cancelled.
     pub cancelled_too: bool,
 }
 
-/// A place among what a job goes through, in the order of the keys there: dead letters by their deaths, waiting
-/// deliveries by their due times, others by destination and event.
+/// A job's position in the rows that it scans. Dead letters are ordered by the time of their failure, waiting
+/// deliveries by due time, and other deliveries by destination and event.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct JobCursor {
-    /// When the letter died, or when the delivery was due.
+    /// When the delivery became a dead letter, or when it was due.
     pub died: Timestamp,
-    /// Its event.
+    /// The delivery's event.
     pub seq: EventSeq,
-    /// Its destination, where the job goes through several; else 0.
+    /// The delivery's destination if the job covers several, otherwise 0.
     pub destination: DestinationNo,
 }
 
 /// A job.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Job {
-    /// Its number within its tenant.
+    /// The job's number within its tenant.
     pub number: JobNo,
-    /// What it does.
+    /// What the job does with its deliveries.
     pub kind: JobKind,
-    /// Whose deliveries; 0: of all destinations, one after the other.
+    /// The destination that the job covers. 0 means all of the tenant's destinations, one after another.
     pub destination: DestinationNo,
-    /// Only those whose last attempt failed of this.
+    /// If set, the job covers only dead letters whose last attempt failed with this cause.
     pub cause: Option<Cause>,
-    /// Who started it; empty where nobody said.
+    /// Who started the job. Empty if the caller gave no name.
     pub actor: String,
-    /// The request that made it: a repeat is answered alike.
+    /// The id of the request that started the job. A repeated request gets the same job.
     pub request_id: String,
-    /// When, in the state's time. What dies later is none of its business: see `StartJob`.
+    /// When the job started, in cluster time. The job ignores later dead letters; see `StartJob`.
     pub started: Timestamp,
-    /// All up to here have been looked at.
+    /// The position up to which deliveries have been examined.
     pub cursor: JobCursor,
-    /// How many it was started for; unknown where they were too many to count.
+    /// The number of deliveries that the job was started for, or `None` if there were too many to count.
     pub total: Option<u64>,
-    /// Deliveries that it replayed, discarded or retried.
+    /// The number of deliveries that the job has replayed, discarded or retried.
     pub taken: u64,
-    /// Deliveries that it met and left, since they are none of those it was started for.
+    /// The number of deliveries that the job has examined and skipped because they do not match.
     pub passed: u64,
-    /// How far it is.
+    /// The current state.
     pub state: JobState,
-    /// When it ended.
+    /// When the job ended.
     pub ended: Option<Timestamp>,
-    /// Who cancelled it; empty where nobody said, or nobody did.
+    /// Who cancelled the job. Empty if it was not cancelled or the caller gave no name.
     pub ended_by: String,
-    /// Who started it, whole, where that is in the change log: its end goes there too.
+    /// The actor who started the job, if the start is in the change log. The job's end is then recorded there too.
     pub on_record: Option<Actor>,
-    /// Which deliveries it replays; `None`: dead letters.
+    /// The time range that the job replays, or `None` if it is not a replay of a time range.
     pub window: Option<JobWindow>,
-    /// Events a second at most; 0: as many as its destination keeps up with.
+    /// The maximum number of events per second, or 0 for as many as the destination can handle.
     pub rate: u32,
-    /// Whether deliveries run their destination's present transform, instead of sending the same again.
+    /// Whether deliveries run their destination's current transform instead of reusing the earlier result.
     pub retransform: bool,
 }

@@ -1,4 +1,7 @@
-//! What Pushrail talks about: words and rules. No bytes on disk, no network, no clock.
+//! Pushrail's domain types and rules. This crate uses no disk, network or clock.
+//!
+//! All timestamps are in *cluster time*: the clock of the replicated state, which the leader sets and which never goes
+//! back.
 
 #![deny(clippy::float_arithmetic)]
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test may fail loudly"))]

@@ -1,44 +1,44 @@
-//! Who is to be a member of a running cluster. The state keeps what was asked for; the leader's steward brings the
-//! membership there, step by step, whoever leads by then.
+//! The requested membership of the cluster. The state stores what was requested, and the steward on the current leader
+//! changes the Raft membership step by step to match it.
 
 use crate::ids::{LogIndex, NodeId};
 
-/// Where a member is reached.
+/// A member's network addresses.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeAddresses {
-    /// By its peers: `host:port` of the peer gRPC listener.
+    /// The `host:port` of the gRPC listener for peers.
     pub peer: String,
-    /// By callers: `host:port` of the client gRPC listener.
+    /// The `host:port` of the gRPC listener for clients.
     pub client: String,
-    /// By operators: `host:port` of the HTTP listener.
+    /// The `host:port` of the HTTP listener.
     pub http: String,
 }
 
-/// What was last asked for of a member. Of first members that nobody changed since there is none.
+/// The last requested state of a member. Founding members have none until they are changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberWish {
-    /// Where it is reached; empty for a first member that is leaving.
+    /// The member's addresses. Empty for a founding member that is leaving.
     pub addresses: NodeAddresses,
-    /// Whether it stays.
+    /// Whether the node should be a member.
     pub standing: Standing,
-    /// The entry that last changed this.
+    /// The index of the entry that last changed this row.
     pub changed: LogIndex,
 }
 
-/// Whether a node is wanted.
+/// Whether a node should be a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
-    /// It is to be a member.
+    /// The node should be a member.
     Wanted,
-    /// It leaves, or has left, for good: its id is never used again.
+    /// The node is leaving or has left permanently. Its id is never reused.
     Retired {
-        /// Who is to be ready first.
+        /// The node that must be ready before this one leaves.
         successor: Option<NodeId>,
     },
 }
 
 impl MemberWish {
-    /// Whether the node leaves, or has left.
+    /// Whether the node is leaving or has left.
     pub fn is_retired(&self) -> bool {
         match self.standing {
             Standing::Wanted => false,

@@ -1,94 +1,96 @@
-//! What came of an attempt, and what an adapter makes of it.
+//! The outcome of an attempt, and how an adapter classifies a failure.
 
 use bytes::Bytes;
 
 use crate::time::Span;
 
-/// Whether trying again can help.
+/// Whether a retry can succeed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FailureClass {
-    /// It can: the delivery is retried.
+    /// A retry can succeed, so the delivery is retried.
     Transient,
-    /// It cannot: the delivery is dead at once.
+    /// A retry cannot succeed, so the delivery becomes a dead letter immediately.
     Permanent,
 }
 
-/// Of what sort a failure is; its scope (destination, event, nobody) follows from it.
+/// The cause of a failure. It determines whether the failure affects the destination, the event or neither.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Cause {
-    /// The receiver had it already.
+    /// The receiver already had the event.
     Duplicate,
-    /// No connection, DNS, TLS, reset.
+    /// A connection, DNS or TLS error, or a connection reset.
     Network,
-    /// No answer in time.
+    /// The receiver did not respond in time.
     Timeout,
-    /// Asked to slow down.
+    /// The receiver asked the sender to slow down.
     Throttle,
-    /// The receiver's own fault.
+    /// The receiver had an internal error.
     Server,
-    /// Credential refused.
+    /// The receiver rejected the credential.
     Auth,
-    /// The target is not there.
+    /// The target does not exist.
     Missing,
-    /// This event refused.
+    /// The receiver rejected this event.
     Rejected,
     /// This event is too large.
     TooLarge,
-    /// Failed along with another event of its batch.
+    /// The event failed because of another event in its batch.
     FailedWithBatch,
-    /// Its time was over before it was sent.
+    /// The event expired before it was sent.
     Expired,
     /// A filter or a transform failed; nothing was sent.
     Script,
-    /// None of these.
+    /// Any other cause.
     Unknown,
 }
 
-/// A failure: class and cause as the adapter's rules gave them, and why in words.
+/// A failure, as the adapter's rules classified it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
-    /// Whether to try again.
+    /// Whether the delivery is retried.
     pub class: FailureClass,
-    /// Of what sort.
+    /// The cause of the failure.
     pub cause: Cause,
-    /// Whether the same rule also disables the destination (HTTP 410).
+    /// Whether the failure also disables the destination, as HTTP 410 does.
     pub disables: bool,
-    /// Whether without a wait named by the receiver at least the policy's floor applies (signs of load, such as 429).
+    /// Whether the failure indicates overload, as HTTP 429 does. The policy's minimum delay then applies, unless the
+    /// receiver specified a delay.
     pub slow_down: bool,
-    /// The rule's words.
+    /// The explanation from the rule that matched.
     pub why: String,
 }
 
-/// What came of an attempt.
+/// The outcome of an attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// The receiver took it.
+    /// The receiver accepted the event.
     Delivered,
-    /// It did not.
+    /// The attempt failed.
     Failed(Failure),
 }
 
-/// What was seen on the wire: for the record, never for a decision of the state.
+/// The response or connection error of an attempt. It is only recorded, and never affects the state machine's
+/// decisions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Observed {
-    /// The protocol's status, where there was one.
+    /// The protocol's status code, if there was one.
     pub status: Option<u16>,
-    /// The error in words, at most [`crate::limits::DETAIL_BYTES_MAX`].
+    /// The error message, up to [`crate::limits::DETAIL_BYTES_MAX`].
     pub detail: String,
-    /// The beginning of the response.
+    /// The first bytes of the response body.
     pub excerpt: Bytes,
-    /// Whether the response went on.
+    /// Whether the response was longer than the excerpt.
     pub excerpt_cut: bool,
-    /// Whether the excerpt is sealed for the tenant's recipients.
+    /// Whether the excerpt is encrypted for the tenant's recipients.
     pub excerpt_sealed: bool,
-    /// How long the receiver asked to wait.
+    /// The delay that the receiver asked for.
     pub retry_after: Option<Span>,
-    /// The address that was dialled, where there was one.
+    /// The remote address of the connection, if there was one.
     pub remote: String,
 }
 
 impl Observed {
-    /// Takes away what may repeat a payload; says whether there was any.
+    /// Clears the fields that may quote a payload. Returns whether any of them had content.
     pub fn erase(&mut self) -> bool {
         let had_any = !self.excerpt.is_empty() || !self.detail.is_empty();
         (self.excerpt, self.detail) = (Bytes::new(), String::new());

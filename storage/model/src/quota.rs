@@ -1,29 +1,29 @@
-//! How much a tenant may publish, and how much may wait for its destinations. Zero stands for no limit.
+//! Quotas, which limit a tenant's publishing rate and its backlog of deliveries. Zero means no limit.
 
 use crate::time::{Span, Timestamp};
 
 /// A tenant's limits.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Quota {
-    /// Events that are accepted in a second, on average.
+    /// The maximum average number of accepted events per second.
     pub events_per_second: u32,
-    /// Bytes of their payloads, likewise.
+    /// The maximum average number of payload bytes per second.
     pub bytes_per_second: u64,
-    /// Deliveries that are scheduled and not made yet.
+    /// The maximum number of scheduled deliveries.
     pub deliveries_waiting: u64,
 }
 
-/// What was accepted lately, as the time that it takes at the tenant's rates.
+/// A tenant's recent use of its quota, expressed as the time that the accepted events take at the allowed rates.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct QuotaUse {
-    /// Until when the events so far use up their rate.
+    /// The time until which the accepted events use up the event rate.
     pub events_until: Timestamp,
-    /// The same of the bytes.
+    /// The time until which the accepted payloads use up the byte rate.
     pub bytes_until: Timestamp,
 }
 
 impl QuotaUse {
-    /// This with one more event of so many bytes.
+    /// Returns the usage after one more event with a payload of `bytes` bytes.
     #[must_use]
     pub fn with(self, quota: &Quota, bytes: u64, now: Timestamp) -> Self {
         let takes = |amount: u64, rate: u64| match rate {

@@ -1,64 +1,64 @@
-//! The wish to deliver again.
+//! Replays and discards of selected deliveries, and their results.
 
 use crate::time::Timestamp;
 
-/// Which deliveries of those that were chosen start again.
+/// Which of the selected deliveries a replay applies to.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ReplayOf {
-    /// Dead letters run again.
+    /// Replays dead letters.
     #[default]
     DeadLetters,
-    /// Whatever has ended runs again, also what was delivered.
+    /// Replays deliveries that have ended, including successful ones.
     Ended,
-    /// What waits for a retry becomes due at once.
+    /// Makes deliveries that are waiting for a retry due immediately.
     Waiting,
 }
 
-/// A replay of chosen deliveries, done in the command that started it.
+/// The stored result of a replay of selected deliveries, which a single command performs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Replay {
-    /// The request that made it: a repeat is answered alike.
+    /// The id of the request. A repeated request gets the same results.
     pub request_id: String,
-    /// When, in the state's time.
+    /// When the replay was applied, in cluster time.
     pub started: Timestamp,
-    /// Of the list of deliveries: the same request with another is refused.
+    /// The hash of the list of deliveries. A request with the same id and a different list is rejected.
     pub content_hash: u128,
-    /// One answer for each delivery chosen, in order.
+    /// One result for each selected delivery, in order.
     pub answers: Vec<ReplayAnswer>,
 }
 
-/// What became of one delivery that was chosen to be discarded.
+/// The result of discarding one delivery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DiscardAnswer {
-    /// It is discarded, now or before.
+    /// The delivery was discarded, by this request or an earlier one.
     Discarded,
-    /// It is neither dead nor discarded, so there is nothing to give up.
+    /// The delivery is neither dead nor discarded, so it was left unchanged.
     NotDead,
     /// There is no such delivery.
     Unknown,
 }
 
-/// What became of one delivery that was chosen for a replay.
+/// The result of replaying one delivery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReplayAnswer {
-    /// It runs again, or is due now.
+    /// The delivery was restarted, or is now due.
     Started,
-    /// It is not dead, so there is nothing to replay.
+    /// The delivery is not a dead letter, so there is nothing to replay.
     NotDead,
     /// There is no such delivery.
     Unknown,
-    /// It is not through yet: it is due, or waits for a retry.
+    /// The delivery is still in progress: it is due, or waiting for a retry.
     Underway,
-    /// It does not wait for a retry.
+    /// The delivery is not waiting for a retry.
     NotWaiting,
-    /// Somebody has given it up for good.
+    /// The delivery was discarded permanently.
     Discarded,
     /// Its destination was removed.
     DestinationRemoved,
-    /// The payload of its event is gone.
+    /// The event's payload has been deleted.
     PayloadGone,
-    /// Its event is private, and the cluster has its key no more.
+    /// The event is private, and the cluster no longer has its key.
     KeyNeeded,
-    /// Its transform cancelled it, and was not to run again.
+    /// The transform cancelled the delivery, and the request did not ask to run the transform again.
     Cancelled,
 }

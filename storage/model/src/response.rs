@@ -1,121 +1,121 @@
-//! The state's answers; equal on every node.
+//! The state machine's responses to commands, which are identical on every node.
 
 use crate::ids::{DestinationNo, EventId, JobNo, LogIndex, RouteNo, TenantNo};
 use crate::job::JobState;
 use crate::replay::{DiscardAnswer, ReplayAnswer};
 use crate::shard::ShardId;
 
-/// The answer to one command.
+/// The response to one command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Response {
-    /// Done; nothing to say.
+    /// The command succeeded and has no result.
     Done,
-    /// One answer for each event, in order.
+    /// One result for each event, in order.
     Events(Vec<EventAnswer>),
-    /// One answer for each attempt, in order.
+    /// One result for each attempt, in order.
     Attempts(Vec<AttemptAnswer>),
-    /// A tenant stands.
+    /// The tenant that the command created, changed or removed.
     Tenant {
         /// Its number.
         number: TenantNo,
         /// Its version.
         version: u64,
     },
-    /// A destination stands.
+    /// The destination that the command created, changed or removed.
     Destination {
         /// Its number.
         number: DestinationNo,
         /// Its version.
         version: u64,
-        /// Its shard, whose owner must report a fence before a pause is acknowledged.
+        /// The destination's shard. A pause is acknowledged only after the shard's owner has reported a fence.
         shard: ShardId,
     },
-    /// A route stands.
+    /// The route that the command created, changed or removed.
     Route {
-        /// The number that it had first.
+        /// The route's original number.
         number: RouteNo,
         /// Its version.
         version: u64,
     },
-    /// One answer for each delivery chosen, in order.
+    /// One result for each delivery selected for a replay, in order.
     Replay(Vec<ReplayAnswer>),
-    /// One answer for each delivery chosen to be discarded, in order.
+    /// One result for each delivery selected for discarding, in order.
     Discards(Vec<DiscardAnswer>),
-    /// A job stands.
+    /// The job that the command started or changed.
     Job {
         /// Its number within its tenant.
         number: JobNo,
-        /// How far it is.
+        /// Its state.
         state: JobState,
     },
-    /// How many shards this changed.
+    /// The number of shards that changed.
     Shards(u32),
-    /// What a step of upkeep did.
+    /// The result of a maintenance step.
     Swept {
-        /// What has gone: tenants' days, keys, letters or events.
+        /// The number of deleted items: time buckets, keys, dead letters or events.
         dropped: u64,
-        /// Events that were over and stay, because something needs them.
+        /// The number of expired events that were kept because a delivery needs them.
         retained: u64,
-        /// Whether the step ended at its bound: the same again does more.
+        /// Whether the step reached its limit, so that repeating the command deletes more.
         more: bool,
     },
-    /// What a bounded step did.
+    /// The result of one step of a longer operation.
     Advanced {
-        /// Rows touched.
+        /// The number of rows that the step processed.
         rows: u32,
         /// Whether nothing is left to do.
         done: bool,
     },
-    /// No; nothing was changed but the clock.
+    /// The command was rejected, and changed only the clock.
     Rejected(Rejection),
 }
 
-/// The answer to one event.
+/// The result of publishing one event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum EventAnswer {
-    /// It is kept.
+    /// The event is stored.
     Accepted {
-        /// Under this id: the first event's, if it is a repeat.
+        /// The event's id. For a duplicate, this is the original event's id.
         event: EventId,
-        /// How many deliveries it made.
+        /// The number of deliveries that the event created.
         deliveries: u32,
-        /// Whether it was a repeat of one accepted before.
+        /// Whether the event duplicates one that was accepted earlier.
         duplicate: bool,
     },
-    /// The same idempotency key came with another content before.
+    /// The idempotency key was already used with different content.
     KeyConflict {
         /// The event that holds the key.
         event: EventId,
     },
-    /// The tenant's routing revision has moved: decide anew under a state that has applied this index.
+    /// The tenant's routing revision has changed. Route the event again on a state that has applied this index.
     RoutingMoved(LogIndex),
     /// There is no such tenant.
     UnknownTenant,
 }
 
-/// The answer to one attempt.
+/// The result of recording one attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AttemptAnswer {
-    /// On record, and the verdict was followed.
+    /// The attempt was recorded, and its verdict was applied.
     Effective,
-    /// On record; the verdict came too late to move anything.
+    /// The attempt was recorded, but its verdict came too late to change the delivery.
     Late,
-    /// It was on record already.
+    /// The attempt had already been recorded.
     Repeated,
     /// There is no such delivery.
     Unknown,
 }
 
-/// The state's *no*.
+/// Why the state machine rejected a command.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Rejection {
-    /// The cluster has been initialised.
+    /// The cluster has already been initialised.
     #[error("the cluster has already been initialised")]
     AlreadyInitialised,
-    /// Another request made an object of this name, or bore this id.
+    /// An object with this id already exists, or a different request has used this request id.
     #[error("{kind} `{id}` exists already")]
     AlreadyExists {
-        /// What.
+        /// The kind of object.
         kind: String,
         /// Its id.
         id: String,
@@ -123,41 +123,41 @@ pub enum Rejection {
     /// There is no such object.
     #[error("there is no {kind} `{id}`")]
     NotFound {
-        /// What.
+        /// The kind of object.
         kind: String,
         /// Its id.
         id: String,
     },
-    /// A repeat of what was carried out, and its object has been removed since.
+    /// The request repeats an earlier one, whose object has been removed since.
     #[error("{kind} `{id}` has been removed since")]
     RemovedSince {
-        /// What.
+        /// The kind of object.
         kind: String,
         /// Its id.
         id: String,
     },
-    /// A bound of the state is reached.
+    /// A limit has been reached.
     #[error("the limit of {limit} {what} is reached")]
     LimitReached {
-        /// Of what.
+        /// What is limited.
         what: String,
-        /// How many there may be.
+        /// The maximum allowed.
         limit: u64,
     },
-    /// The object has changed in between.
+    /// The object has changed since the caller read it.
     #[error("the object is at version {present}")]
     VersionMoved {
-        /// Its version.
+        /// The current version.
         present: u64,
     },
-    /// What still has something in it is not removed.
+    /// The object cannot be removed because it is not empty.
     #[error("{kind} `{id}` still has {holds}")]
     NotEmpty {
-        /// What.
+        /// The kind of object.
         kind: String,
         /// Its id.
         id: String,
-        /// What it has.
+        /// What it still contains.
         holds: String,
     },
 }

@@ -1,35 +1,35 @@
-//! How long a tenant's rows are kept. What a tenant does not say is the default, and stays the default of the day
-//! when it is asked: no tenant has to be touched for it.
+//! How long a tenant's data is kept. Defaults are resolved on each use instead of being stored with the tenant, so no
+//! tenant has to be updated for a default to apply.
 
 use std::fmt;
 
 use crate::limits;
 use crate::time::Span;
 
-/// What a tenant says about keeping; `None`: the default.
+/// A tenant's retention settings. `None` selects the default.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Retention {
-    /// Attempts, from when they began.
+    /// The retention of attempts, counted from their start.
     pub attempts: Option<Span>,
-    /// Events with their payloads, from when they were accepted.
+    /// The retention of events and their payloads, counted from their acceptance.
     pub events: Option<Span>,
-    /// Dead letters, from when they died.
+    /// The retention of dead letters, counted from their final failure.
     pub dead_letters: Option<Span>,
-    /// Idempotency keys, from when they were first used.
+    /// The retention of idempotency keys, counted from their first use.
     pub idempotency_keys: Option<Span>,
 }
 
-/// A retention outside its bounds.
+/// A retention setting is outside the allowed range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{} is not within {} to {}", InWords(*found), InWords(*least), InWords(*most))]
 pub struct RetentionOutOfBounds {
-    /// Of what.
+    /// The name of the setting.
     pub field: &'static str,
-    /// What was asked.
+    /// The requested value.
     pub found: Span,
-    /// The shortest allowed.
+    /// The minimum.
     pub least: Span,
-    /// The longest allowed.
+    /// The maximum.
     pub most: Span,
 }
 
@@ -44,7 +44,7 @@ impl Retention {
         self.events.unwrap_or(limits::EVENT_RETENTION)
     }
 
-    /// How long a dead letter waits for somebody to deal with it.
+    /// How long dead letters are kept.
     pub fn dead_letters(&self) -> Span {
         self.dead_letters.unwrap_or(limits::DEAD_LETTER_RETENTION)
     }
@@ -54,7 +54,7 @@ impl Retention {
         self.idempotency_keys.unwrap_or(limits::IDEMPOTENCY_WINDOW)
     }
 
-    /// This where it says something, and otherwise what stands.
+    /// Returns these settings, with each unset one taken from `stands`.
     #[must_use]
     pub fn over(self, stands: Self) -> Self {
         Self {
@@ -65,7 +65,7 @@ impl Retention {
         }
     }
 
-    /// What of it lies outside its bounds.
+    /// Returns an error for each setting that is outside its allowed range.
     pub fn out_of_bounds(&self) -> Vec<RetentionOutOfBounds> {
         let day = limits::RETENTION_MIN;
         let letters_max = limits::DEAD_LETTER_RETENTION_MAX;
@@ -89,7 +89,7 @@ impl Retention {
     }
 }
 
-/// Whole days or hours, as people say them.
+/// Displays a duration in whole days or hours where possible.
 struct InWords(Span);
 
 impl fmt::Display for InWords {

@@ -1,17 +1,18 @@
-//! How long a delivery waits between attempts, and when it gives up. Pure: the jitter comes as an argument.
+//! Retry policies: the delays between attempts, and when to give up. The caller supplies the jitter, so all functions
+//! are pure.
 
 use crate::ids::AttemptNumber;
 use crate::time::Span;
 
-/// A fraction in [0.5, 1.0] by which a wait is shortened, in parts per million.
+/// A factor from 0.5 to 1.0 that a delay is multiplied by, in parts per million.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Jitter(u32);
 
 impl Jitter {
-    /// No shortening.
+    /// Leaves the delay unchanged.
     pub const FULL: Self = Self(1_000_000);
 
-    /// From any random number: spread evenly over [0.5, 1.0].
+    /// Maps a random number uniformly to a factor from 0.5 to 1.0.
     pub fn from_random(random: u32) -> Self {
         Self(500_000 + random % 500_001)
     }
@@ -22,37 +23,38 @@ impl Jitter {
     }
 }
 
-/// The waits before the retries.
+/// The delays before retries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Waits {
-    /// `first × factorⁿ` before retry n (from 0), at most `cap`, shortened by jitter; at most `retries` of them.
+    /// Exponential backoff. The delay before retry n (from 0) is `first × factorⁿ`, capped and then reduced by jitter.
     Exponential {
-        /// Before the first retry.
+        /// The delay before the first retry.
         first: Span,
-        /// Growth from one to the next.
+        /// The multiplier from one delay to the next.
         factor: u32,
-        /// No wait is longer.
+        /// The maximum delay.
         cap: Span,
-        /// How many retries.
+        /// The maximum number of retries.
         retries: u32,
     },
-    /// One wait for each retry, as listed, without jitter.
+    /// An explicit delay for each retry, without jitter.
     Explicit(Vec<Span>),
 }
 
-/// A destination's policy for retries.
+/// A destination's retry policy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RetryPolicy {
-    /// The waits.
+    /// The delays before retries.
     pub waits: Waits,
-    /// No retry is scheduled later than this after the first attempt was due (held time not counted).
+    /// How long after the first attempt was due a retry may be scheduled. Paused or disabled time does not count.
     pub window: Span,
-    /// The least wait after a sign of load (such as 429, 503 or a time-out) that named no wait of its own.
+    /// The minimum delay after a sign of overload (such as 429, 503 or a timeout), unless the receiver specified a
+    /// delay.
     pub min_delay: Span,
 }
 
 impl Default for RetryPolicy {
-    /// 5 s × 4ⁿ, at most 6 h each, 10 retries, within 24 h; 60 s of floor.
+    /// Delays of 5 s × 4ⁿ capped at 6 h, up to 10 retries within 24 h, and a minimum delay of 60 s after overload.
     fn default() -> Self {
         Self {
             waits: Waits::Exponential {
@@ -68,7 +70,7 @@ impl Default for RetryPolicy {
 }
 
 impl RetryPolicy {
-    /// How many retries there are after the first attempt.
+    /// Returns the maximum number of retries after the first attempt.
     pub fn retries_max(&self) -> u32 {
         match &self.waits {
             Waits::Exponential { retries, .. } => *retries,
@@ -76,7 +78,7 @@ impl RetryPolicy {
         }
     }
 
-    /// The longest wait before a retry, without jitter.
+    /// Returns the longest delay before a retry, without jitter.
     pub fn longest_delay(&self) -> Span {
         match &self.waits {
             Waits::Exponential { cap, .. } => *cap,
@@ -84,7 +86,7 @@ impl RetryPolicy {
         }
     }
 
-    /// The wait after attempt `number` failed, or `None` where it was the last.
+    /// Returns the delay after attempt `number` has failed, or `None` if no retry is left.
     pub fn delay(&self, number: AttemptNumber, jitter: Jitter) -> Option<Span> {
         let retry = number.0.checked_sub(1)?;
         match &self.waits {

@@ -1,4 +1,4 @@
-//! Which event types of a tenant go to which destination.
+//! Routes, which send a tenant's events to destinations by event type.
 
 use std::fmt;
 use std::str::FromStr;
@@ -8,24 +8,24 @@ use crate::ids::{DestinationId, DestinationNo, InvalidId, RouteId, RouteNo};
 use crate::limits;
 use crate::time::Timestamp;
 
-/// A pattern of event types: `*` stands for one segment, `**` for any number (none too), all else for itself.
+/// A pattern of event types. `*` matches one segment, `**` matches zero or more, and any other segment matches itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pattern(Box<str>);
 
 impl Pattern {
-    /// As it was written.
+    /// Returns the pattern as a string.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// Whether `event_type` falls under it.
+    /// Whether the pattern matches `event_type`.
     pub fn matches(&self, event_type: &EventType) -> bool {
         if !self.0.contains('*') {
             return self.as_str() == event_type.as_str();
         }
         const _: () = assert!(limits::EVENT_TYPE_SEGMENTS_MAX < 64);
         let segments = || event_type.as_str().split('.');
-        // Bit i: the pattern up to here can stand for the first i segments.
+        // Bit i is set if the pattern so far can match the first i segments.
         let mut reached = 1_u64;
         for part in self.0.split('.') {
             reached = match part {
@@ -71,23 +71,23 @@ impl fmt::Display for Pattern {
 /// A route.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Route {
-    /// Its public id.
+    /// The public id.
     pub id: RouteId,
-    /// Its number inside decisions; another one with each change, so that a decision names what was decided by.
+    /// The number that routing decisions refer to. Each change assigns a new one, so it identifies the exact version.
     pub number: RouteNo,
-    /// Which event types.
+    /// The event types that the route matches.
     pub pattern: Pattern,
-    /// A JavaScript expression that must be true of an event; empty: none.
+    /// A JavaScript expression that must be true for the event, or empty.
     pub filter: String,
-    /// To which destination.
+    /// The route's destination.
     pub destination: DestinationNo,
     /// That destination's public id.
     pub destination_id: DestinationId,
-    /// Above all that was ever removed from its tenant when made, one more with each change.
+    /// Increases by one with each change. It starts above the version of any object removed from the tenant.
     pub version: u64,
-    /// When it was made, in the state's time.
+    /// When the route was created, in cluster time.
     pub created: Timestamp,
-    /// The number that it had first: it stays, and tells this route from another of the same name.
+    /// The route's original number. It never changes, and distinguishes the route from others that had the same id.
     pub first: RouteNo,
 }
 
@@ -96,11 +96,11 @@ pub struct Route {
 pub enum DecisionReason {
     /// The pattern matches the type.
     Matched,
-    /// It matches, and an earlier route had already chosen that destination.
+    /// The route matches, but an earlier route has already selected its destination.
     AlreadyChosen,
     /// The pattern does not match the type.
     TypeDiffers,
-    /// The pattern matches, and the filter gave false.
+    /// The pattern matches, but the filter returned false.
     FilterFalse,
     /// The pattern matches, and the filter could not be evaluated: the delivery becomes a dead letter.
     FilterFailed,
@@ -109,11 +109,11 @@ pub enum DecisionReason {
 /// What one route decided about one event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RoutingDecision {
-    /// Which route.
+    /// The route.
     pub route: RouteNo,
     /// Its destination.
     pub destination: DestinationNo,
-    /// What, and why.
+    /// The decision and its reason.
     pub reason: DecisionReason,
 }
 

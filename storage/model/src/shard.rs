@@ -1,4 +1,4 @@
-//! How tenants and destinations are spread: partitions, slots and shards, fixed for good.
+//! Maps tenants to partitions, and destinations to slots and shards. These mappings must never change.
 
 use std::fmt;
 
@@ -6,29 +6,29 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::ids::{DestinationId, Epoch, NodeId, TenantId};
 
-/// Partitions of the tenants.
+/// The number of partitions that tenants are hashed into.
 pub const PARTITIONS: u16 = 64;
-/// Slots of the destinations within a partition.
+/// The number of slots per partition that destinations are hashed into.
 pub const SLOTS: u8 = 16;
-/// All shards.
+/// The total number of shards.
 pub const SHARDS: u16 = PARTITIONS * SLOTS as u16;
 
-/// A fixed hash of the tenant, below [`PARTITIONS`]: the first part of every key of tenant data.
+/// A fixed hash of the tenant's id, below [`PARTITIONS`]. Keys of tenant data contain it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Partition(u16);
 
 impl Partition {
-    /// The partition of a tenant: XXH3 of its id.
+    /// Returns a tenant's partition, computed from the XXH3 hash of its id.
     pub fn of(tenant: &TenantId) -> Self {
         Self(u16::try_from(xxh3_64(tenant.as_str().as_bytes()) % u64::from(PARTITIONS)).unwrap_or(0))
     }
 
-    /// `None` where there is no such partition.
+    /// Returns the partition with this number, or `None` if it is out of range.
     pub fn new(number: u16) -> Option<Self> {
         (number < PARTITIONS).then_some(Self(number))
     }
 
-    /// Its number, below [`PARTITIONS`].
+    /// Returns the partition's number, which is below [`PARTITIONS`].
     pub fn number(self) -> u16 {
         self.0
     }
@@ -39,28 +39,28 @@ impl Partition {
 pub struct ShardId(u16);
 
 impl ShardId {
-    /// The shard of a destination: its tenant's partition, and XXH3 of its own id for the slot.
+    /// Returns a destination's shard. The slot is computed from the XXH3 hash of the destination's id.
     pub fn of(partition: Partition, destination: &DestinationId) -> Self {
         let slot = u16::try_from(xxh3_64(destination.as_str().as_bytes()) % u64::from(SLOTS)).unwrap_or(0);
         Self(partition.0 * u16::from(SLOTS) + slot)
     }
 
-    /// `None` where there is no such shard.
+    /// Returns the shard with this number, or `None` if it is out of range.
     pub fn new(number: u16) -> Option<Self> {
         (number < SHARDS).then_some(Self(number))
     }
 
-    /// Its number, below [`SHARDS`].
+    /// Returns the shard's number, which is below [`SHARDS`].
     pub fn number(self) -> u16 {
         self.0
     }
 
-    /// The partition it belongs to.
+    /// Returns the shard's partition.
     pub fn partition(self) -> Partition {
         Partition(self.0 / u16::from(SLOTS))
     }
 
-    /// Every shard, in order.
+    /// Returns every shard, in order.
     pub fn all() -> impl Iterator<Item = Self> {
         (0..SHARDS).map(Self)
     }
@@ -78,14 +78,15 @@ impl fmt::Display for ShardId {
     }
 }
 
-/// Who delivers for a shard.
+/// The assignment of a shard to the node that delivers for it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ownership {
     /// The node that may start attempts.
     pub owner: NodeId,
-    /// The number of this ownership.
+    /// The epoch of this assignment.
     pub epoch: Epoch,
-    /// Where the shard is to go: while set, the owner starts nothing more, finishes, and releases.
+    /// The shard's next owner. While this is set, the owner starts no attempts, finishes its work and releases the
+    /// shard.
     pub moving_to: Option<NodeId>,
 }
 
@@ -95,7 +96,7 @@ mod tests {
 
     #[test]
     fn partitions_and_slots_never_change() {
-        // Golden: a change here would strand every stored key.
+        // These values must never change, or stored keys could no longer be found.
         let acme: TenantId = "acme".parse().unwrap();
         let globex: TenantId = "globex".parse().unwrap();
         let hooks: DestinationId = "orders-hook".parse().unwrap();

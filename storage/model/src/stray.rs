@@ -29,7 +29,7 @@ pub fn reason(text: &str) -> Option<&'static str> {
     }
 }
 
-/// The same for free text, which may begin or end with a quote of its own.
+/// Detects enclosing quotes in free text, where a quote at only one end is legitimate.
 pub fn enclosed(text: &str) -> Option<&'static str> {
     let inner = text.trim_matches(is_blank).strip_prefix(is_quote);
     inner.filter(|inner| inner.ends_with(is_quote)).map(|_| QUOTED)

@@ -1,24 +1,25 @@
-//! Whose data it is.
+//! Tenants, which own all data.
 
 use crate::ids::{LogIndex, TenantId, TenantNo};
 use crate::quota::Quota;
 use crate::retention::Retention;
 use crate::time::Timestamp;
 
-/// A customer of the product; the border of every key and query.
+/// A customer of the product. Every key and query is scoped to one tenant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Tenant {
-    /// Its public id.
+    /// The public id.
     pub id: TenantId,
-    /// Its number inside keys.
+    /// The number that identifies the tenant in storage keys.
     pub number: TenantNo,
-    /// For people.
+    /// A human-readable description.
     pub description: String,
-    /// Moves with every route, with its recipients, and with every destination made or removed: the log index of the last such change.
+    /// The log index of the last change that affects routing: a change of routes or recipients, or the creation or
+    /// removal of a destination.
     pub routing_revision: LogIndex,
-    /// Above that of any tenant of its partition that was removed when made, one more with each change.
+    /// Increases by one with each change. It starts above the version of any tenant removed from the partition.
     pub version: u64,
-    /// When it was made, in the state's time.
+    /// When the tenant was created, in cluster time.
     pub created: Timestamp,
     /// How many destinations it has.
     pub destinations: u32,
@@ -28,26 +29,26 @@ pub struct Tenant {
     pub next_destination: u32,
     /// The number that its next route gets.
     pub next_route: u32,
-    /// How long its rows are kept.
+    /// How long the tenant's data is kept.
     pub retention: Retention,
-    /// How much it may publish.
+    /// The tenant's publishing limits.
     pub quota: Quota,
-    /// The highest version that anything removed from it has had: whatever is made in it begins above, so that a name
-    /// that is used again never has a version that it had before.
+    /// The highest version of any object removed from the tenant. New objects start above it, so a reused id never
+    /// repeats an earlier version.
     pub spent_version: u64,
-    /// When it was removed, in the state's time: its row stays, since what it published may still be there.
+    /// When the tenant was removed, in cluster time. Its row is kept because its events may still be stored.
     pub removed: Option<Timestamp>,
-    /// For whom the payloads of new events are sealed; none: they are not.
+    /// The public keys that new payloads are encrypted for. If empty, payloads are not encrypted.
     pub recipients: Vec<String>,
 }
 
 impl Tenant {
-    /// The version with which the next object that is made in it begins.
+    /// Returns the initial version for a new object of this tenant.
     pub fn first_version(&self) -> u64 {
         self.spent_version + 1
     }
 
-    /// Something was removed from it at this version.
+    /// Records that an object was removed at `version`.
     pub fn spend(&mut self, version: u64) {
         self.spent_version = self.spent_version.max(version);
     }

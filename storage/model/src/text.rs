@@ -11,7 +11,7 @@ pub struct NotText {
     pub line: usize,
 }
 
-/// Decodes a text and removes byte-order marks.
+/// Decodes text and removes byte-order marks.
 pub fn decode(bytes: Vec<u8>) -> Result<String, NotText> {
     let text = match bytes.as_slice() {
         [0xff, 0xfe, units @ ..] => utf_16(units, u16::from_le_bytes)?,

@@ -1,4 +1,4 @@
-//! A receipt of how far the state has come: opaque to callers, who give it back to read at least that much.
+//! Consistency tokens. A caller passes an opaque token back to read a state that is at least as new as the token.
 
 use std::fmt;
 use std::str::FromStr;
@@ -6,12 +6,12 @@ use std::str::FromStr;
 use crate::base32;
 use crate::ids::{InvalidId, LogIndex};
 
-/// Group, term and index.
+/// Identifies a state by Raft group, term and log index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Token {
-    /// The Raft group; there is one.
+    /// The Raft group. A cluster has only one.
     pub group: u16,
-    /// The term in which it was given, for people who debug.
+    /// The term in which the token was issued, for debugging.
     pub term: u64,
     /// The index that the state has applied.
     pub index: LogIndex,

@@ -1,8 +1,8 @@
-//! Lengths of time and sizes as people write them: a whole number with its unit.
+//! Parses and formats durations and sizes as a whole number with a unit.
 
 use std::time::Duration;
 
-/// Reads `250ms`, `5s`, `2h`; `None` where it is not a whole number with a unit.
+/// Parses a duration such as `250ms`, `5s` or `2h`. Returns `None` unless it is a whole number with a unit.
 pub fn parse_duration(text: &str) -> Option<Duration> {
     let (number, unit) = split(text)?;
     let micros: u64 = match unit {
@@ -17,7 +17,7 @@ pub fn parse_duration(text: &str) -> Option<Duration> {
     number.checked_mul(micros).map(Duration::from_micros)
 }
 
-/// Reads `512B`, `64KiB`, `4MiB`; `None` where it is not a whole number with a unit.
+/// Parses a size such as `512B`, `64KiB` or `4MiB`. Returns `None` unless it is a whole number with a unit.
 pub fn parse_size(text: &str) -> Option<usize> {
     let (number, unit) = split(text)?;
     let bytes: u64 = match unit {
@@ -30,7 +30,7 @@ pub fn parse_size(text: &str) -> Option<usize> {
     usize::try_from(number.checked_mul(bytes)?).ok()
 }
 
-/// A size in the largest unit that leaves no rest.
+/// Formats a size in the largest unit that divides it evenly.
 pub fn show_size(bytes: usize) -> String {
     match bytes {
         _ if bytes >= 1 << 20 && bytes.is_multiple_of(1 << 20) => format!("{}MiB", bytes >> 20),
@@ -39,7 +39,7 @@ pub fn show_size(bytes: usize) -> String {
     }
 }
 
-/// A length of time in the largest unit that leaves no rest.
+/// Formats a duration in the largest unit that divides it evenly.
 pub fn show_duration(length: Duration) -> String {
     let units = [
         (86_400_000_000, "d"),

@@ -1,4 +1,4 @@
-//! What follows from an outcome; decided by the owner, written into the command, stored by the state.
+//! Verdicts: what happens to a delivery after an attempt. The shard's owner decides, and the state machine stores it.
 
 use crate::time::Span;
 
@@ -9,26 +9,26 @@ pub enum DeathReason {
     Permanent,
     /// The policy's last retry failed too.
     AttemptsExhausted,
-    /// The next retry would have fallen behind the policy's window.
+    /// The next retry would have been after the end of the retry window.
     WindowExhausted,
 }
 
-/// What follows from an outcome.
+/// What happens to a delivery after an attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// Delivered: nothing more to do.
+    /// The delivery succeeded and is complete.
     Settle,
-    /// Try again.
+    /// The delivery is retried.
     Retry {
-        /// From the state's time at which this is recorded.
+        /// The delay, counted from the cluster time at which the attempt is recorded.
         after: Span,
-        /// The window of the policy in force: a retry beyond it becomes a burial.
+        /// The policy's retry window. If the retry would be after its end, the delivery becomes a dead letter.
         window: Span,
-        /// How many retries the policy in force allows, for people.
+        /// The policy's maximum number of retries, for display only.
         retries_max: u32,
     },
-    /// Into the dead-letter queue.
+    /// The delivery becomes a dead letter.
     DeadLetter(DeathReason),
-    /// The transform cancelled the delivery. Nothing was sent, so no attempt goes on record.
+    /// The transform cancelled the delivery. Nothing was sent, so no attempt is recorded.
     Cancel,
 }
