@@ -1,32 +1,32 @@
-//! What came of an entry: an answer for each batch, and hints for those who deliver.
+//! The results of applying an entry: a response for each batch, and hints for the shards' owners.
 
 use pushrail_model::hint::Hint;
 use pushrail_model::ids::LogIndex;
 use pushrail_model::response::Response;
 
-/// What came of one entry.
+/// The result of applying one entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Applied {
-    /// One for each batch of the entry, in order.
+    /// One result for each batch of the entry, in order.
     pub answers: Vec<BatchAnswer>,
-    /// Where something may now deserve attention.
+    /// Hints about new work.
     pub hints: Vec<Hint>,
 }
 
-/// What came of one batch.
+/// The result of applying one batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BatchAnswer {
-    /// It was applied, now or by an entry before.
+    /// The batch was applied, by this entry or an earlier one.
     Answered(Answers),
-    /// It lies below its sender's lowest open batch, or comes from an earlier boot: by this copy nothing happened.
+    /// The batch was ignored, because it is older than its sender's lowest open batch or comes from an earlier boot.
     Retired,
 }
 
-/// The answers to the commands of one batch.
+/// The responses to the commands of one batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answers {
-    /// The entry that applied the batch: a state that has applied it shows what was done.
+    /// The index of the entry that applied the batch. Any state that has applied it includes the batch's effects.
     pub index: LogIndex,
-    /// One for each command, in order.
+    /// One response for each command, in order.
     pub responses: Vec<Response>,
 }

@@ -1,5 +1,5 @@
-//! The whole of the replicated state changes through `apply`. It advances the state's clock, looks at each batch's
-//! standing, and hands each command to its one handler.
+//! `apply` is the only way in which the replicated state changes. It advances cluster time, skips repeated and obsolete
+//! batches, and passes each command to its handler.
 
 use crate::answers::{Answers, Applied, BatchAnswer};
 use crate::command::{self, Entry};
@@ -13,8 +13,8 @@ use crate::tables;
 use crate::tables::cluster::{Clock, clock};
 use crate::txn::Txn;
 
-/// Applies one committed entry. The same base and the same entry give the same changes, responses and hints on
-/// every node, today and in a year. After an error the `Txn` is to be thrown away.
+/// Applies one committed entry. The same state and entry always produce the same changes, responses and hints, on every
+/// node and in every version. After an error, the caller must discard the `Txn`.
 pub fn apply(txn: &mut Txn<'_>, entry: &Entry) -> Result<Applied, StoreError> {
     let before = clock(txn)?;
     let now = before.max(entry.time);

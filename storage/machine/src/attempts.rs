@@ -1,4 +1,5 @@
-//! The attempt log: its only writer, but for `expunge`. Every attempt that happened is on record once, whatever its verdict moved.
+//! Writes the attempt log, which only `expunge` also changes. Every attempt is recorded exactly once, whether or not
+//! its verdict changed the delivery.
 
 use pushrail_model::attempt::Attempt;
 use pushrail_model::delivery::{AttemptMark, Delivery};
@@ -12,8 +13,8 @@ use crate::keys::{AttemptKey, FailedAttemptKey, Key, TransformedKey};
 use crate::store::{Read, StoreError};
 use crate::tables;
 
-/// Whether this very attempt is on record. The delivery remembers its attempts, so that the log is asked only for
-/// those that it has forgotten.
+/// Whether this attempt is already recorded. The delivery lists its latest attempts, so the attempt log is read only if
+/// that list is full.
 pub(crate) fn on_record(read: &dyn Read, delivery: &Delivery, attempt: &Attempt) -> Result<bool, StoreError> {
     let same = |mark: &AttemptMark| {
         mark.number == attempt.number && mark.epoch == attempt.epoch && mark.run == attempt.run
@@ -27,7 +28,7 @@ pub(crate) fn on_record(read: &dyn Read, delivery: &Delivery, attempt: &Attempt)
     tables::exists(read, &AttemptKey::of(attempt))
 }
 
-/// Puts an attempt on record, and lets its delivery remember it.
+/// Records an attempt and adds it to the delivery's list of attempts.
 pub(crate) fn record(
     context: &mut Context<'_, '_>,
     delivery: &mut Delivery,

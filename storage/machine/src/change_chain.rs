@@ -1,5 +1,6 @@
-//! Chains the changes of each tenant: each has the hash of the one before it, and its own over both. Whoever has them can
-//! tell that none was altered, left out or put in between. The head is kept apart, so that a chain goes on whatever has gone.
+//! Links each tenant's change log entries into a hash chain. Each entry's hash covers the previous hash, so a reader
+//! can verify that no entry was altered, removed or inserted. The head of the chain is stored separately, so the chain
+//! continues even if entries or the tenant are deleted.
 
 use bytes::Bytes;
 use pushrail_model::change::{Change, ChangeLink};
@@ -14,19 +15,19 @@ use crate::tables;
 use crate::tables::change_heads::ChangeHead;
 use crate::txn::Txn;
 
-/// The changes that an entry puts on record, in their order.
+/// The change log entries that one Raft entry produces, in order.
 #[derive(Default)]
 pub(crate) struct ChangeChain {
     changes: Vec<(ChangeKey, Change)>,
 }
 
 impl ChangeChain {
-    /// This change follows.
+    /// Appends a change.
     pub(crate) fn add(&mut self, key: ChangeKey, change: Change) {
         self.changes.push((key, change));
     }
 
-    /// Writes all of them; with hashes from the second format of the data on.
+    /// Writes all changes. From data format 2 on, they are linked by hashes.
     pub(crate) fn write(self, txn: &mut Txn<'_>, format: u32) -> Result<(), StoreError> {
         for (key, mut change) in self.changes {
             if format >= format::SECOND {
@@ -59,7 +60,7 @@ fn link(txn: &mut Txn<'_>, key: &ChangeKey, change: &mut Change) -> Result<(), S
     Ok(())
 }
 
-/// The hash of a change that knows its place in the chain.
+/// Returns the hash of a change whose `link` already has its number and the previous hash.
 pub(crate) fn hash(id: ChangeId, change: &Change) -> Bytes {
     let text = change_record::text(id, change);
     Bytes::copy_from_slice(&Sha256::digest(text.as_bytes()))

@@ -1,6 +1,8 @@
-//! A change as one JSON object: what its hash is made of, and what an export holds. Invariant: a change that was written once
-//! gives the same text for good, or its hash would fit no more. So members never change their name, place or form, and one that
-//! comes later is left out where it is empty, as all are. The patterns below name every field: a new one needs a decision.
+//! Serializes a change log entry as a JSON object, which is used for hashing and for exports.
+//!
+//! Invariant: a stored entry always serializes to the same text, or its hash would no longer match. Members therefore
+//! never change their name, order or format, and empty members are omitted, so new ones can be added. The patterns
+//! below list every field, so that adding a field forces a decision here.
 
 use std::fmt::Write as _;
 
@@ -17,12 +19,12 @@ use pushrail_model::units::show_duration;
 use crate::codec::proto;
 use crate::codec::wire::Field as _;
 
-/// The change as text, without its hash.
+/// Serializes a change, without its own hash.
 pub fn text(id: ChangeId, change: &Change) -> String {
     let Change {
         at,
         actor,
-        // Whoever knows it may repeat the request, and is shown a credential again.
+        // Omitted because anyone who knows the id could repeat the request and see a credential again.
         request_id: _,
         details,
         link,
@@ -75,7 +77,7 @@ pub fn text(id: ChangeId, change: &Change) -> String {
     record.close()
 }
 
-/// Bytes as lower-case hex.
+/// Formats bytes as lower-case hex.
 pub fn hex(bytes: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len() * 2);
     for byte in bytes {
@@ -254,7 +256,7 @@ fn policy(policy: &RetryPolicy) -> Object {
     object
 }
 
-/// A choice by the name that it has in its message.
+/// Returns the protobuf name of an enum value, in lower case and without `prefix`.
 fn name<E: Named>(number: i32, prefix: &str) -> String {
     let name = E::name(number);
     name.strip_prefix(prefix).unwrap_or(name).to_lowercase()
@@ -276,7 +278,7 @@ macro_rules! named {
 
 named!(ChangeAction, Cause, JobKind, JobState, Role);
 
-/// RFC 3339 in UTC, with all six digits of the microseconds.
+/// Formats a timestamp as RFC 3339 in UTC, with six fractional digits.
 fn moment(at: Timestamp) -> String {
     let (days, micros) = (at.0 / Span::DAY.0, at.0 % Span::DAY.0);
     let (year, month, day) = date(days);
@@ -290,8 +292,8 @@ fn moment(at: Timestamp) -> String {
     )
 }
 
-/// Year, month and day of a day since 1970. Years are counted from March, so that a leap day is the last of its year, and in
-/// eras of 400 years, which all have as many days.
+/// Converts days since 1970 to year, month and day. The calculation starts years in March, so that a leap day is the
+/// last day of its year, and uses eras of 400 years, which all have the same length.
 fn date(days: u64) -> (u64, u64, u64) {
     let days = days + 719_468;
     let (era, day) = (days / 146_097, days % 146_097);
@@ -307,8 +309,7 @@ fn date(days: u64) -> (u64, u64, u64) {
     (era * 400 + year + next, month, day)
 }
 
-/// A JSON object that is being written: members in the order in which they come, without spaces; what is empty or 0 is left
-/// out.
+/// Builds a JSON object without whitespace. Members keep their insertion order, and empty or zero values are omitted.
 #[derive(Default)]
 struct Object {
     members: String,
@@ -368,7 +369,7 @@ impl Object {
     }
 }
 
-/// A JSON string: only quotes, backslashes and control characters are escaped.
+/// Appends a JSON string. Only quotes, backslashes and control characters are escaped.
 fn quote(into: &mut String, text: &str) {
     into.push('"');
     for letter in text.chars() {

@@ -1,4 +1,4 @@
-//! The change log: its only writer. A command without an actor leaves nothing in it, as the commands of old did.
+//! The only writer of the change log. Commands without an actor, such as those of older versions, are not recorded.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ use crate::keys::{ChangeKey, Ended};
 use crate::store::StoreError;
 use crate::tables::names;
 
-/// Puts what was done on record.
+/// Records a change in the change log, if there is an actor.
 pub(crate) fn record(
     context: &mut Context<'_, '_>,
     actor: Option<&Actor>,
@@ -42,16 +42,16 @@ pub(crate) fn record(
     context.change_chain.add(key, change);
 }
 
-/// A delivery that somebody chose, by both its names.
+/// A delivery that the caller selected.
 pub(crate) struct Chosen {
-    /// Where it stands.
+    /// The storage key.
     pub(crate) key: DeliveryKey,
-    /// As callers name it.
+    /// The public id.
     pub(crate) id: DeliveryId,
 }
 
 impl Chosen {
-    /// The delivery at `key`, which stands at `place` among its event's.
+    /// Creates the pair for the delivery at `key`, whose index in its event's list of destinations is `place`.
     pub(crate) fn of(key: &DeliveryKey, place: u16) -> Self {
         let event = EventId {
             partition: key.partition,
@@ -64,7 +64,8 @@ impl Chosen {
     }
 }
 
-/// Puts on record what was done to chosen deliveries of a tenant: a change for each destination, by which it is found.
+/// Records an action on selected deliveries. It writes one change per destination, so that filtering the change log by
+/// destination finds it.
 pub(crate) fn record_by_destination(
     context: &mut Context<'_, '_>,
     actor: Option<&Actor>,
@@ -89,12 +90,12 @@ pub(crate) fn record_by_destination(
     Ok(())
 }
 
-/// The name of who asked: an old command has nothing else.
+/// Returns the actor's name, or `former` for older commands, which carry only a name.
 pub(crate) fn name_of<'c>(actor: Option<&'c Actor>, former: &'c str) -> &'c str {
     actor.map_or(former, |actor| actor.name.as_str())
 }
 
-/// How a tenant stands.
+/// Returns a snapshot of a tenant.
 pub(crate) fn tenant(tenant: &Tenant) -> Option<ObjectState> {
     Some(ObjectState::Tenant {
         description: tenant.description.clone(),
@@ -104,7 +105,7 @@ pub(crate) fn tenant(tenant: &Tenant) -> Option<ObjectState> {
     })
 }
 
-/// How a destination stands, without its credential.
+/// Returns a snapshot of a destination, without its credential.
 pub(crate) fn destination(destination: &Destination) -> Option<ObjectState> {
     Some(ObjectState::Destination {
         spec: Box::new(DestinationSpec {
@@ -115,7 +116,7 @@ pub(crate) fn destination(destination: &Destination) -> Option<ObjectState> {
     })
 }
 
-/// How a key for the API stands, without what is known of its secret.
+/// Returns a snapshot of an API key, without the hash of its secret.
 pub(crate) fn api_key(key: &ApiKey) -> Option<ObjectState> {
     Some(ObjectState::ApiKey(Box::new(ApiKey {
         secret_hash: 0,
@@ -123,7 +124,7 @@ pub(crate) fn api_key(key: &ApiKey) -> Option<ObjectState> {
     })))
 }
 
-/// How a route stands.
+/// Returns a snapshot of a route.
 pub(crate) fn route(route: &Route) -> Option<ObjectState> {
     Some(ObjectState::Route {
         pattern: route.pattern.clone(),

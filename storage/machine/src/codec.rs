@@ -1,5 +1,5 @@
-//! Between the model and its bytes: batches and entries as the log carries them, answers as nodes get them, rows
-//! as tables keep them. Everything is protobuf but the small fixed header of an entry.
+//! Encodes and decodes log entries, batches, responses and table rows. Everything is protobuf, except for an entry's
+//! small fixed header.
 
 mod answers;
 mod attempt;
@@ -26,12 +26,12 @@ use bytes::Bytes;
 
 use crate::answers::Answers;
 
-/// What came of a batch, as its row keeps it and its sender gets it.
+/// Encodes the responses to a batch, for storage and for the batch's sender.
 pub fn encode_answers(answers: &Answers) -> Bytes {
     encode(answers)
 }
 
-/// Reads what [`encode_answers`] wrote.
+/// Decodes the output of [`encode_answers`].
 pub fn decode_answers(bytes: Bytes) -> Result<Answers, DecodeError> {
     decode(bytes)
 }

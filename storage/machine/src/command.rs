@@ -1,6 +1,7 @@
-//! Changes asked for. One file for each command: what it says, how it is stored, and what it does to the state. A command
-//! speaks of one partition, or of the cluster; whole decisions travel in it.
-//! Invariant: a rejected command has written nothing; handlers check before they write.
+//! The commands that change the state. Each has a file with its fields, its encoding and its handler. A command applies
+//! to one partition or to the cluster, and carries decisions that were made before it was proposed.
+//!
+//! Invariant: a rejected command writes nothing, because handlers validate before they write.
 
 mod accept_events;
 mod advance_expunge;
@@ -71,15 +72,15 @@ pub use crate::command::rewrap_keys::SealedKey;
 pub use crate::command::set_destination_state::WantedState;
 pub use crate::event_index::EventIndexRow;
 
-/// Declares the commands: the choice between them, in memory and in messages, and who handles each.
+/// Declares the `Command` enum, its protobuf conversions and the dispatch to each command's handler.
 macro_rules! commands {
     ($($(#[$doc:meta])* $module:ident::$name:ident,)+) => {
         $(pub use crate::command::$module::$name;)+
 
-        /// One change asked for.
+        /// A requested change to the state.
         #[derive(Clone, Debug, PartialEq, Eq)]
         pub enum Command {
-            /// The cluster's first.
+            /// Initialises the cluster. This is always the first command.
             InitCluster(InitCluster),
             $($(#[$doc])* $name($name),)+
         }
@@ -106,7 +107,7 @@ macro_rules! commands {
             }
         }
 
-        /// Carries a command out.
+        /// Executes a command.
         pub(crate) fn handle(context: &mut Context<'_, '_>, command: &Command) -> Result<Response, StoreError> {
             match command {
                 Command::InitCluster(command) => init_cluster::handle(context, command),
@@ -117,88 +118,88 @@ macro_rules! commands {
 }
 
 commands! {
-    /// The next format of the data taken up.
+    /// Raises the data format.
     raise_format::RaiseFormat,
-    /// Members that join, leave or move.
+    /// Adds, removes or moves cluster members.
     change_members::ChangeMembers,
-    /// Events, routed, of one partition.
+    /// Stores routed events of one partition.
     accept_events::AcceptEvents,
-    /// Attempts made, of one partition.
+    /// Records attempts of one partition.
     record_attempts::RecordAttempts,
-    /// A tenant made.
+    /// Creates a tenant.
     put_tenant::PutTenant,
-    /// A destination made.
+    /// Creates a destination.
     put_destination::PutDestination,
-    /// A destination paused or resumed.
+    /// Pauses or resumes a destination.
     set_destination_state::SetDestinationState,
-    /// A route made.
+    /// Creates a route.
     put_route::PutRoute,
-    /// Dead letters to run again.
+    /// Replays selected deliveries.
     start_replay::StartReplay,
-    /// Shards given, or asked to move.
+    /// Assigns shards, or asks their owners to release them.
     assign_shards::AssignShards,
-    /// Shards let go by their owner.
+    /// Releases shards on behalf of their owner.
     release_shards::ReleaseShards,
-    /// Buckets of time that are over.
+    /// Deletes expired time buckets.
     drop_buckets::DropBuckets,
-    /// Dead letters whose retention has ended.
+    /// Expires dead letters whose retention has ended.
     expire_dead_letters::ExpireDeadLetters,
-    /// Events that are over, next in line.
+    /// Deletes a tenant's oldest expired events.
     drop_events::DropEvents,
-    /// Events that were retained, once more.
+    /// Deletes events that were kept past their retention and are no longer needed.
     drop_retained::DropRetained,
-    /// What is left of requests that nobody repeats any more.
+    /// Deletes expired replay results and finished jobs.
     drop_requests::DropRequests,
-    /// Dead letters given up.
+    /// Discards selected dead letters.
     discard_dead_letters::DiscardDeadLetters,
-    /// A job over a destination's dead letters begun.
+    /// Starts a job.
     start_job::StartJob,
-    /// A job moved on by a step.
+    /// Advances a job by one step.
     advance_job::AdvanceJob,
-    /// A job ended.
+    /// Cancels a job.
     cancel_job::CancelJob,
-    /// Dead letters counted by their causes, a step.
+    /// Runs one step of counting existing dead letters by cause.
     count_causes::CountCauses,
-    /// Failed attempts of before put into their index, a step.
+    /// Runs one step of indexing existing failed attempts.
     index_attempts::IndexAttempts,
-    /// A tenant changed.
+    /// Updates a tenant.
     update_tenant::UpdateTenant,
-    /// A destination changed.
+    /// Updates a destination.
     update_destination::UpdateDestination,
-    /// A route changed.
+    /// Updates a route.
     update_route::UpdateRoute,
-    /// A tenant removed.
+    /// Removes a tenant.
     remove_tenant::RemoveTenant,
-    /// A destination removed.
+    /// Removes a destination.
     remove_destination::RemoveDestination,
-    /// A route removed.
+    /// Removes a route.
     remove_route::RemoveRoute,
-    /// A credential followed by another.
+    /// Rotates a destination's credential.
     rotate_credential::RotateCredential,
-    /// Credentials sealed by another key.
+    /// Re-encrypts credentials with another key.
     rewrap_credentials::RewrapCredentials,
-    /// Some of a removed destination's deliveries ended.
+    /// Cancels some of a removed destination's deliveries.
     cancel_deliveries::CancelDeliveries,
-    /// A key for the API made.
+    /// Creates an API key.
     put_api_key::PutApiKey,
-    /// A key for the API revoked.
+    /// Revokes an API key.
     remove_api_key::RemoveApiKey,
-    /// Requests that a node refused.
+    /// Records requests that a node denied.
     record_denied::RecordDenied,
-    /// A job stopped, or let go on.
+    /// Pauses or resumes a job.
     set_job_state::SetJobState,
-    /// A destination disabled at which nothing has arrived for days.
+    /// Disables a destination that has been failing for too long.
     disable_destination::DisableDestination,
-    /// The payload of an event erased.
+    /// Erases the payload of an event.
     expunge_event::ExpungeEvent,
-    /// The erasure of all payloads of a tenant begun.
+    /// Starts erasing all payloads of a tenant.
     expunge_tenant::ExpungeTenant,
-    /// A step of that.
+    /// Runs one step of erasing a tenant's payloads.
     advance_expunge::AdvanceExpunge,
-    /// Keys of private events sealed by another key of the ring.
+    /// Re-encrypts the keys of private events with another key of the ring.
     rewrap_keys::RewrapKeys,
-    /// A restored cluster resumed.
+    /// Resumes a restored cluster.
     resume_cluster::ResumeCluster,
-    /// The nodes' states compared.
+    /// Makes the nodes compare their states.
     verify_state::VerifyState,
 }

@@ -1,6 +1,8 @@
-//! What the handlers of one entry share: the pending writes, the entry's place and time, the hints it gives, and what
-//! they have read already. A tenant's or destination's row is read once for an entry, however many events name it.
-//! Invariant: whoever writes a tenant, destination or ownership does it here, so that nothing remembered is stale.
+//! The context that the handlers of one entry share: pending writes, the entry's index and time, hints and cached rows.
+//! A tenant or destination is read once per entry, however many events refer to it.
+//!
+//! Invariant: tenants, destinations and shard assignments are written only through the context, so its cache is never
+//! stale.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,29 +27,29 @@ use crate::tables::{self, damaged};
 use crate::tally::Tally;
 use crate::txn::Txn;
 
-/// What a delivery needs to know of its destination.
+/// The cached fields of a destination that changes to its deliveries need.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct DestinationContext {
-    /// Where it is queued.
+    /// The destination's queue.
     pub(crate) queue: QueueKey,
-    /// How long the destination has been held up to now.
+    /// The total time that the destination has been paused or disabled.
     pub(crate) held: Span,
-    /// Whether the destination has been removed: what is open is being ended, and nothing begins.
+    /// Whether the destination has been removed. Its open deliveries are then being cancelled, and no new ones start.
     pub(crate) removed: bool,
     /// Whether deliveries wait behind a dead one with their ordering key.
     pub(crate) holds_behind_dead: bool,
 }
 
-/// What events need to know of their tenant.
+/// The cached fields of a tenant that changes to its events need.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TenantContext {
-    /// Under which routes were chosen, or must be.
+    /// The routing revision that new events must have been routed under.
     pub(crate) routing_revision: LogIndex,
-    /// How long its rows are kept.
+    /// How long the tenant's data is kept.
     pub(crate) retention: Retention,
-    /// How much it may publish.
+    /// The tenant's publishing limits.
     pub(crate) quota: Quota,
-    /// Whether it has been removed: nothing more is accepted, what there is is kept as it said.
+    /// Whether the tenant has been removed. It then accepts no events, and its retention still applies to stored data.
     pub(crate) removed: bool,
 }
 
@@ -62,25 +64,25 @@ impl TenantContext {
     }
 }
 
-/// What the handlers of one entry share.
+/// The context that the handlers of one entry share.
 pub(crate) struct Context<'t, 'b> {
     /// The pending writes.
     pub(crate) txn: &'t mut Txn<'b>,
-    /// The entry's place in the log.
+    /// The entry's index in the log.
     pub(crate) index: LogIndex,
     /// The term of the leader that proposed it.
     pub(crate) term: u64,
-    /// What is added to the index in ids.
+    /// The offset that is added to the log index in ids.
     pub(crate) id_offset: u64,
-    /// The state's time.
+    /// The cluster time.
     pub(crate) now: Timestamp,
-    /// The format of the data.
+    /// The current data format.
     pub(crate) format: u32,
-    /// What the entry adds to the counters: of deliveries by `lifecycle` alone.
+    /// The entry's changes to counters. Only `lifecycle` changes the counts of deliveries.
     pub(crate) tally: Tally,
-    /// The attempts that the entry records; filled by `attempts` alone.
+    /// The attempts that the entry records. Only `attempts` adds to it.
     pub(crate) record_order: RecordOrder,
-    /// The changes that the entry puts on record; filled by `changes` alone.
+    /// The change log entries that the entry writes. Only `changes` adds to it.
     pub(crate) change_chain: ChangeChain,
     /// For each order group that the entry has read, an event below which it has no delivery; filled by `ordering`.
     pub(crate) group_starts: BTreeMap<OrderedKey, EventSeq>,
@@ -96,7 +98,7 @@ pub(crate) struct Context<'t, 'b> {
 }
 
 impl<'t, 'b> Context<'t, 'b> {
-    /// For `entry`, at the state's time `now`.
+    /// Creates the context for `entry` at the cluster time `now`.
     pub(crate) fn new(
         txn: &'t mut Txn<'b>,
         entry: &Entry,
@@ -127,13 +129,13 @@ impl<'t, 'b> Context<'t, 'b> {
         }
     }
 
-    /// Lets the state's clock move on by its smallest step: what happens from now on happened later than all before.
+    /// Advances cluster time by one microsecond, so that everything after this call has a later timestamp.
     pub(crate) fn tick(&mut self) {
         self.now = self.now.plus(Span(1));
         tables::put(self.txn, &ClockKey {}, &Clock(self.now));
     }
 
-    /// How far the dead letters have been counted by their causes.
+    /// Returns the progress of counting dead letters by cause.
     pub(crate) fn counting(&mut self) -> Result<&CauseCounting, StoreError> {
         let known = match self.counting.take() {
             Some(known) => known,
@@ -142,13 +144,13 @@ impl<'t, 'b> Context<'t, 'b> {
         Ok(self.counting.insert(known))
     }
 
-    /// Writes how far the dead letters have been counted.
+    /// Writes the progress of counting dead letters by cause.
     pub(crate) fn put_counting(&mut self, counting: CauseCounting) {
         tables::put(self.txn, &CauseCountingKey {}, &counting);
         self.counting = Some(counting);
     }
 
-    /// The place of the next event of this entry.
+    /// Allocates the position of this entry's next event.
     pub(crate) fn next_seq(&mut self) -> EventSeq {
         let seq = EventSeq {
             index: self.index.0 + self.id_offset,
@@ -158,7 +160,7 @@ impl<'t, 'b> Context<'t, 'b> {
         seq
     }
 
-    /// The place of the next change of this entry.
+    /// Allocates the position of this entry's next change log entry.
     pub(crate) fn next_change(&mut self) -> EventSeq {
         let seq = EventSeq {
             index: self.index.0 + self.id_offset,
@@ -168,7 +170,7 @@ impl<'t, 'b> Context<'t, 'b> {
         seq
     }
 
-    /// What events need to know of their tenant; `None` where there is no such tenant.
+    /// Returns a tenant's cached fields, or `None` if there is no such tenant.
     pub(crate) fn tenant_context(
         &mut self,
         partition: Partition,
@@ -183,7 +185,7 @@ impl<'t, 'b> Context<'t, 'b> {
         Ok(tenant_context)
     }
 
-    /// How long a tenant's rows are kept; as by default where there is no such tenant any more.
+    /// Returns a tenant's retention, or the default if there is no such tenant.
     pub(crate) fn retention(
         &mut self,
         partition: Partition,
@@ -195,7 +197,7 @@ impl<'t, 'b> Context<'t, 'b> {
             .unwrap_or_default())
     }
 
-    /// What deliveries need to know of a destination; `None` where there is no such destination.
+    /// Returns a destination's cached fields, or `None` if there is no such destination.
     pub(crate) fn target(
         &mut self,
         partition: Partition,
@@ -216,7 +218,8 @@ impl<'t, 'b> Context<'t, 'b> {
         Ok(target)
     }
 
-    /// The context of a delivery that stands: its destination must be there.
+    /// Returns the cached fields of a stored delivery's destination. A missing destination means that the state is
+    /// corrupt.
     pub(crate) fn target_of_delivery(&mut self, key: &DeliveryKey) -> Result<DestinationContext, StoreError> {
         let target = self.target(key.partition, key.tenant, key.destination)?;
         target.ok_or_else(|| {
@@ -230,7 +233,7 @@ impl<'t, 'b> Context<'t, 'b> {
         })
     }
 
-    /// The present epoch of a shard; 0 where it never had an owner.
+    /// Returns a shard's current epoch, or 0 if it never had an owner.
     pub(crate) fn epoch(&mut self, shard: ShardId) -> Result<Epoch, StoreError> {
         if let Some(known) = self.epochs.get(&shard) {
             return Ok(*known);
@@ -252,7 +255,7 @@ impl<'t, 'b> Context<'t, 'b> {
             .insert((partition, tenant.number), Some(TenantContext::of(tenant)));
     }
 
-    /// Writes a destination, and tells those who deliver to it.
+    /// Writes a destination, and adds a hint for its shard's owner.
     pub(crate) fn put_destination(
         &mut self,
         partition: Partition,
@@ -271,26 +274,26 @@ impl<'t, 'b> Context<'t, 'b> {
         self.changed.insert(target.queue);
     }
 
-    /// Writes who owns a shard, and tells the nodes.
+    /// Writes a shard's assignment, and adds a hint for the nodes.
     pub(crate) fn put_ownership(&mut self, shard: ShardId, ownership: &Ownership) {
         tables::put(self.txn, &AssignmentKey { shard }, ownership);
         self.epochs.insert(shard, ownership.epoch);
         self.moved.insert(shard);
     }
 
-    /// Tells the owner that something of `queue` is due at `due`.
+    /// Adds a hint that a delivery in `queue` is due at `due`.
     pub(crate) fn hint_due(&mut self, queue: QueueKey, due: Timestamp) {
         let earliest = self.due.entry(queue).or_insert(due);
         *earliest = due.min(*earliest);
     }
 
-    /// Tells the owner to try `queue` anew, as after a change of its destination: it may have slowed down for one that
-    /// failed.
+    /// Adds a hint that the destination has changed, so that an owner that has backed off tries `queue` again.
     pub(crate) fn hint_again(&mut self, queue: QueueKey) {
         self.changed.insert(queue);
     }
 
-    /// Writes the counters, the order of the attempts and the changes, and gives the hints: one for each queue, with its earliest due time.
+    /// Writes the counters, the change log entries and the order of the attempts. Returns the hints, which include the
+    /// earliest due time for each queue.
     pub(crate) fn finish(self) -> Result<Vec<Hint>, StoreError> {
         self.tally.write(self.txn)?;
         self.change_chain.write(self.txn, self.format)?;

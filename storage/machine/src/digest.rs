@@ -1,4 +1,4 @@
-//! One number for a whole state: equal on two nodes exactly where all their rows are.
+//! Computes a digest of the whole state, so that nodes can check that all their rows are equal.
 
 use std::fmt;
 use std::ops::ControlFlow;
@@ -17,12 +17,12 @@ impl fmt::Display for Digest {
     }
 }
 
-/// The digest of a state.
+/// Computes the digest of a state.
 pub fn digest(read: &dyn Read) -> Result<Digest, StoreError> {
     let mut hash = Xxh3::new();
     for (number, table) in (0u8..).zip(Table::ALL) {
         read.scan(table, KeyRange::prefix(&[]), &mut |key, value| {
-            // Lengths stand before what they measure, so that no two states give the same stream of bytes.
+            // Length prefixes ensure that different states never produce the same byte stream.
             hash.update(&[number]);
             hash.update(&length(key));
             hash.update(key);

@@ -1,5 +1,5 @@
-//! Notes which entry last erased something for good. A deleted row lives on in the log and in the store's files, so each
-//! node reads this note and rewrites its own.
+//! Records the last entry that erased data. Deleted rows remain in the Raft log and in the store's files, so each node
+//! reads this record and rewrites its own files.
 
 use pushrail_model::ids::LogIndex;
 use pushrail_model::time::Timestamp;
@@ -10,20 +10,20 @@ use crate::keys::ErasureKey;
 use crate::store::{Read, StoreError, Table};
 use crate::tables::{self, Row};
 
-/// What was erased; the numbers stand in keys.
+/// The kind of erased data. The discriminants are stored in keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Erased {
-    /// Payloads and answers, on request.
+    /// Payloads and responses, erased on request.
     Payloads = 1,
-    /// Keys of private events, as their deliveries end.
+    /// Keys of private events, erased when their deliveries end.
     Keys = 2,
 }
 
 impl Erased {
-    /// All of them.
+    /// All variants.
     pub const ALL: [Self; 2] = [Self::Payloads, Self::Keys];
 
-    /// The tables whose former rows must leave the disk.
+    /// Returns the tables whose old rows must be removed from disk.
     pub fn tables(self) -> &'static [Table] {
         match self {
             Self::Payloads => &[
@@ -40,9 +40,9 @@ impl Erased {
 /// The last entry that erased something.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Erasure {
-    /// Its place in the log: entries up to this one may hold what was erased.
+    /// The entry's index. Entries up to this one may contain the erased data.
     pub index: LogIndex,
-    /// Its time.
+    /// The entry's time.
     pub at: Timestamp,
 }
 
@@ -52,12 +52,12 @@ impl Row for ErasureKey {
     type Value = Erasure;
 }
 
-/// The last entry that erased such rows; `None`: none has.
+/// Returns the last entry that erased this kind of data, if any.
 pub fn last(read: &dyn Read, what: Erased) -> Result<Option<Erasure>, StoreError> {
     tables::get(read, &ErasureKey { what: what as u8 })
 }
 
-/// Notes that this entry erases such rows.
+/// Records that the current entry erases this kind of data.
 pub(crate) fn note(context: &mut Context<'_, '_>, what: Erased) {
     let erasure = Erasure {
         index: context.index,

@@ -1,5 +1,5 @@
-//! The index of events: the only place that says what an event is found by, and that writes and deletes its rows. They
-//! exist from the second format of the data on, and go with their event.
+//! The search index of events. Only this module defines an event's search terms, and writes and deletes index rows. The
+//! rows exist from data format 2 on, and are deleted with their event.
 
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -14,20 +14,20 @@ use crate::context::Context;
 use crate::keys::EventIndexKey;
 use crate::tables;
 
-/// One thing that an event is found by.
+/// A term that an event is indexed under.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Term<'a> {
-    /// It has this attribute.
+    /// The event has an attribute with this name and value.
     Attribute(&'a str, &'a str),
-    /// It was published with this idempotency key.
+    /// The event was published with this idempotency key.
     IdempotencyKey(&'a str),
-    /// No route matched it.
+    /// No route matched the event.
     Unrouted,
 }
 
 impl Term<'_> {
-    /// What it stands under. Events with equal hashes may differ: whoever searches looks at the event.
-    /// Invariant: these hashes are stored, so that they never change.
+    /// Returns the term's hash in the index. Hashes can collide, so a search must check the event itself.
+    /// Invariant: these hashes are stored, so they must never change.
     pub(crate) fn hash(self) -> u64 {
         match self {
             Self::Attribute(name, value) => {
@@ -39,7 +39,7 @@ impl Term<'_> {
     }
 }
 
-/// All that an event is found by.
+/// Returns all terms that an event is indexed under.
 pub(crate) fn terms(event: &NewEvent) -> impl Iterator<Item = Term<'_>> {
     let attributes = event.details.attributes.iter();
     let attributes = attributes.map(|(name, value)| Term::Attribute(name, value));
@@ -49,7 +49,7 @@ pub(crate) fn terms(event: &NewEvent) -> impl Iterator<Item = Term<'_>> {
         .chain(event.destinations.is_empty().then_some(Term::Unrouted))
 }
 
-/// Writes the rows of an event that was accepted.
+/// Writes the index rows of a newly accepted event.
 pub(crate) fn put(context: &mut Context<'_, '_>, id: EventId, event: &NewEvent) {
     if context.format < SECOND {
         return;
@@ -65,17 +65,17 @@ pub(crate) fn put(context: &mut Context<'_, '_>, id: EventId, event: &NewEvent) 
     }
 }
 
-/// A row that goes with its event. Whoever proposes to drop events names them, so that `apply` need not read the events.
+/// An index row to delete with its event. The proposer lists these rows, so that `apply` need not read the events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EventIndexRow {
-    /// The event's place in the command's list.
+    /// The event's index in the command's list of events.
     pub place: u32,
-    /// The hash under which it stands.
+    /// The term's hash.
     pub hash: u64,
 }
 
 impl EventIndexRow {
-    /// The rows of the event at `place`.
+    /// Returns the index rows of `event`, which is at index `place` in the command's list.
     pub(crate) fn of(place: usize, event: &NewEvent) -> impl Iterator<Item = Self> + '_ {
         let place = u32::try_from(place).unwrap_or(u32::MAX);
         terms(event).map(move |term| Self {
@@ -85,7 +85,7 @@ impl EventIndexRow {
     }
 }
 
-/// Deletes those rows of `index` whose events go.
+/// Deletes the rows in `index` whose events satisfy `goes`.
 pub(crate) fn delete(
     context: &mut Context<'_, '_>,
     (partition, tenant): (Partition, TenantNo),
@@ -109,7 +109,7 @@ pub(crate) fn delete(
     }
 }
 
-/// Absent where there are none, as in the first format.
+/// Omitted if the list is empty, which it always is in data format 1.
 impl Field<Option<proto::EventIndexRows>> for Vec<EventIndexRow> {
     fn to_field(&self) -> Option<proto::EventIndexRows> {
         (!self.is_empty()).then(|| proto::EventIndexRows {

@@ -1,5 +1,5 @@
-//! Erases an event's payload and all that may repeat it: what scripts made of it, and what receivers answered. Its open
-//! deliveries are discarded. The facts of its attempts stay.
+//! Erases an event's payload and everything that may quote it: transform results and receivers' responses. The event's
+//! open deliveries are discarded, and the metadata of its attempts is kept.
 
 use pushrail_model::attempt::Attempt;
 use pushrail_model::delivery::{Content, DeliveryKey};
@@ -13,7 +13,7 @@ use crate::query::{self, attempts};
 use crate::store::StoreError;
 use crate::tables::{self, events};
 
-/// Erases an event's payload, and ends its deliveries; returns how many of them were open.
+/// Erases an event's payload and discards its open deliveries. Returns the number of discarded deliveries.
 pub(crate) fn payload(context: &mut Context<'_, '_>, event: &Event, actor: &str) -> Result<u64, StoreError> {
     let mut discarded = 0;
     for key in query::event::delivery_keys(event) {
@@ -32,7 +32,7 @@ pub(crate) fn payload(context: &mut Context<'_, '_>, event: &Event, actor: &str)
     Ok(discarded)
 }
 
-/// Erases the answers to all attempts that a delivery remembers.
+/// Erases the responses to all attempts that a delivery lists.
 pub(crate) fn answers(context: &mut Context<'_, '_>, key: &DeliveryKey) -> Result<(), StoreError> {
     for attempt in own_answers(context, key)? {
         shared_answers(context, &attempt)?;
@@ -40,7 +40,8 @@ pub(crate) fn answers(context: &mut Context<'_, '_>, key: &DeliveryKey) -> Resul
     Ok(())
 }
 
-/// An attempt that was under way when its event was erased, without what may repeat the payload.
+/// Returns a copy of an attempt that was in flight when its event was erased, without anything that may quote the
+/// payload.
 pub(crate) fn late_attempt(context: &mut Context<'_, '_>, attempt: &Attempt) -> Result<Attempt, StoreError> {
     let mut attempt = Attempt {
         transformed: None,
@@ -52,7 +53,7 @@ pub(crate) fn late_attempt(context: &mut Context<'_, '_>, attempt: &Attempt) -> 
     Ok(attempt)
 }
 
-/// Erases the answer in one record; returns what is left of it.
+/// Erases the response in one attempt record, and returns the remaining attempt.
 pub(crate) fn answer(context: &mut Context<'_, '_>, key: &AttemptKey) -> Result<Option<Attempt>, StoreError> {
     let Some(mut record) = tables::get(context.txn, key)? else {
         return Ok(None);
@@ -72,7 +73,7 @@ fn own_answers(context: &mut Context<'_, '_>, key: &DeliveryKey) -> Result<Vec<A
     Ok(erased)
 }
 
-/// The answer to a batch stands with its first event, and may repeat any event in it.
+/// Erases the responses to the attempt's batches. Each is stored with the batch's first event, but may quote any event.
 fn shared_answers(context: &mut Context<'_, '_>, attempt: &Attempt) -> Result<(), StoreError> {
     if let Some(exchange) = attempt.exchange {
         let first = AttemptKey {
@@ -95,7 +96,7 @@ fn shared_answers(context: &mut Context<'_, '_>, attempt: &Attempt) -> Result<()
     Ok(())
 }
 
-/// Says whether there was anything to erase.
+/// Erases an attempt's responses. Returns whether there was anything to erase.
 fn erase(attempt: &mut Attempt) -> bool {
     attempt
         .observations()

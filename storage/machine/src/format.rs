@@ -1,4 +1,4 @@
-//! Which format a state's data have, and how they take up the next one.
+//! Reads and raises the state's data format.
 
 use pushrail_model::format;
 
@@ -10,12 +10,12 @@ use crate::store::{Read, StoreError};
 use crate::tables;
 use crate::tables::cluster::Format;
 
-/// The format of this state.
+/// Returns the current data format.
 pub(crate) fn present(read: &dyn Read) -> Result<u32, StoreError> {
     Ok(tables::get(read, &FormatKey {})?.map_or(format::FIRST, |row| row.format))
 }
 
-/// Takes up `format`; one that is reached already changes nothing.
+/// Raises the data format to `format`, unless the state has already reached it.
 pub(crate) fn raise(context: &mut Context<'_, '_>, format: u32) -> Result<(), StoreError> {
     if format > context.format {
         if context.format < format::SECOND {

@@ -1,9 +1,9 @@
-//! No id is ever given twice, from the second format of the data on.
+//! Ensures that no id is issued twice, from data format 2 on.
 //!
-//! The id of an event or change begins with a number that rises with the log. In the first format that is the entry's
-//! index. A cluster that was restored from older copies of its directories gives its indexes once more, so at the first
-//! entry of each new leader the number is lifted to the state's time in microseconds. No log grows by an entry a
-//! microsecond: whatever was given before lies below.
+//! The id of an event or change starts with a number that grows with the log. In format 1 it is the entry's index, but
+//! a cluster that is restored from old copies of its directories reuses indexes. So each new leader's first entry
+//! raises the number to the cluster time in microseconds. No log grows by one entry per microsecond, so all earlier ids
+//! are lower.
 
 use pushrail_model::ids::LogIndex;
 use pushrail_model::time::Timestamp;
@@ -14,7 +14,7 @@ use crate::tables;
 use crate::tables::cluster::Format;
 use crate::txn::Txn;
 
-/// What is to be added to the index of this entry in ids.
+/// Returns the offset that is added to this entry's index in ids, and raises it if the term has changed.
 pub(crate) fn at(txn: &mut Txn<'_>, term: u64, index: LogIndex, now: Timestamp) -> Result<u64, StoreError> {
     let Some(row) = tables::get(txn, &FormatKey {})? else {
         return Ok(0);
@@ -31,7 +31,7 @@ pub(crate) fn at(txn: &mut Txn<'_>, term: u64, index: LogIndex, now: Timestamp) 
     Ok(row.id_offset)
 }
 
-/// What it becomes: the number at `index` shows the time, and never less than before.
+/// Returns the offset that makes the number at `index` equal to `now`, but never less than `before`.
 pub(crate) fn lifted(before: u64, index: LogIndex, now: Timestamp) -> u64 {
     before.max(now.0.saturating_sub(index.0))
 }

@@ -1,4 +1,5 @@
-//! What must hold of every state and across every entry, looked for by tests after each. Slow: it reads all.
+//! Checks the invariants of a state and of the transition between two states. Tests run these checks after every entry.
+//! They are slow, because they read every row.
 
 mod change_chain;
 mod dead_letters;
@@ -31,12 +32,12 @@ use crate::tables::recorded::RecordOrderBegun;
 use crate::tables::retained::EventCursor;
 use crate::tables::{self, Row, events};
 
-/// Whether a state is whole; what is wrong with it, if it is not.
+/// Checks that a state is consistent, and returns all violations if it is not.
 pub fn check(read: &dyn Read) -> Result<(), Vec<String>> {
     verdict(Check::default(), |check| check.state(read))
 }
 
-/// Whether `after` may have come from `before`: the clock, the epochs and the versions have not fallen.
+/// Checks that `after` can follow `before`: the clock, the epochs and the versions have not decreased.
 pub fn check_step(before: &dyn Read, after: &dyn Read) -> Result<(), Vec<String>> {
     verdict(Check::default(), |check| check.step(before, after))
 }
@@ -69,7 +70,7 @@ impl Check {
         }
     }
 
-    /// Both sets hold the same keys.
+    /// Checks that both sets contain the same keys.
     fn same<T: Ord + std::fmt::Debug>(&mut self, what: &str, wanted: &BTreeSet<T>, found: &BTreeSet<T>) {
         for key in wanted.difference(found) {
             self.wrong.push(format!("{what}: missing {key:?}"));
@@ -96,7 +97,8 @@ impl Check {
         dead_letters::jobs(read, &mut self.wrong)
     }
 
-    /// Each scheduled delivery has one due row, each dead one a dead letter with its expiry; counters count.
+    /// Checks that each scheduled delivery has one due row, that each dead one has a dead letter with an expiry row,
+    /// and that the counters are correct.
     fn deliveries(&mut self, read: &dyn Read, targets: &Targets) -> Result<(), StoreError> {
         let (mut due, mut letters, mut expiries) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
         let mut counts: BTreeMap<DestinationCountsKey, DestinationCounts> = BTreeMap::new();
@@ -165,8 +167,8 @@ impl Check {
         Ok(())
     }
 
-    /// The event of every delivery is there and names its destination at its place; of one that is owed, or may be
-    /// replayed, its payload is too.
+    /// Checks that a delivery's event exists and lists its destination at the right index, and that an open delivery's
+    /// event still has its payload.
     fn needed(&mut self, read: &dyn Read, key: &DeliveryKey, delivery: &Delivery) -> Result<(), StoreError> {
         let id = EventId {
             partition: key.partition,
@@ -188,7 +190,8 @@ impl Check {
         Ok(())
     }
 
-    /// What a delivery remembers stands in the attempt log until its retention ends, its runs without gaps.
+    /// Checks that the attempts that a delivery lists are in the attempt log until they expire, and are numbered
+    /// without gaps.
     fn marks(&mut self, read: &dyn Read, key: &DeliveryKey, delivery: &Delivery) -> Result<(), StoreError> {
         let now = clock(read)?;
         let mut numbers: BTreeMap<u32, BTreeSet<u32>> = BTreeMap::new();
@@ -231,7 +234,8 @@ impl Check {
         Ok(())
     }
 
-    /// Each delivery of an event stands; what lies below a tenant's cursor is retained, and nothing else is.
+    /// Checks that all of an event's deliveries exist, and that exactly the events before the tenant's cursor are
+    /// retained.
     fn events(&mut self, read: &dyn Read) -> Result<(), StoreError> {
         let mut wanted = Vec::new();
         read.scan(EventKey::TABLE, KeyRange::prefix(&[]), &mut |key, _| {
@@ -283,7 +287,7 @@ impl Check {
         Ok(())
     }
 
-    /// The two orders of the attempt log hold the same attempts, each under its own identity.
+    /// Checks that the attempt log and its per-tenant index contain the same attempts, each under the right key.
     fn attempts(&mut self, read: &dyn Read) -> Result<(), StoreError> {
         let mut wanted = BTreeSet::new();
         for (key, record) in all::<AttemptKey>(read)? {
@@ -296,7 +300,7 @@ impl Check {
         self.attempts_by_record(read)
     }
 
-    /// Each attempt that was recorded since this order is kept stands in it once, at its time.
+    /// Checks that the recording-order index lists each attempt since its introduction once, at the right time.
     fn attempts_by_record(&mut self, read: &dyn Read) -> Result<(), StoreError> {
         let now = clock(read)?;
         let mut listed = BTreeSet::new();
@@ -328,7 +332,7 @@ impl Check {
         Ok(())
     }
 
-    /// Each idempotency key that is taken has its expiry.
+    /// Checks that each stored idempotency key has an expiry row.
     fn idempotency(&mut self, read: &dyn Read) -> Result<(), StoreError> {
         let kept = all::<KeptKeyKey>(read)?;
         let wanted = kept.iter().map(|(key, row)| key.expiry(row.accepted)).collect();
@@ -340,7 +344,7 @@ impl Check {
         Ok(())
     }
 
-    /// A node has rows of its present boot only, from its lowest open batch up.
+    /// Checks that stored batch responses belong to the node's current boot, and are not below its lowest open batch.
     fn sessions(&mut self, read: &dyn Read) -> Result<(), StoreError> {
         let heads: BTreeMap<_, _> = all::<SessionKey>(read)?
             .into_iter()
@@ -368,7 +372,7 @@ impl Check {
     }
 }
 
-/// What is counted less what is counted of rows that are gone: what there is.
+/// Returns the counters without the deleted rows, which is what a scan of the stored deliveries would count.
 fn with_rows(counts: DestinationCounts) -> DestinationCounts {
     DestinationCounts {
         delivered: counts.delivered.saturating_sub(counts.delivered_dropped),

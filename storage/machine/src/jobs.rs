@@ -1,5 +1,5 @@
-//! Jobs over deliveries: their only writer, and how they are put on record.
-//! Invariant: a job is marked as running exactly while it runs.
+//! The only module that creates and updates jobs. It also records them in the change log.
+//! Invariant: a job is marked as running if and only if it is running.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails, ObjectState};
 use pushrail_model::ids::{DestinationNo, JobNo, TenantNo};
@@ -33,7 +33,7 @@ pub(crate) fn end(job: &mut Job, state: JobState, at: Timestamp, by: &str) {
     by.clone_into(&mut job.ended_by);
 }
 
-/// Puts on record that a job has begun, or that it has ended as it stands now.
+/// Records a job's start or end in the change log, depending on its current state.
 pub(crate) fn record(
     context: &mut Context<'_, '_>,
     key: &JobKey,
@@ -50,7 +50,7 @@ pub(crate) fn record(
     record_as(context, key, (action, before.as_ref(), job), actor, request_id)
 }
 
-/// Puts on record that somebody stopped a job, or let it go on.
+/// Records in the change log that a job was paused or resumed.
 pub(crate) fn record_turn(
     context: &mut Context<'_, '_>,
     key: &JobKey,
@@ -91,7 +91,7 @@ fn record_as(
     Ok(())
 }
 
-/// The job as it was when it began: between that and its end nothing of it is put on record.
+/// Returns the job as it was at its start. The change log does not record a job's progress in between.
 fn begun(job: &Job) -> Job {
     Job {
         state: JobState::Running,
@@ -114,7 +114,7 @@ fn object(job: &Job) -> ObjectState {
     }
 }
 
-/// A job as an answer names it.
+/// Returns the response that reports a job's state.
 pub(crate) fn response(job: &Job) -> Response {
     Response::Job {
         number: job.number,
@@ -122,7 +122,7 @@ pub(crate) fn response(job: &Job) -> Response {
     }
 }
 
-/// All jobs of a tenant, oldest first: they are few.
+/// Returns all jobs of a tenant, oldest first. Their number is limited.
 pub(crate) fn of_tenant(
     read: &dyn Read,
     partition: Partition,
@@ -143,7 +143,7 @@ pub(crate) fn is_newest(read: &dyn Read, key: &JobKey) -> Result<bool, StoreErro
     Ok(newest.is_none_or(|newest| newest <= key.job))
 }
 
-/// The number of a tenant's next job: the newest is never removed, so none is given twice.
+/// Returns the number for a tenant's next job. The newest job is never deleted, so no number is reused.
 pub(crate) fn next_number(jobs: &[(JobKey, Job)]) -> JobNo {
     JobNo(jobs.last().map_or(1, |(key, _)| key.job.0 + 1))
 }

@@ -1,6 +1,6 @@
-//! The key of every table: fixed big-endian parts, so that keys sort as their parts do. A name at the end is the
-//! rest of the key. Keys of tenant data begin with partition or shard and tenant (the attempt and expiry tables:
-//! after the day or hour), so that no query can cross tenants by mistake.
+//! The keys of all tables. Keys consist of fixed-size big-endian parts, so they sort by their parts in order. A string
+//! at the end takes up the rest of the key. Keys of tenant data start with the partition or shard and the tenant (after
+//! the day or hour in attempt and expiry tables), so no query can cross tenants by mistake.
 
 mod part;
 pub(crate) mod related;
@@ -21,17 +21,17 @@ pub(crate) use crate::keys::part::{Ended, FailureGroup, prefix};
 
 /// A key of one table.
 pub(crate) trait Key: Sized {
-    /// The table.
+    /// The table that the key belongs to.
     const TABLE: Table;
 
-    /// As bytes.
+    /// Encodes the key.
     fn encode(&self) -> Vec<u8>;
 
-    /// From bytes; `None` where they are no such key.
+    /// Decodes a key, or returns `None` if the bytes are not a valid key of this type.
     fn decode(key: &[u8]) -> Option<Self>;
 }
 
-/// Makes a struct of parts the key of a table, in the order of its parts; a tag is a first byte of its own.
+/// Implements `Key` for a struct by encoding its parts in order. An optional tag is written as the first byte.
 macro_rules! key_of {
     ($table:ident, $key:ident { $($part:ident),* } $(tag $tag:literal)?) => {
         impl Key for $key {
@@ -67,7 +67,7 @@ macro_rules! key {
 }
 
 key!(
-    /// The state's clock.
+    /// The cluster time.
     Meta, ClockKey {} tag 1
 );
 key!(
@@ -79,27 +79,27 @@ key!(
     Meta, NextTenantKey { partition: Partition } tag 3
 );
 key!(
-    /// The format of the data.
+    /// The data format.
     Meta, FormatKey {} tag 4
 );
 key!(
-    /// What was asked for of a member of the cluster.
+    /// The requested state of a cluster member.
     Meta, MemberKey { node: NodeId } tag 5
 );
 key!(
-    /// A key for the API.
+    /// An API key.
     Meta, ApiKeyKey { id: ApiKeyId } tag 6
 );
 key!(
-    /// Requests that a node refused in a minute since the epoch; the key that they came with, or nothing.
+    /// The requests that a node denied in one minute. `key` is the id of their API key, or empty.
     Meta, DeniedKey { minute: u32, node: NodeId, key: String } tag 7
 );
 key!(
-    /// What a tenant with a quota published lately.
+    /// A tenant's recent use of its quota.
     Meta, QuotaUseKey { partition: Partition, tenant: TenantNo } tag 8
 );
 key!(
-    /// The cluster was restored, and is not resumed yet.
+    /// Marks a cluster that was restored and has not been resumed yet.
     Meta, RestoredKey {} tag 80
 );
 key!(
@@ -111,7 +111,7 @@ key!(
     Tenants, TenantKey { partition: Partition, tenant: TenantNo }
 );
 key!(
-    /// A tenant's name.
+    /// Maps a tenant's id to its number.
     TenantNames, TenantNameKey { id: TenantId }
 );
 key!(
@@ -119,7 +119,7 @@ key!(
     Destinations, DestinationKey { partition: Partition, tenant: TenantNo, destination: DestinationNo }
 );
 key!(
-    /// A destination's name.
+    /// Maps a destination's id to its number.
     DestinationNames, DestinationNameKey { partition: Partition, tenant: TenantNo, id: DestinationId }
 );
 key!(
@@ -127,27 +127,27 @@ key!(
     Routes, RouteKey { partition: Partition, tenant: TenantNo, id: RouteId }
 );
 key!(
-    /// Who owns a shard.
+    /// A shard's assignment.
     Assignment, AssignmentKey { shard: ShardId }
 );
 key!(
-    /// A replay.
+    /// The results of a replay.
     Replays, ReplayKey { partition: Partition, tenant: TenantNo, request_id: String }
 );
 key!(
-    /// A node's present boot.
+    /// A node's session: its current boot and lowest open batch.
     Sessions, SessionKey { node: NodeId }
 );
 key!(
-    /// A batch that was answered.
+    /// The responses to a batch.
     SessionBatches, SessionBatchKey { node: NodeId, boot: BootId, number: BatchNumber }
 );
 key!(
-    /// An idempotency key that is taken, by its hash.
+    /// A stored idempotency key, identified by its hash.
     Idempotency, KeptKeyKey { partition: Partition, tenant: TenantNo, hash: u128 }
 );
 key!(
-    /// The hour after which an idempotency key may go.
+    /// Indexes idempotency keys by the hour in which their default retention ends.
     IdempotencyExpiry, KeptKeyExpiryKey { hour: u32, partition: Partition, tenant: TenantNo, hash: u128 }
 );
 key!(
@@ -164,7 +164,7 @@ key_of!(
     }
 );
 key!(
-    /// When a delivery is next to be tried.
+    /// Indexes scheduled deliveries by due time.
     Due, DueKey {
         shard: ShardId,
         tenant: TenantNo,
@@ -184,7 +184,7 @@ key!(
     }
 );
 key!(
-    /// The day after which a dead letter may go.
+    /// Indexes dead letters by the day on which their default retention ends.
     DeadLetterExpiry, DeadLetterExpiryKey {
         day: u32,
         partition: Partition,
@@ -195,11 +195,11 @@ key!(
     }
 );
 key!(
-    /// Up to where a tenant's events are gone.
+    /// The position up to which a tenant's expired events have been deleted.
     EventCursors, EventCursorKey { partition: Partition, tenant: TenantNo }
 );
 key!(
-    /// An event that outlives its retention.
+    /// An event that is kept past its retention.
     RetainedEvents, RetainedKey { partition: Partition, tenant: TenantNo, seq: EventSeq }
 );
 key!(
@@ -211,7 +211,7 @@ key!(
     }
 );
 key!(
-    /// What came of a destination's attempts in a minute of an hour.
+    /// A destination's attempt counters for one minute.
     MinuteCounts, MinuteCountsKey {
         hour: u32,
         partition: Partition,
@@ -221,7 +221,7 @@ key!(
     }
 );
 key!(
-    /// An open delivery among those of its ordering key.
+    /// An open delivery in its ordering group.
     Ordered, OrderedKey {
         partition: Partition,
         tenant: TenantNo,
@@ -235,7 +235,7 @@ key!(
     ShardCounts, ShardCountKey { shard: ShardId }
 );
 key!(
-    /// An attempt's identity: what the attempt log finds it and its repeats by.
+    /// An attempt in the attempt log. A repeated report of the attempt has the same key.
     Attempts, AttemptKey {
         day: u32,
         partition: Partition,
@@ -249,7 +249,7 @@ key!(
     }
 );
 key!(
-    /// The same attempt among all of its tenant.
+    /// Indexes a tenant's attempts by start time, across destinations.
     AttemptsByTenant, AttemptByTenantKey {
         day: u32,
         partition: Partition,
@@ -263,7 +263,7 @@ key!(
     }
 );
 key!(
-    /// The attempts of a tenant that one entry recorded, in the order of the log.
+    /// The attempts of a tenant that one entry recorded. These keys sort in log order.
     AttemptsByRecord, AttemptsByRecordKey {
         day: u32,
         partition: Partition,
@@ -273,20 +273,20 @@ key!(
     }
 );
 key!(
-    /// Since when attempts are listed by their record.
+    /// The time since which attempts are indexed in recording order.
     Meta, RecordOrderKey {} tag 30
 );
 key!(
-    /// The last change of a tenant's chain; by its name, as the changes themselves.
+    /// The head of a tenant's change log hash chain. Like the entries, it is keyed by the tenant's id.
     Meta, ChangeHeadKey { partition: Partition, tenant: TenantId } tag 31
 );
 
 key!(
-    /// How far the dead letters have been counted by their causes.
+    /// The progress of counting dead letters by cause.
     Meta, CauseCountingKey {} tag 20
 );
 key!(
-    /// How many dead letters of a destination failed of a cause.
+    /// The number of a destination's dead letters with one cause.
     CauseCounts, CauseCountKey {
         partition: Partition,
         tenant: TenantNo,
@@ -295,11 +295,11 @@ key!(
     }
 );
 key!(
-    /// A job over dead letters.
+    /// A job.
     Jobs, JobKey { partition: Partition, tenant: TenantNo, job: JobNo }
 );
 key!(
-    /// The same job, while it runs.
+    /// Marks a job as running.
         RunningJobs, RunningJobKey { partition: Partition, tenant: TenantNo, job: JobNo }
 );
 key!(
@@ -307,11 +307,12 @@ key!(
     FormerRoutes, FormerRouteKey { partition: Partition, tenant: TenantNo, route: RouteNo }
 );
 key!(
-    /// A name that a removed destination bore.
+    /// Maps the id of a removed destination to its number.
     FormerDestinations, FormerDestinationKey { partition: Partition, tenant: TenantNo, id: DestinationId }
 );
 key!(
-    /// A request on settings: what it asked of which object, by names, so that it is found after these have gone.
+    /// A request that changed settings. The key uses ids instead of numbers, so it is found after the object is
+    /// removed.
     Requests, RequestKey {
         partition: Partition,
         tenant: Ended<TenantId>,
@@ -322,7 +323,7 @@ key!(
     }
 );
 key!(
-    /// The hour after which a request may be forgotten.
+    /// Indexes requests by the hour after which they may be deleted.
     RequestExpiry, RequestExpiryKey {
         hour: u32,
         partition: Partition,
@@ -338,19 +339,19 @@ key!(
     Removals, RemovalKey { partition: Partition, tenant: TenantNo, destination: DestinationNo }
 );
 key!(
-    /// A change: by the tenant's name, so that what was done to one that is gone is still found.
+    /// A change log entry. The key uses the tenant's id, so entries are still found after the tenant is removed.
     Changes, ChangeKey { partition: Partition, tenant: Ended<TenantId>, at: Timestamp, seq: EventSeq }
 );
 key!(
-    /// The same change among all.
+    /// Indexes the change log entries of all tenants by time.
     ChangesByTime, ChangeByTimeKey { at: Timestamp, seq: EventSeq, partition: Partition, tenant: TenantId }
 );
 key!(
-    /// An event by one thing that it is found by.
+    /// Indexes an event by the hash of one search term.
     EventIndex, EventIndexKey { partition: Partition, tenant: TenantNo, hash: u64, seq: EventSeq }
 );
 key!(
-    /// An attempt that failed, or that was delivered with a status that is none of success.
+    /// Indexes attempts that failed, or that were delivered with a non-2xx status.
     FailedAttempts, FailedAttemptKey {
         day: u32,
         partition: Partition,
@@ -365,11 +366,11 @@ key!(
     }
 );
 key!(
-    /// How far the indexes reach back.
+    /// How far back the search indexes are complete.
     Meta, IndexReachKey {} tag 60
 );
 key!(
-    /// What a transform returned, by the attempt that ran it.
+    /// The result of a transform, keyed by the attempt that ran it.
     Transformed, TransformedKey {
         partition: Partition,
         tenant: TenantNo,

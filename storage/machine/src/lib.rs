@@ -1,5 +1,5 @@
-//! How the replicated state changes: one pure function from state and entry to changes, and the questions that the
-//! state answers. No clock, no chance, no disk: `apply` computes what is to be written.
+//! The replicated state machine: the pure function `apply`, which computes the changes that a log entry makes, and the
+//! queries over the state. This crate uses no clock, randomness or disk.
 
 #![deny(clippy::float_arithmetic)]
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test may fail loudly"))]

@@ -1,7 +1,8 @@
-//! The life of a delivery: the only writer of deliveries and of what hangs on them (due rows, dead letters and
-//! their expiry, counters), but for `purge`, which ends them. Called by the handlers that accept, record,
-//! replay, discard and expire.
-//! Invariant: a scheduled delivery has exactly one due row, a dead one exactly one dead letter, any other neither.
+//! The state transitions of a delivery. Only this module writes deliveries and their dependent rows (due rows, dead
+//! letters, expiry rows and counters), except that retention deletes finished ones through `purge`.
+//!
+//! Invariant: a scheduled delivery has exactly one due row, a dead one has exactly one dead letter, and any other
+//! delivery has neither.
 
 use pushrail_model::attempt::Attempt;
 use pushrail_model::dead_letter::DeadLetter;
@@ -18,7 +19,7 @@ use crate::store::StoreError;
 use crate::tables::{self, damaged};
 use crate::working_keys;
 
-/// A delivery begins: due then, in its first run.
+/// Creates a delivery in its first run. It is due at `due`, unless it waits behind others with its ordering key.
 pub(crate) fn begin(
     context: &mut Context<'_, '_>,
     target: DestinationContext,
@@ -55,7 +56,7 @@ pub(crate) fn begin(
     Ok(())
 }
 
-/// The receiver took it.
+/// Marks a delivery as delivered.
 pub(crate) fn settle(
     context: &mut Context<'_, '_>,
     target: DestinationContext,
@@ -66,7 +67,7 @@ pub(crate) fn settle(
     stand(context, target, key, delivery, state)
 }
 
-/// It will be tried again at `due`.
+/// Schedules a delivery's next attempt for `due`.
 pub(crate) fn schedule(
     context: &mut Context<'_, '_>,
     target: DestinationContext,
@@ -77,7 +78,7 @@ pub(crate) fn schedule(
     stand(context, target, key, delivery, DeliveryState::Scheduled { due })
 }
 
-/// It is given up after `last`, and lies in the dead-letter queue from now on.
+/// Moves a delivery to the dead-letter queue after its failed attempt `last`.
 pub(crate) fn dead_letter(
     context: &mut Context<'_, '_>,
     target: DestinationContext,
@@ -119,7 +120,7 @@ pub(crate) fn dead_letter(
     }
 }
 
-/// Somebody gives it up: it is never tried again, and its attempts stay on record.
+/// Discards a delivery, so that it is never attempted again. Its attempts remain recorded.
 pub(crate) fn discard(
     context: &mut Context<'_, '_>,
     target: DestinationContext,
@@ -132,7 +133,7 @@ pub(crate) fn discard(
     stand(context, target, key, delivery, state)
 }
 
-/// Nobody has dealt with it in time: it leaves the dead-letter queue for good.
+/// Expires a dead letter whose retention has ended, and removes it from the dead-letter queue.
 pub(crate) fn expire(
     context: &mut Context<'_, '_>,
     target: DestinationContext,
@@ -149,7 +150,7 @@ pub(crate) fn expire(
     stand(context, target, key, delivery, state)
 }
 
-/// Its destination was removed, or its transform said so: it ends as it is.
+/// Cancels a delivery, because its destination was removed or its transform cancelled it.
 pub(crate) fn cancel(
     context: &mut Context<'_, '_>,
     target: DestinationContext,
@@ -160,7 +161,7 @@ pub(crate) fn cancel(
     stand(context, target, key, delivery, state)
 }
 
-/// It goes from the state it is in to `state`, with all that hangs on both.
+/// Moves a delivery to `state`, and updates the rows that depend on the old and the new state.
 fn stand(
     context: &mut Context<'_, '_>,
     target: DestinationContext,
@@ -182,7 +183,7 @@ fn stand(
     }
 }
 
-/// The next delivery with its ordering key is due, if it was this one's turn.
+/// Removes a delivery from its ordering group. If it was the group's head, the next delivery becomes due.
 pub(crate) fn pass_turn(
     context: &mut Context<'_, '_>,
     target: DestinationContext,
@@ -193,7 +194,7 @@ pub(crate) fn pass_turn(
         return Ok(());
     };
     let next = ordering::leave(context, key, group)?;
-    // What is owed to a removed destination is cancelled from its first due row to its last.
+    // A removal cancels deliveries in order of due time, so they must not be rescheduled.
     let Some((next, mut waiting)) = next.filter(|_| !target.removed) else {
         return Ok(());
     };
@@ -208,7 +209,7 @@ pub(crate) fn pass_turn(
     Ok(())
 }
 
-/// It runs again from the start: due at once, with attempts and window of its own.
+/// Starts a new run of a delivery. It is due immediately, with a new retry count and retry window.
 pub(crate) fn run_again(
     context: &mut Context<'_, '_>,
     target: DestinationContext,
@@ -216,7 +217,7 @@ pub(crate) fn run_again(
     mut delivery: Delivery,
 ) -> Result<(), StoreError> {
     leave(context, target, key, &delivery)?;
-    // One that has left its group waits for its turn among the others again.
+    // A delivery that has left its ordering group rejoins it, and may have to wait.
     let waits = match delivery.order_group {
         Some(group) if !ordering::is_in(context.txn, key, group)? => ordering::join(context, key, group)?,
         Some(_) | None => false,
@@ -236,12 +237,12 @@ pub(crate) fn run_again(
     Ok(())
 }
 
-/// Its state stays, but it remembers something: an attempt that came late, or that its payload is gone.
+/// Writes a delivery whose state is unchanged, for example after a late attempt or the erasure of its payload.
 pub(crate) fn remember(context: &mut Context<'_, '_>, key: &DeliveryKey, delivery: &Delivery) {
     tables::put(context.txn, key, delivery);
 }
 
-/// The latest time at which a retry may be scheduled: the window stands still while the destination is held.
+/// Returns the latest time for which a retry may be scheduled. Paused or disabled time extends the retry window.
 pub(crate) fn last_retry(target: DestinationContext, delivery: &Delivery, window: Span) -> Timestamp {
     let held = Span(target.held.0.saturating_sub(delivery.held_before.0));
     delivery.first_due.plus(window).plus(held)
@@ -280,7 +281,7 @@ fn leave(
     Ok(())
 }
 
-/// Takes a dead letter off the counter of its cause, if it was ever counted there.
+/// Decrements the counter for a dead letter's cause, if the dead letter has been counted.
 fn uncount(context: &mut Context<'_, '_>, key: &DeadLetterKey) -> Result<(), StoreError> {
     let bytes = key.encode();
     if !context.counting()?.holds(&bytes) {

@@ -1,4 +1,4 @@
-//! The state in memory: what tests apply to, and what RocksDB is compared with.
+//! An in-memory store. Tests apply entries to it, and compare RocksDB with it.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use crate::store::{Change, Changes, Direction, KeyRange, Read, StoreError, Table, Visit};
 
-/// A store of one sorted map for each table.
+/// A store with one sorted map per table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemoryStore {
     tables: [BTreeMap<Vec<u8>, Bytes>; Table::ALL.len()],
@@ -22,7 +22,7 @@ impl Default for MemoryStore {
 }
 
 impl MemoryStore {
-    /// Makes all of `changes`, in their order.
+    /// Applies all `changes` in order.
     pub fn commit(&mut self, changes: &Changes) {
         for change in &changes.0 {
             match change {

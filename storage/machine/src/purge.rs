@@ -1,4 +1,4 @@
-//! What leaves the state because its time is over: deletions by runs, and deliveries taken off the counters.
+//! Helpers for deleting expired rows: they delete adjacent rows as ranges, and update the delivery counters.
 
 use pushrail_model::delivery::{DeliveryKey, DeliveryState};
 use pushrail_model::limits;
@@ -8,20 +8,21 @@ use crate::query::page::just_after;
 use crate::store::{StoreError, Table};
 use crate::txn::Txn;
 
-/// Rows that stand one behind the other, all to be deleted. A long run is one range; a short one is single deletions,
-/// since a range costs all who read in its file, and stays until its file is rewritten.
+/// Collects adjacent rows to delete. A long run is deleted as one range. A short run is deleted row by row, because a
+/// range tombstone slows all reads of its file until the file is rewritten.
 #[derive(Default)]
 pub(crate) struct Run {
     keys: Vec<Vec<u8>>,
 }
 
 impl Run {
-    /// The next row goes too. Invariant: nothing that stays lies between it and the one before.
+    /// Adds the next row to delete.
+    /// Invariant: no row that must be kept is between this row and the previous one.
     pub(crate) fn add(&mut self, key: Vec<u8>) {
         self.keys.push(key);
     }
 
-    /// The run ends here: deletes it.
+    /// Deletes the collected rows, and starts a new run.
     pub(crate) fn end(&mut self, txn: &mut Txn<'_>, table: Table) {
         let keys = std::mem::take(&mut self.keys);
         if let [first, .., last] = keys.as_slice()
@@ -36,7 +37,7 @@ impl Run {
     }
 }
 
-/// A delivery goes: it counts no more. Of a destination that is gone nothing is counted.
+/// Counts a delivery's row as deleted. Nothing is counted if its destination's row no longer exists.
 pub(crate) fn count_out(
     context: &mut Context<'_, '_>,
     key: &DeliveryKey,

@@ -1,4 +1,4 @@
-//! The questions that the state answers: one file each. They read one view and know nothing of where it lies.
+//! Queries over the state, with one module per topic. Each reads from a single view and is independent of the store.
 
 pub mod api_keys;
 pub mod assignment;
@@ -36,27 +36,27 @@ use crate::tables;
 
 pub use crate::tables::cluster::{ClusterRow, Restored, Verification};
 
-/// The state's time; zero before the first entry.
+/// Returns the cluster time, which is zero before the first entry.
 pub fn clock(read: &dyn Read) -> Result<Timestamp, StoreError> {
     tables::cluster::clock(read)
 }
 
-/// The format of the data.
+/// Returns the data format.
 pub fn format(read: &dyn Read) -> Result<u32, StoreError> {
     crate::format::present(read)
 }
 
-/// The cluster's identity, once it is initialised.
+/// Returns the cluster's identity, or `None` before it is initialised.
 pub fn cluster(read: &dyn Read) -> Result<Option<ClusterRow>, StoreError> {
     tables::get(read, &ClusterKey {})
 }
 
-/// Where the data come from, while a restored cluster waits to be resumed.
+/// Returns the origin of the restored data, or `None` unless the cluster is waiting to be resumed after a restore.
 pub fn restored(read: &dyn Read) -> Result<Option<Restored>, StoreError> {
     tables::get(read, &RestoredKey {})
 }
 
-/// The last entry at which the nodes compared their states.
+/// Returns the last entry at which the nodes compared their states.
 pub fn verification(read: &dyn Read) -> Result<Option<Verification>, StoreError> {
     tables::get(read, &VerificationKey {})
 }

@@ -1,5 +1,6 @@
-//! The order in which attempts were recorded: what one entry records, gathered while its commands are applied and written
-//! once at its end. Attempts themselves stand by their start, and a slow one comes late to its place there.
+//! Writes the index of attempts in recording order. An entry's attempts are collected while its commands are applied,
+//! and written once at the end. The attempt log itself is sorted by start time, so a slow attempt is inserted before
+//! others that were already recorded.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +21,7 @@ pub(crate) struct RecordOrder {
 }
 
 impl RecordOrder {
-    /// This attempt is on record.
+    /// Adds a recorded attempt.
     pub(crate) fn add(&mut self, key: &AttemptKey) {
         let of_tenant = self.tenants.entry((key.partition, key.tenant)).or_default();
         of_tenant.push(RecordedAttempt {
@@ -33,8 +34,8 @@ impl RecordOrder {
         });
     }
 
-    /// Writes a row for each tenant. Neither `now` nor `index` ever falls along the log, so that a row stands behind all
-    /// that were written before it.
+    /// Writes one row per tenant. `now` and `index` never decrease along the log, so each row sorts after all earlier
+    /// ones.
     pub(crate) fn write(self, txn: &mut Txn<'_>, now: Timestamp, index: u64) {
         for ((partition, tenant), attempts) in self.tenants {
             let key = AttemptsByRecordKey {
@@ -49,7 +50,7 @@ impl RecordOrder {
     }
 }
 
-/// From here on attempts stand in this order. The clock moves, so that those from before have an earlier time.
+/// Starts the recording-order index. The clock advances by one tick, so that earlier attempts have an earlier time.
 pub(crate) fn begin(context: &mut Context<'_, '_>) {
     context.tick();
     tables::put(context.txn, &RecordOrderKey {}, &RecordOrderBegun(context.now));

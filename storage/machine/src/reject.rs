@@ -1,10 +1,10 @@
-//! The state's *no*, as handlers say it.
+//! Constructors for the rejections that handlers return.
 
 use std::fmt::Display;
 
 use pushrail_model::response::{Rejection, Response};
 
-/// Another request made an object of this name.
+/// Rejects a command because the id is already in use.
 pub(crate) fn already_exists(kind: &str, id: impl Display) -> Response {
     Response::Rejected(Rejection::AlreadyExists {
         kind: kind.to_owned(),
@@ -12,7 +12,7 @@ pub(crate) fn already_exists(kind: &str, id: impl Display) -> Response {
     })
 }
 
-/// There is no such object.
+/// Rejects a command because the object does not exist.
 pub(crate) fn not_found(kind: &str, id: impl Display) -> Response {
     Response::Rejected(Rejection::NotFound {
         kind: kind.to_owned(),
@@ -20,7 +20,7 @@ pub(crate) fn not_found(kind: &str, id: impl Display) -> Response {
     })
 }
 
-/// There may be no more than `limit` of them.
+/// Rejects a command because it would exceed `limit`.
 pub(crate) fn limit_reached(what: &str, limit: u64) -> Response {
     Response::Rejected(Rejection::LimitReached {
         what: what.to_owned(),
@@ -28,12 +28,12 @@ pub(crate) fn limit_reached(what: &str, limit: u64) -> Response {
     })
 }
 
-/// The object has changed since the version that the request was made for.
+/// Rejects a command because the object no longer has the expected version.
 pub(crate) fn version_moved(present: u64) -> Response {
     Response::Rejected(Rejection::VersionMoved { present })
 }
 
-/// What still has something in it is not removed.
+/// Rejects a removal because the object is not empty.
 pub(crate) fn not_empty(kind: &str, id: impl Display, holds: String) -> Response {
     Response::Rejected(Rejection::NotEmpty {
         kind: kind.to_owned(),
@@ -42,7 +42,7 @@ pub(crate) fn not_empty(kind: &str, id: impl Display, holds: String) -> Response
     })
 }
 
-/// Whether a request is the one that is on the object already. A request without an id repeats nothing.
+/// Whether the request id `asked` repeats the stored id `kept`. An empty id never does.
 pub(crate) fn repeats(asked: &str, kept: &str) -> bool {
     !asked.is_empty() && asked == kept
 }

@@ -1,8 +1,8 @@
-//! What makes a request on settings harmless that arrives twice: what it led to is remembered under its id, and a
-//! repeat is answered from there, whatever has happened since, and never carried out again. The only writer of
-//! `requests`.
-//! Invariant: a row stands as long as its expiry does; both go in `DropBuckets`, at least
-//! [`limits::REQUEST_WINDOW`](pushrail_model::limits::REQUEST_WINDOW) after the request was carried out.
+//! Makes requests that change settings idempotent. A request's result is stored under its id. A repeat gets its
+//! response from that row and is never executed again, whatever has happened since. Only this module writes these rows.
+//!
+//! Invariant: a row exists exactly as long as its expiry row. `DropBuckets` deletes both, no earlier than
+//! [`limits::REQUEST_WINDOW`](pushrail_model::limits::REQUEST_WINDOW) after the request was applied.
 
 use prost::Message;
 use xxhash_rust::xxh3::xxh3_128;
@@ -19,24 +19,24 @@ use crate::store::{Read, StoreError};
 use crate::tables::requests::{KnownRequest, Led};
 use crate::tables::{self, names};
 
-/// What a request does to its object; the numbers stand in keys.
+/// What a request does to its object. The discriminants are stored in keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Act {
-    /// Makes it.
+    /// Creates the object.
     Create = 1,
-    /// Changes what a caller says about it.
+    /// Updates the object's configuration.
     Update = 2,
-    /// Removes it.
+    /// Removes the object.
     Remove = 3,
     /// Pauses a destination.
     Pause = 4,
     /// Resumes a destination.
     Resume = 5,
-    /// Gives a destination another credential.
+    /// Rotates a destination's credential.
     Rotate = 6,
 }
 
-/// What a request is about, within its tenant.
+/// The object of a request, within its tenant.
 #[derive(Clone, Copy, Debug)]
 pub enum Object<'a> {
     /// The tenant itself.
@@ -47,24 +47,25 @@ pub enum Object<'a> {
     Route(&'a RouteId),
 }
 
-/// What makes a request the one it is: the same id on another object, or for another act, is another request.
+/// Identifies a request. The same id with a different object or action is a different request.
 #[derive(Clone, Copy, Debug)]
 pub struct Asked<'a> {
-    /// Whose.
+    /// The tenant.
     pub tenant: &'a TenantId,
-    /// Of which object.
+    /// The object.
     pub object: Object<'a>,
-    /// What.
+    /// The action.
     pub act: Act,
-    /// Under which id; empty: it can be repeated by nobody.
+    /// The request id. If it is empty, the request is not remembered.
     pub id: &'a str,
 }
 
-/// The content of a request that is all said by its act and its object: a repeat of a removal may name another version,
-/// or none.
+/// The content hash of a request that its action and object fully describe. A repeated removal may therefore name a
+/// different version, or none.
 pub(crate) const NOTHING_MORE: u128 = 0;
 
-/// The answer to a request that is known, and to one that is not it; `None`: it is new, and to be carried out.
+/// Returns the response to a repeated request, or a rejection if its id was used with different content. Returns `None`
+/// if the request is new and must be executed.
 pub(crate) fn answer(
     read: &dyn Read,
     asked: &Asked<'_>,
@@ -76,7 +77,7 @@ pub(crate) fn answer(
     if known.content_hash != content_hash {
         return Ok(Some(reject::already_exists("request", asked.id)));
     }
-    // A removal is done with for good; all else is done with once its object has gone.
+    // A repeated removal always succeeds. Any other repeat is rejected once its object has been removed.
     if asked.act != Act::Remove && !exists(read, asked, &known.led)? {
         let (kind, id) = asked.object.words(asked.tenant);
         return Ok(Some(Response::Rejected(Rejection::RemovedSince {
@@ -87,7 +88,7 @@ pub(crate) fn answer(
     Ok(Some(response(asked, &known.led)))
 }
 
-/// Remembers what a request led to; gives the answer to it, which is that to its repeats too.
+/// Stores a request's result, and returns the response that it and its repeats get.
 pub(crate) fn carried_out(
     context: &mut Context<'_, '_>,
     asked: &Asked<'_>,
@@ -107,12 +108,12 @@ pub(crate) fn carried_out(
     response(asked, &led)
 }
 
-/// The hash of what a command asks for, once its request id, its actor and its credential are taken out of it.
+/// Hashes a command's content. The caller must first clear its request id, actor and credential.
 pub(crate) fn content_hash<T: Wire<Message: Message>>(bare: &T) -> u128 {
     xxh3_128(&encode(bare))
 }
 
-/// What a request led to, if it is known.
+/// Returns the stored result of a request, if there is one.
 pub(crate) fn known(read: &dyn Read, asked: &Asked<'_>) -> Result<Option<KnownRequest>, StoreError> {
     match asked.id {
         "" => Ok(None),
@@ -120,7 +121,7 @@ pub(crate) fn known(read: &dyn Read, asked: &Asked<'_>) -> Result<Option<KnownRe
     }
 }
 
-/// Whether the very object that a request led to is still there: its name may be borne by another.
+/// Whether the request's own object still exists. A different object that reuses its id does not count.
 pub(crate) fn exists(read: &dyn Read, asked: &Asked<'_>, led: &Led) -> Result<bool, StoreError> {
     let tenant = names::tenant(read, asked.tenant)?;
     let Some(tenant) = tenant.filter(|tenant| tenant.number == led.tenant) else {

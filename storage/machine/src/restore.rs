@@ -1,6 +1,6 @@
-//! Turns the state of one cluster into the first state of a new one, which waits for `ResumeCluster`.
+//! Turns the state of one cluster into the initial state of a new one, which waits for `ResumeCluster`.
 //!
-//! Invariant: until then no node owns a shard, so none starts an attempt, and all retry windows stand still.
+//! Invariant: until then no node owns a shard, so no attempt starts, and all retry windows are paused.
 
 use pushrail_model::format::SECOND;
 use pushrail_model::ids::{Epoch, LogIndex, NodeId};
@@ -14,10 +14,11 @@ use crate::store::{KeyRange, StoreError};
 use crate::txn::Txn;
 use crate::{format, id_offset, tables};
 
-/// Owns the shards of a restored cluster. No member has this number, and the rows keep their epochs.
+/// The placeholder owner of a restored cluster's shards, which lets their rows keep their epochs. No member has this
+/// id.
 pub const NOBODY: NodeId = NodeId(0);
 
-/// Makes the state of `source` that of the new `cluster`, as the entry at `term` and `index`.
+/// Converts the state of `source` into that of the new `cluster`, as if by an entry at `term` and `index`.
 pub fn restore(
     txn: &mut Txn<'_>,
     source: ClusterRow,
@@ -26,7 +27,7 @@ pub fn restore(
     index: LogIndex,
 ) -> Result<(), StoreError> {
     let data_time = query::clock(txn)?;
-    // The hash key stays: idempotency keys are found by it.
+    // Keep the hash key, because stored idempotency keys are looked up with it.
     tables::put(txn, &ClusterKey {}, &ClusterRow { cluster, ..source });
     tables::put(
         txn,
@@ -36,7 +37,7 @@ pub fn restore(
             data_time,
         },
     );
-    // The new nodes may have the numbers of the old ones.
+    // The new nodes may reuse the ids of the old ones.
     for node in query::members::wishes(txn)?.into_keys() {
         tables::delete(txn, &MemberKey { node });
     }
@@ -53,7 +54,7 @@ pub fn restore(
     let id_offset = id_offset::at(txn, term, index, data_time)?;
     let mut context = Context::new(txn, &entry, data_time, id_offset, present);
     context.tick();
-    // The first format would give the ids again that the source gave after this state.
+    // Data format 1 would reissue the ids that the source cluster issued after this state.
     format::raise(&mut context, SECOND)?;
     for (shard, ownership) in query::assignment::all(context.txn)? {
         let unowned = Ownership {

@@ -1,6 +1,6 @@
-//! When rows are over. One place for `apply`, which drops nothing that is not, and for the leader's questions, which
-//! find what is. All of it follows from the state's time and the tenant's retention as it stands now: whoever makes
-//! it longer keeps what has not gone yet, whoever makes it shorter lets go at the next look.
+//! The rules for when rows expire. Both `apply` and the leader's maintenance queries use them. They depend only on the
+//! cluster time and the tenant's current retention, so a longer retention keeps rows that have not been deleted yet,
+//! and a shorter one takes effect at the next check.
 
 use pushrail_model::delivery::DeliveryState;
 use pushrail_model::limits;
@@ -9,17 +9,17 @@ use pushrail_model::time::{Span, Timestamp};
 
 use crate::command::Bucketed;
 
-/// Whether every row of a tenant in a bucket is over: its youngest could stand at the bucket's very end.
+/// Whether all of a tenant's rows in a bucket have expired, assuming that the newest is at the very end of the bucket.
 pub(crate) fn bucket_over(rows: Bucketed, bucket: u32, retention: &Retention, now: Timestamp) -> bool {
     bucket_ends(rows, bucket).plus(kept(rows, retention)) <= now
 }
 
-/// The first moment that falls behind the bucket, by the time of what it holds.
+/// Returns the exclusive upper bound for the times of the rows in a bucket.
 fn bucket_ends(rows: Bucketed, bucket: u32) -> Timestamp {
     let after = u64::from(bucket) + 1;
     match rows {
         Bucketed::Attempts => Timestamp(after.saturating_mul(Span::DAY.0)),
-        // Expiry rows stand in the hour in which the default window ends.
+        // Expiry rows are keyed by the hour in which the default window ends.
         Bucketed::IdempotencyKeys => {
             Timestamp(after.saturating_mul(Span::HOUR.0)).minus(limits::IDEMPOTENCY_WINDOW)
         }
@@ -28,7 +28,7 @@ fn bucket_ends(rows: Bucketed, bucket: u32) -> Timestamp {
     }
 }
 
-/// The last bucket that can be over at `now` with the shortest retention there may be.
+/// Returns the last bucket that can have expired at `now`, given the shortest retention of any tenant.
 pub(crate) fn last_bucket(rows: Bucketed, shortest: Span, now: Timestamp) -> Option<u32> {
     let (length, shift) = match rows {
         Bucketed::Attempts => (Span::DAY, Span::ZERO),
@@ -40,53 +40,53 @@ pub(crate) fn last_bucket(rows: Bucketed, shortest: Span, now: Timestamp) -> Opt
     u32::try_from(ended.checked_sub(1)?).ok()
 }
 
-/// How long rows of this sort are kept.
+/// Returns how long rows of this kind are kept.
 pub(crate) fn kept(rows: Bucketed, retention: &Retention) -> Span {
     match rows {
         Bucketed::Attempts => retention.attempts(),
         Bucketed::IdempotencyKeys => retention.idempotency_keys(),
-        // No tenant says otherwise: what is promised to callers is the same for all.
+        // Tenants cannot change this, so all callers get the same guarantee.
         Bucketed::Requests => limits::REQUEST_WINDOW,
         Bucketed::Minutes => limits::MINUTES_KEPT,
     }
 }
 
-/// Whether a dead letter has waited long enough.
+/// Whether a dead letter has expired.
 pub(crate) fn letter_over(died: Timestamp, retention: &Retention, now: Timestamp) -> bool {
     died.plus(retention.dead_letters()) <= now
 }
 
-/// Whether an event is over, unless something still needs it.
+/// Whether an event's retention has ended. A delivery may still need the event.
 pub(crate) fn event_over(accepted: Timestamp, retention: &Retention, now: Timestamp) -> bool {
     accepted.plus(retention.events()) <= now
 }
 
-/// Whether an attempt's record may be gone by now, whatever its tenant's retention was: it needs not be found.
+/// Whether an attempt record could have expired under the shortest retention, so that its absence is not corruption.
 pub(crate) fn attempt_may_be_gone(start: Timestamp, now: Timestamp) -> bool {
     let day_ends = bucket_ends(Bucketed::Attempts, start.day());
     day_ends.plus(limits::RETENTION_MIN) <= now
 }
 
-/// Whether nobody repeats a request any more of which this was left.
+/// Whether a replay result or finished job from the time `at` has expired.
 pub(crate) fn request_over(at: Timestamp, now: Timestamp) -> bool {
     at.plus(limits::REQUESTS_KEPT) <= now
 }
 
-/// What deliveries still need of an event that is over.
+/// How much of an expired event its deliveries still need.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Need {
-    /// Nothing: it goes, and its deliveries with it.
+    /// Nothing. The event and its deliveries are deleted.
     #[default]
     Nothing,
-    /// That it happened: a delivery expired, was discarded or cancelled, and stays on record for as long as attempts do. The
-    /// payload goes.
+    /// Only the metadata, so the payload is deleted. A delivery that expired, was discarded or was cancelled is kept
+    /// for as long as attempts are.
     Record,
-    /// All of it: a delivery is owed, or may be replayed.
+    /// The whole event, because a delivery is scheduled or is a dead letter.
     All,
 }
 
 impl Need {
-    /// What one delivery needs.
+    /// Returns what a delivery in `state` needs.
     pub(crate) fn of(state: DeliveryState, retention: &Retention, now: Timestamp) -> Self {
         match state {
             DeliveryState::Scheduled { .. } | DeliveryState::Dead { .. } => Self::All,
@@ -123,7 +123,7 @@ mod tests {
 
         assert!(!over(Bucketed::Attempts, 10, 13 * day - 1));
         assert!(over(Bucketed::Attempts, 10, 13 * day));
-        // A key of hour 100 has its row in hour 124, and is over when hour 102 is.
+        // A key from hour 100 has its expiry row in hour 124, and expires at the end of hour 102.
         assert!(!over(Bucketed::IdempotencyKeys, 124, 103 * hour - 1));
         assert!(over(Bucketed::IdempotencyKeys, 124, 103 * hour));
     }

@@ -1,4 +1,5 @@
-//! What makes a batch that arrives twice harmless: its row, found again until its sender has heard the answer.
+//! Deduplicates batches. The responses to a batch are stored until its sender has received them, so a repeated batch
+//! gets the same responses and is not applied again.
 
 use pushrail_model::ids::BatchNumber;
 use pushrail_model::limits;
@@ -11,17 +12,17 @@ use crate::store::{Read, StoreError, Table};
 use crate::tables;
 use crate::tables::sessions::Session;
 
-/// How a batch stands to those that its sender sent before.
+/// Whether a batch is new, repeated or obsolete.
 pub(crate) enum Standing {
-    /// Never seen: its commands are to be applied.
+    /// The batch has not been seen before, so its commands must be applied.
     New,
-    /// Applied before, with these answers.
+    /// The batch was applied before, with these responses.
     Repeated(Answers),
-    /// Its sender has given it up, or has started anew since.
+    /// The sender no longer waits for the batch, or has restarted since.
     Retired,
 }
 
-/// How `batch` stands to those that its sender sent before.
+/// Classifies `batch` by comparing it with its sender's session.
 pub(crate) fn standing(read: &dyn Read, batch: &Batch) -> Result<Standing, StoreError> {
     let Some(head) = tables::get(read, &SessionKey { node: batch.node })? else {
         return Ok(Standing::New);
@@ -38,7 +39,7 @@ pub(crate) fn standing(read: &dyn Read, batch: &Batch) -> Result<Standing, Store
     })
 }
 
-/// Keeps the answers to a new batch, and drops those that its sender no longer needs.
+/// Stores the responses to a new batch, and deletes those that its sender no longer needs.
 pub(crate) fn keep(
     context: &mut Context<'_, '_>,
     batch: &Batch,
@@ -46,7 +47,7 @@ pub(crate) fn keep(
 ) -> Result<(), StoreError> {
     let head_key = SessionKey { node: batch.node };
     let head = tables::get(context.txn, &head_key)?;
-    // A node's own batch is open until it has its answer, whatever the node says.
+    // The batch itself is open until its sender has the response, whatever `lowest_open` says.
     let lowest_open = batch.lowest_open.min(batch.number);
     let next = match head {
         Some(head) if head.boot == batch.boot => {
@@ -55,7 +56,7 @@ pub(crate) fn keep(
             Session { lowest_open, ..head }
         }
         Some(_) | None => {
-            // Rows of earlier boots can be found by no batch any more.
+            // Responses of earlier boots can no longer be requested.
             let start = prefix(&[&batch.node]);
             let end = prefix(&[&batch.node, &batch.boot]);
             if head.is_some() {
@@ -74,8 +75,8 @@ pub(crate) fn keep(
     Ok(())
 }
 
-/// Drops the rows from `from` up to `to`. They are few, and single deletions are cheaper than a range for all who
-/// read across it later; only a node that skips numbers needs one.
+/// Deletes the responses from `from` up to `to`. There are normally few, and single deletions slow later reads less
+/// than a range does. A range is needed only if a node skips numbers.
 fn drop_rows(context: &mut Context<'_, '_>, batch: &Batch, from: BatchNumber, to: BatchNumber) {
     if to.0 - from.0 <= limits::SESSION_BATCHES_OPEN_MAX {
         for number in from.0..to.0 {

@@ -1,14 +1,14 @@
-//! The one port to stored bytes. RocksDB and a `BTreeMap` both offer it; `apply` and every query see no more.
+//! The storage interface. RocksDB and the in-memory store both implement it, and `apply` and the queries use only this.
 
 use std::ops::ControlFlow;
 
 use bytes::Bytes;
 
-/// One sort of rows; each has keys of one form and lies in one column family.
+/// A table: a set of rows with one key format, stored in one column family. Each variant is described as key → value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Table {
-    /// One byte, then: nothing for the state's clock, the cluster's identity and the format; the partition for its next
-    /// tenant number; the node for what was asked for of a member.
+    /// tag byte, further parts depending on the tag → cluster-wide rows, such as the clock, the cluster's identity, the
+    /// data format, members and API keys.
     Meta,
     /// partition, tenant number → tenant.
     Tenants,
@@ -26,9 +26,9 @@ pub enum Table {
     Replays,
     /// node → boot, lowest open batch.
     Sessions,
-    /// node, boot, batch number → log index, answers.
+    /// node, boot, batch number → log index, responses.
     SessionBatches,
-    /// partition, tenant, hash of key → key, content hash, event, when.
+    /// partition, tenant, hash of key → key, content hash, event, acceptance time.
     Idempotency,
     /// hour, partition, tenant, hash of key → nothing.
     IdempotencyExpiry,
@@ -38,60 +38,60 @@ pub enum Table {
     Deliveries,
     /// shard, tenant, destination, due time, seq → nothing.
     Due,
-    /// partition, tenant, destination, died, seq → dead letter.
+    /// partition, tenant, destination, failure time, seq → dead letter.
     DeadLetters,
-    /// day, partition, tenant, destination, died, seq → nothing.
+    /// day, partition, tenant, destination, failure time, seq → nothing.
     DeadLetterExpiry,
     /// partition, tenant, destination → counters.
     DestinationCounts,
-    /// shard → scheduled deliveries.
+    /// shard → number of scheduled deliveries.
     ShardCounts,
     /// day, partition, tenant, destination, start, seq, run, number, epoch → attempt.
     Attempts,
     /// day, partition, tenant, start, destination, seq, run, number, epoch → nothing.
     AttemptsByTenant,
-    /// partition, tenant → up to where its events are gone.
+    /// partition, tenant → the position up to which expired events have been deleted.
     EventCursors,
-    /// partition, tenant, seq → an event that outlives its retention.
+    /// partition, tenant, seq → an event that is kept past its retention.
     RetainedEvents,
-    /// partition, tenant, destination, cause → dead letters.
+    /// partition, tenant, destination, cause → number of dead letters.
     CauseCounts,
     /// partition, tenant, job number → job.
     Jobs,
-    /// partition, tenant, job number → nothing, while it runs.
+    /// partition, tenant, job number → nothing. The row exists while the job is running.
     RunningJobs,
     /// partition, tenant, route number → a route as it was before it was changed or removed.
     FormerRoutes,
-    /// partition, tenant, destination → a removal that is not through.
+    /// partition, tenant, destination → an unfinished removal.
     Removals,
-    /// partition, tenant id, 0, when, seq → change.
+    /// partition, tenant id, 0, time, seq → change log entry.
     Changes,
-    /// when, seq, partition, tenant id → nothing.
+    /// time, seq, partition, tenant id → nothing.
     ChangesByTime,
-    /// partition, tenant id, 0, sort, object id, 0, act, request id → what the request led to.
+    /// partition, tenant id, 0, object kind, object id, 0, action, request id → the request's result.
     Requests,
-    /// hour, partition, tenant id, 0, sort, object id, 0, act, request id → nothing.
+    /// hour, partition, tenant id, 0, object kind, object id, 0, action, request id → nothing.
     RequestExpiry,
-    /// partition, tenant, destination id → the number of the last one that bore it and was removed.
+    /// partition, tenant, destination id → the number of the last removed destination with this id.
     FormerDestinations,
-    /// hour, partition, tenant, destination, minute → what came of its attempts.
+    /// hour, partition, tenant, destination, minute → attempt counters.
     MinuteCounts,
-    /// partition, tenant, destination, hash of ordering key, seq → nothing, while the delivery is open.
+    /// partition, tenant, destination, hash of ordering key, seq → nothing. The row exists while the delivery is open.
     Ordered,
-    /// partition, tenant, hash of what it is found by, seq → nothing.
+    /// partition, tenant, hash of search term, seq → nothing.
     EventIndex,
     /// day, partition, tenant, cause, status, start, destination, seq, run, number, epoch → nothing.
     FailedAttempts,
-    /// day, partition, tenant, when, log index → the attempts that an entry recorded.
+    /// day, partition, tenant, recording time, log index → the attempts that an entry recorded.
     AttemptsByRecord,
-    /// partition, tenant, seq, destination, run, number, epoch → what a transform returned.
+    /// partition, tenant, seq, destination, run, number, epoch → the result of a transform.
     Transformed,
     /// partition, tenant, seq → the key to a private event, while a delivery of it is open.
     WorkingKeys,
 }
 
 impl Table {
-    /// All of them, in order.
+    /// All tables, in order.
     pub const ALL: [Self; 40] = [
         Self::Meta,
         Self::Tenants,
@@ -136,7 +136,7 @@ impl Table {
     ];
 }
 
-/// Which way a scan goes.
+/// The direction of a scan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Direction {
     /// From the smallest key up.
@@ -145,19 +145,19 @@ pub enum Direction {
     Descending,
 }
 
-/// Keys from `start` (included) to `end` (excluded); no `end`: to the last.
+/// A range of keys, and the direction in which to scan it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyRange {
-    /// The first key that may be met.
+    /// The lower bound, inclusive.
     pub start: Vec<u8>,
-    /// The first key beyond.
+    /// The upper bound, exclusive. `None` means the end of the table.
     pub end: Option<Vec<u8>>,
-    /// Which way.
+    /// The direction of the scan.
     pub direction: Direction,
 }
 
 impl KeyRange {
-    /// All keys that begin with `prefix`, ascending.
+    /// Returns the ascending range of all keys that start with `prefix`.
     pub fn prefix(prefix: &[u8]) -> Self {
         Self {
             start: prefix.to_vec(),
@@ -166,27 +166,27 @@ impl KeyRange {
         }
     }
 
-    /// The same keys, from the largest down.
+    /// Returns the same range in descending order.
     #[must_use]
     pub fn descending(mut self) -> Self {
         self.direction = Direction::Descending;
         self
     }
 
-    /// Whether no key can lie in it.
+    /// Whether the range can contain no key.
     pub fn is_empty(&self) -> bool {
         self.end
             .as_deref()
             .is_some_and(|end| end <= self.start.as_slice())
     }
 
-    /// Whether `key` lies in it.
+    /// Whether the range contains `key`.
     pub fn contains(&self, key: &[u8]) -> bool {
         key >= self.start.as_slice() && self.end.as_deref().is_none_or(|end| key < end)
     }
 }
 
-/// The smallest key above all that begin with `prefix`; `None` where there is none (all bytes 255, or empty).
+/// Returns the smallest key after all keys that start with `prefix`, or `None` if `prefix` is empty or all 255s.
 pub fn prefix_end(prefix: &[u8]) -> Option<Vec<u8>> {
     let last = prefix.iter().rposition(|&byte| byte != 255)?;
     let mut end = prefix.get(..=last)?.to_vec();
@@ -196,19 +196,19 @@ pub fn prefix_end(prefix: &[u8]) -> Option<Vec<u8>> {
     Some(end)
 }
 
-/// What a scan calls with each key and value; `Break` ends it.
+/// The callback that a scan calls with each key and value. Returning `Break` ends the scan.
 pub type Visit<'a> = dyn FnMut(&[u8], &[u8]) -> Result<ControlFlow<()>, StoreError> + 'a;
 
-/// One consistent sight of stored rows.
+/// A consistent view of the stored rows.
 pub trait Read {
-    /// The value at `key`.
+    /// Returns the value at `key`.
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError>;
 
-    /// Shows the rows of `range` to `visit`, one by one, in the range's direction.
+    /// Calls `visit` for each row in `range`, in the range's direction.
     fn scan(&self, table: Table, range: KeyRange, visit: &mut Visit<'_>) -> Result<(), StoreError>;
 
-    /// Shows the rows of ascending ranges, each of which lies behind the one before. RocksDB does this much faster than a
-    /// scan of each. It may walk over what was deleted between them, so this is not for queues.
+    /// Calls `visit` for each row in `ranges`, which must be ascending, sorted and disjoint. In RocksDB this is much
+    /// faster than separate scans. It may iterate over tombstones between the ranges, so do not use it for queues.
     fn scan_ranges(
         &self,
         table: Table,
@@ -234,23 +234,23 @@ pub trait Read {
 pub enum Change {
     /// Sets a row.
     Put {
-        /// Where.
+        /// The table.
         table: Table,
-        /// Its key.
+        /// The row's key.
         key: Vec<u8>,
-        /// Its value.
+        /// The row's value.
         value: Bytes,
     },
     /// Removes a row.
     Delete {
-        /// Where.
+        /// The table.
         table: Table,
-        /// Its key.
+        /// The row's key.
         key: Vec<u8>,
     },
     /// Removes all rows from `start` (included) to `end` (excluded).
     DeleteRange {
-        /// Where.
+        /// The table.
         table: Table,
         /// The first key removed.
         start: Vec<u8>,
@@ -259,60 +259,60 @@ pub enum Change {
     },
 }
 
-/// What a batch of entries changes; committed in one write with the applied index.
+/// The changes of one or more entries. They are committed in one write together with the applied index.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Changes(pub Vec<Change>);
 
-/// The node cannot trust or reach its bytes: it stops.
+/// The node cannot access or trust its stored data, and must stop.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
     /// The disk or the database failed.
     #[error("{what}")]
     Io {
-        /// What was tried.
+        /// The operation that failed.
         what: String,
         /// Why it failed.
         #[source]
         source: std::io::Error,
     },
-    /// Stored bytes are not what was written.
+    /// A stored row is corrupt.
     #[error("{table:?} row {key} is damaged: {what}")]
     Damaged {
-        /// Where.
+        /// The table.
         table: Table,
-        /// Its key, in hex.
+        /// The row's key, in hex.
         key: String,
         /// What is wrong with it.
         what: String,
     },
-    /// A later version wrote a row that this one does not know: it must stop, never skip.
+    /// A newer version wrote a row that this version cannot read. The node must stop instead of skipping it.
     #[error(
         "{table:?} row {key} was written by a later version of this program, which must go on with it: {what}"
     )]
     UnknownRow {
-        /// Where.
+        /// The table.
         table: Table,
-        /// Its key, in hex.
+        /// The row's key, in hex.
         key: String,
-        /// What is not known.
+        /// What this version does not know.
         what: String,
     },
-    /// An entry of the log is not what was proposed.
+    /// A log entry is corrupt.
     #[error("log entry {index} is damaged: {what}")]
     DamagedEntry {
-        /// Which entry.
+        /// The entry's index.
         index: u64,
         /// What is wrong with it.
         what: String,
     },
-    /// An entry holds what this version does not know: it must stop, never skip.
+    /// A log entry contains something that this version does not know. The node must stop instead of skipping it.
     #[error(
         "log entry {index} was proposed by a later version of this program, which must go on with it: {what}"
     )]
     UnknownCommand {
-        /// Which entry.
+        /// The entry's index.
         index: u64,
-        /// What is not known.
+        /// What this version does not know.
         what: String,
     },
 }

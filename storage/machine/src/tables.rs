@@ -1,5 +1,5 @@
-//! Typed tables: what each key leads to. Only these know keys and values; who may *write* a table is said by the
-//! module that has the monopoly (`lifecycle`, `attempts`, or the one handler).
+//! Typed access to tables: maps each key type to its value type, and encodes and decodes both. Each table is written
+//! only by the module that owns it, such as `lifecycle`, `attempts` or a command's handler.
 
 pub(crate) mod api_keys;
 pub(crate) mod change_heads;
@@ -44,13 +44,13 @@ use crate::keys::{
 use crate::store::{KeyRange, Read, StoreError, Table};
 use crate::txn::Txn;
 
-/// A key that leads to a value.
+/// A key whose row has a value.
 pub(crate) trait Row: Key {
-    /// What stands there.
+    /// The type of the value.
     type Value: Wire<Message: Message + Default>;
 }
 
-/// A key that says all by standing there.
+/// A key whose row has no value. Only its presence matters.
 pub(crate) trait Mark: Key {}
 
 macro_rules! rows {
@@ -84,7 +84,7 @@ impl Mark for ChangeByTimeKey {}
 impl Mark for EventIndexKey {}
 impl Mark for FailedAttemptKey {}
 
-/// The value at `key`.
+/// Returns the value at `key`.
 pub(crate) fn get<K: Row>(read: &dyn Read, key: &K) -> Result<Option<K::Value>, StoreError> {
     let key = key.encode();
     match read.get(K::TABLE, &key)? {
@@ -113,7 +113,7 @@ pub(crate) fn delete<K: Key>(txn: &mut Txn<'_>, key: &K) {
     txn.delete(K::TABLE, key.encode());
 }
 
-/// Shows every row of `range`, until told to stop.
+/// Calls `visit` for each row in `range`, until it returns `Break`.
 pub(crate) fn scan<K: Row>(
     read: &dyn Read,
     range: KeyRange,
@@ -128,7 +128,7 @@ pub(crate) fn scan<K: Row>(
     })
 }
 
-/// Shows every row of `ranges`; see [`Read::scan_ranges`].
+/// Calls `visit` for each row in `ranges`; see [`Read::scan_ranges`].
 pub(crate) fn scan_ranges<K: Row>(
     read: &dyn Read,
     ranges: &[KeyRange],
@@ -140,7 +140,7 @@ pub(crate) fn scan_ranges<K: Row>(
     })
 }
 
-/// Shows every key of `range`, until told to stop.
+/// Calls `visit` for each key in `range`, until it returns `Break`.
 pub(crate) fn scan_keys<K: Key>(
     read: &dyn Read,
     range: KeyRange,
@@ -152,7 +152,7 @@ pub(crate) fn scan_keys<K: Key>(
     read.scan(K::TABLE, range, &mut |key, _| visit(key_of(key)?))
 }
 
-/// The first `limit` rows of `range`.
+/// Returns the first `limit` rows of `range`.
 pub(crate) fn rows<K: Row>(
     read: &dyn Read,
     range: KeyRange,
@@ -168,7 +168,7 @@ pub(crate) fn rows<K: Row>(
     Ok(rows)
 }
 
-/// Whether a scan goes on.
+/// Returns `Continue` if `wanted` is true, and `Break` otherwise.
 pub(crate) fn more(wanted: bool) -> ControlFlow<()> {
     if wanted {
         ControlFlow::Continue(())
@@ -177,7 +177,7 @@ pub(crate) fn more(wanted: bool) -> ControlFlow<()> {
     }
 }
 
-/// A stored key, read back.
+/// Decodes a stored key.
 pub(crate) fn key_of<K: Key>(key: &[u8]) -> Result<K, StoreError> {
     K::decode(key).ok_or_else(|| damaged(K::TABLE, key, "not a key of this table"))
 }
@@ -186,7 +186,7 @@ fn value_of<K: Row>(key: &[u8], value: Bytes) -> Result<K::Value, StoreError> {
     decode(value).map_err(|error| unreadable(K::TABLE, key, &error))
 }
 
-/// A row whose value cannot be read.
+/// Returns the error for a row whose value cannot be decoded.
 pub(crate) fn unreadable(table: Table, key: &[u8], error: &DecodeError) -> StoreError {
     let (key, what) = (hex(key), error.in_full());
     if error.is_of_later_version() {
@@ -196,7 +196,7 @@ pub(crate) fn unreadable(table: Table, key: &[u8], error: &DecodeError) -> Store
     }
 }
 
-/// A row that must not be as it is, or must not be missing.
+/// Returns the error for a row that is inconsistent or missing.
 pub(crate) fn damaged(table: Table, key: &[u8], what: &str) -> StoreError {
     StoreError::Damaged {
         table,
@@ -219,7 +219,8 @@ mod tests {
 
     #[test]
     fn a_row_of_a_later_version_is_not_called_damaged() {
-        // Field 99 of a delivery, empty: a state of tomorrow. And a place that no delivery can have.
+        // The first row has an empty field 99, like a state that a later version might add. The second has a `place`
+        // that is out of range.
         let tomorrow = decode::<pushrail_model::delivery::Delivery>(Bytes::from_static(&[0x9a, 0x06, 0]));
         let damaged =
             decode::<pushrail_model::delivery::Delivery>(Bytes::from_static(&[0x08, 0xff, 0xff, 0xff, 0x7f]));

@@ -1,4 +1,4 @@
-//! What one entry adds to the counters: gathered while its commands are applied, written once at its end.
+//! Collects an entry's changes to the counters while its commands are applied, and writes them once at the end.
 
 use std::collections::BTreeMap;
 
@@ -18,13 +18,13 @@ use crate::txn::Txn;
 /// How an attempt ended its delivery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FinalState {
-    /// It arrived.
+    /// The delivery succeeded.
     Delivered,
-    /// It is a dead letter.
+    /// The delivery became a dead letter.
     Dead,
 }
 
-/// What is added to the counters, or taken off them.
+/// The pending changes to the counters.
 #[derive(Default)]
 pub(crate) struct Tally {
     destinations: BTreeMap<DestinationCountsKey, Deltas>,
@@ -47,27 +47,27 @@ struct Deltas {
 }
 
 impl Tally {
-    /// A delivery has come into `state`.
+    /// Counts a delivery that enters `state`.
     pub(crate) fn enters(&mut self, shard: ShardId, delivery: &DeliveryKey, state: DeliveryState) {
         self.count(shard, delivery, state, 1);
     }
 
-    /// A delivery has left `state`.
+    /// Counts a delivery that leaves `state`.
     pub(crate) fn leaves(&mut self, shard: ShardId, delivery: &DeliveryKey, state: DeliveryState) {
         self.count(shard, delivery, state, -1);
     }
 
-    /// A dead letter of this cause has come, or has been found.
+    /// Increments the counter of a cause, for a new dead letter or one that the backfill has found.
     pub(crate) fn letter_enters(&mut self, key: CauseCountKey) {
         *self.causes.entry(key).or_default() += 1;
     }
 
-    /// A dead letter of this cause has gone.
+    /// Decrements the counter of a cause.
     pub(crate) fn letter_leaves(&mut self, key: CauseCountKey) {
         *self.causes.entry(key).or_default() -= 1;
     }
 
-    /// An attempt has been made, and its delivery has come to its end by it, or not.
+    /// Counts an attempt. `ended` is the delivery's final state, if the attempt ended it.
     pub(crate) fn attempted(&mut self, attempt: &Attempt, ended: Option<FinalState>, now: Timestamp) {
         let latest = &mut self.deltas(&attempt.delivery).latest;
         let mut counted = Counted {
@@ -79,7 +79,7 @@ impl Tally {
         };
         match &attempt.outcome {
             Outcome::Delivered => latest.succeed(now),
-            // What expired was not sent, and says nothing about the destination.
+            // An expired event was never sent, so it says nothing about the destination's health.
             Outcome::Failed(failure) if failure.cause == Cause::Expired => {}
             Outcome::Failed(failure) => {
                 counted.failed = 1;
@@ -95,7 +95,8 @@ impl Tally {
         *minute = minute.plus(counted);
     }
 
-    /// The dead letters of a destination, this entry's own among them; of one cause, if one is given.
+    /// Returns the number of a destination's dead letters, including this entry's changes. `cause` optionally filters
+    /// them.
     pub(crate) fn dead(
         &self,
         read: &dyn Read,
@@ -132,7 +133,7 @@ impl Tally {
         }
     }
 
-    /// The row of a delivery that has ended goes: what it counts for stays counted, as one whose row is gone.
+    /// Counts the deletion of a finished delivery's row. The delivery remains in the total for its state.
     pub(crate) fn drops(&mut self, delivery: &DeliveryKey, state: DeliveryState) {
         let deltas = self.deltas(delivery);
         match state {
@@ -155,7 +156,7 @@ impl Tally {
         self.destinations.entry(key).or_default()
     }
 
-    /// Adds all of it to the stored counters.
+    /// Applies the pending changes to the stored counters.
     pub(crate) fn write(self, txn: &mut Txn<'_>) -> Result<(), StoreError> {
         for (key, deltas) in self.destinations {
             if deltas == Deltas::default() {
@@ -193,7 +194,7 @@ impl Tally {
             }
             let CauseCount(dead) = tables::get(txn, &key)?.unwrap_or_default();
             match moved(&key, dead, delta)? {
-                // Gone, so that a list of causes never walks over nothings.
+                // Delete empty counters, so that listing the causes does not scan them.
                 0 => tables::delete(txn, &key),
                 dead => tables::put(txn, &key, &CauseCount(dead)),
             }

@@ -1,5 +1,7 @@
-//! Pending writes over a base: `apply` and its helpers read and write this only, and see both.
-//! Invariant: what it yields depends on what was written, never on how the entries were cut into batches.
+//! A transaction: pending writes on top of a base view. `apply` reads and writes only through it, and sees its own
+//! writes.
+//!
+//! Invariant: reads depend only on what was written, never on how the entries were grouped into commits.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Range;
@@ -10,14 +12,14 @@ use bytes::Bytes;
 
 use crate::store::{Change, Changes, Direction, KeyRange, Read, StoreError, Table, Visit};
 
-/// Pending writes over a [`Read`].
+/// Pending writes on top of a [`Read`].
 pub struct Txn<'a> {
     base: &'a dyn Read,
     pending: [Pending; Table::ALL.len()],
 }
 
-/// What is pending in one table. A row is put (`Some`) or deleted (`None`).
-/// Invariant: no deletion in `rows` lies within `cleared`; a put that does was written after the clearing.
+/// The pending writes of one table. A row is either put (`Some`) or deleted (`None`).
+/// Invariant: no deletion in `rows` is within a range of `cleared`. A put within such a range was written after it.
 #[derive(Default)]
 struct Pending {
     rows: BTreeMap<Vec<u8>, Option<Bytes>>,
@@ -33,7 +35,7 @@ impl Pending {
 }
 
 impl<'a> Txn<'a> {
-    /// Nothing pending yet.
+    /// Creates a transaction with no pending writes.
     pub fn new(base: &'a dyn Read) -> Self {
         Self {
             base,
@@ -73,21 +75,21 @@ impl<'a> Txn<'a> {
         pending.cleared.push((start, end));
     }
 
-    /// Rows that are put or deleted one by one.
+    /// Returns the number of rows that are put or deleted individually.
     pub fn rows(&self) -> usize {
         self.pending.iter().map(|pending| pending.rows.len()).sum()
     }
 
-    /// Ranges that are cleared. Every read of a row that is not pending walks those of its table.
+    /// Returns the number of deleted ranges. Each read of a row that is not pending checks all ranges of its table.
     pub fn ranges(&self) -> usize {
         self.pending.iter().map(|pending| pending.cleared.len()).sum()
     }
 
-    /// Everything pending, in the order of tables and keys.
+    /// Returns all pending writes, sorted by table and key.
     pub fn into_changes(self) -> Changes {
         let mut changes = Vec::new();
         for (table, mut pending) in Table::ALL.into_iter().zip(self.pending) {
-            // Order: ranges before rows, since a row that lies in one was put after it.
+            // Order: ranges come before rows, because a row within a deleted range was put after the deletion.
             pending.cleared.sort();
             changes.extend(
                 pending
@@ -155,11 +157,11 @@ impl Read for Txn<'_> {
 /// The pending rows of a scan, in its direction.
 type PendingRows<'t> = Box<dyn Iterator<Item = (&'t Vec<u8>, &'t Option<Bytes>)> + 't>;
 
-/// The pending rows of a scan, walked beside the base's.
+/// Merges the pending rows into a scan of the base.
 struct Overlay<'t> {
     rows: Peekable<PendingRows<'t>>,
     direction: Direction,
-    /// What the visitor last said.
+    /// The visitor's last return value.
     flow: ControlFlow<()>,
 }
 
@@ -176,7 +178,7 @@ impl<'t> Overlay<'t> {
         }
     }
 
-    /// Shows the rows that come before the base's row at `key`.
+    /// Visits the pending rows that come before the base's row at `key`.
     fn show_before(&mut self, key: &[u8], visit: &mut Visit<'_>) -> Result<ControlFlow<()>, StoreError> {
         let direction = self.direction;
         let before = |own: &[u8]| match direction {
@@ -193,7 +195,7 @@ impl<'t> Overlay<'t> {
         Ok(self.flow)
     }
 
-    /// Whether the row at `key` is a pending one; shows it unless it is deleted.
+    /// Returns whether a pending write replaces the base's row at `key`, and visits it unless it is a deletion.
     fn show_instead_of(&mut self, key: &[u8], visit: &mut Visit<'_>) -> Result<bool, StoreError> {
         let Some((own, row)) = self.rows.next_if(|(own, _)| own.as_slice() == key) else {
             return Ok(false);
@@ -204,7 +206,7 @@ impl<'t> Overlay<'t> {
         Ok(true)
     }
 
-    /// Shows what lies behind the base's last row.
+    /// Visits the pending rows that come after the base's last row.
     fn show_rest(mut self, visit: &mut Visit<'_>) -> Result<(), StoreError> {
         for (own, row) in self.rows {
             if let Some(value) = row {

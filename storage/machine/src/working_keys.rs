@@ -1,5 +1,5 @@
-//! The cluster's keys to private events.
-//! Invariant: a key stands exactly as long as a delivery of its event is scheduled or dead.
+//! Stores and reference-counts the cluster's keys to private events.
+//! Invariant: a key is stored exactly as long as a delivery of its event is scheduled or dead.
 
 use pushrail_model::delivery::{Content, Delivery, DeliveryKey};
 use pushrail_model::payload::WorkingKey;
@@ -11,7 +11,7 @@ use crate::keys::{HeldKeyKey, Key};
 use crate::store::{Read, StoreError};
 use crate::tables::{self, Row, damaged};
 
-/// A key, and how many deliveries need it.
+/// A key, and the number of open deliveries that need it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct HeldKey {
     pub(crate) key: WorkingKey,
@@ -24,12 +24,12 @@ impl Row for HeldKeyKey {
     type Value = HeldKey;
 }
 
-/// The key to a delivery's event.
+/// Returns the key to a delivery's event.
 pub(crate) fn get(read: &dyn Read, of: &DeliveryKey) -> Result<Option<WorkingKey>, StoreError> {
     Ok(tables::get(read, &place(of))?.map(|held| held.key))
 }
 
-/// Keeps the key to an event that has none, for a delivery that opens next.
+/// Stores the key for an event that has none. The caller must then open a delivery, which takes the first reference.
 pub(crate) fn keep(context: &mut Context<'_, '_>, of: &DeliveryKey, key: &WorkingKey) {
     tables::put(
         context.txn,
@@ -41,7 +41,7 @@ pub(crate) fn keep(context: &mut Context<'_, '_>, of: &DeliveryKey, key: &Workin
     );
 }
 
-/// Counts a delivery that has opened or ended. The last one to end destroys the key.
+/// Updates the reference count after a delivery has opened or ended. The key is destroyed when the count reaches zero.
 pub(crate) fn count(
     context: &mut Context<'_, '_>,
     of: &DeliveryKey,
@@ -74,7 +74,7 @@ pub(crate) fn count(
     Ok(())
 }
 
-/// Where the key to a delivery's event stands.
+/// Returns the storage key of the row that holds the key to a delivery's event.
 pub(crate) fn place(of: &DeliveryKey) -> HeldKeyKey {
     HeldKeyKey {
         partition: of.partition,

@@ -1,4 +1,4 @@
-//! Responses and rejections.
+//! The encoding of responses and rejections.
 
 use pushrail_model::ids::{DestinationNo, JobNo, LogIndex, RouteNo, TenantNo};
 use pushrail_model::replay::{DiscardAnswer, ReplayAnswer};

@@ -1,4 +1,4 @@
-//! Attempts: as owners report them and as the log keeps them.
+//! The encoding of attempts and attempt records.
 
 use bytes::Bytes;
 use prost::Message;
@@ -117,7 +117,7 @@ message!(
     }
 );
 
-/// An attempt's row, from its parts: the owner's report need not be copied.
+/// Encodes an attempt record from its parts, which avoids cloning the attempt.
 pub(crate) fn encode_attempt_record(
     attempt: &Attempt,
     recorded: Timestamp,
@@ -136,7 +136,7 @@ pub(crate) fn encode_attempt_record(
     row.encode_to_vec().into()
 }
 
-/// No failure: delivered.
+/// An absent failure means that the attempt succeeded.
 impl Field<Option<proto::Failure>> for Outcome {
     fn to_field(&self) -> Option<proto::Failure> {
         match self {

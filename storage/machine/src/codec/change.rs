@@ -1,4 +1,4 @@
-//! The change log, and who stands in it.
+//! The encoding of change log entries and actors.
 
 use pushrail_model::change::{Action, Actor, Change, ChangeDetails, ObjectState};
 use pushrail_model::ids::{DeliveryId, TenantId};
@@ -177,7 +177,7 @@ impl Wire for ChangeDetails {
 
     fn from_wire(message: proto::ChangeDetails) -> Result<Self, DecodeError> {
         Ok(Self {
-            // A change of the cluster is no tenant's.
+            // A change to the cluster has no tenant.
             tenant: match message.tenant.is_empty() {
                 true => TenantId::none(),
                 false => Field::from_field(message.tenant, "tenant id")?,

@@ -1,4 +1,4 @@
-//! Deliveries and dead letters, as they are kept.
+//! The encoding of deliveries and dead letters.
 
 use pushrail_model::dead_letter::DeadLetter;
 use pushrail_model::delivery::{AttemptMark, Content, Delivery, DeliveryState};

@@ -1,4 +1,4 @@
-//! Destinations: as callers describe them and as they are kept.
+//! The encoding of destinations and their configuration.
 
 use pushrail_model::destination::{Destination, DestinationSpec, DestinationState, PreviousCredential};
 use pushrail_model::retry::{RetryPolicy, Waits};
@@ -86,7 +86,7 @@ impl Field<Option<proto::retry_policy::Waits>> for Waits {
     }
 }
 
-/// A destination and the change log's view of one each have a choice of their own, of the same messages.
+/// Implements the conversion for both `oneof` types: a destination and its change log snapshot each have their own.
 macro_rules! state {
     ($choice:ty) => {
         impl Field<Option<$choice>> for DestinationState {

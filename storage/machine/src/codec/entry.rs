@@ -1,7 +1,7 @@
-//! Entries as the log carries them: sixteen bytes of header, then each batch behind its length. A follower keeps
-//! and forwards these bytes as they came.
+//! The encoding of log entries: a 16-byte header, followed by length-prefixed batches. Followers store and forward
+//! these bytes unchanged.
 //!
-//! Header: `PR`, format, 0, count of batches (u32), time (u64); the numbers little-endian.
+//! The header is `PR`, the format, 0, the number of batches (u32) and the time (u64). Numbers are little-endian.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use prost::Message;
@@ -21,17 +21,17 @@ pub const HEADER_BYTES: usize = 16;
 const MAGIC: [u8; 2] = *b"PR";
 const FORMAT: u8 = 1;
 
-/// The bytes of one batch, as its sender makes them.
+/// Encodes a batch on the node that sends it.
 pub fn encode_batch(batch: &Batch) -> Bytes {
     batch.to_wire().encode_to_vec().into()
 }
 
-/// Reads what [`encode_batch`] wrote; payloads are slices of `bytes`.
+/// Decodes the output of [`encode_batch`]. Payloads are slices of `bytes`.
 pub fn decode_batch(bytes: Bytes) -> Result<Batch, DecodeError> {
     Batch::from_wire(proto::Batch::decode(bytes)?)
 }
 
-/// The bytes of an entry: the leader's stamp, and its nodes' batches as they came.
+/// Encodes an entry from the leader's timestamp and the already encoded batches.
 pub fn encode_entry_payload(time: Timestamp, batches: &[Bytes]) -> Bytes {
     let length = batches.iter().map(|batch| 4 + batch.len()).sum::<usize>();
     let mut payload = BytesMut::with_capacity(HEADER_BYTES + length);
@@ -51,8 +51,8 @@ fn length_of(length: usize) -> u32 {
     u32::try_from(length).expect("an entry is bounded by limits::ENTRY_BYTES_MAX")
 }
 
-/// The entry at `index`, proposed in `term`. A [`StoreError`] tells the node to stop: it may not skip what it does not
-/// know.
+/// Decodes the entry at `index`, proposed in `term`. On a [`StoreError`] the node must stop, because it may not skip an
+/// entry that it does not understand.
 pub fn decode_entry(term: u64, index: LogIndex, payload: &Bytes) -> Result<Entry, StoreError> {
     read_entry(term, index, payload.clone()).map_err(|error| {
         let (index, what) = (index.0, error.in_full());
@@ -124,7 +124,7 @@ fn cut(what: &'static str) -> DecodeError {
 mod tests {
     use super::*;
 
-    /// An entry with one batch, which holds one attempt that failed of `cause`.
+    /// Builds an entry with one attempt that failed with `cause`.
     fn with_attempt(cause: i32, verdict: Option<proto::Verdict>) -> Bytes {
         let attempt = proto::Attempt {
             delivery: Some(proto::DeliveryKey::default()),

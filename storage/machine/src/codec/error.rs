@@ -1,53 +1,53 @@
-//! Why bytes could not be read back.
+//! Decoding errors.
 
-/// Bytes are not what they should be.
+/// An error from decoding an entry or a row.
 #[derive(Debug, thiserror::Error)]
 pub enum DecodeError {
-    /// They are no message of the kind.
+    /// The bytes are not a valid protobuf message of the expected type.
     #[error("not a message of this kind")]
     Protobuf(#[from] prost::DecodeError),
-    /// A field that always stands there is missing.
+    /// A required field is missing.
     #[error("{field} is missing")]
     Missing {
-        /// Which field.
+        /// The field's name.
         field: &'static str,
     },
-    /// A field holds what it may not.
+    /// A field has an invalid value.
     #[error("{field} is {found}")]
     Invalid {
-        /// Which field.
+        /// The field's name.
         field: &'static str,
-        /// What it holds.
+        /// The invalid value.
         found: String,
     },
-    /// A field holds a choice that this version does not know.
+    /// A field has a variant that this version does not know.
     #[error("{field} is of a kind unknown here")]
     Unknown {
-        /// Which field.
+        /// The field's name.
         field: &'static str,
     },
     /// A batch holds a command that this version does not know.
     #[error("command {place} is of a kind unknown here")]
     UnknownCommand {
-        /// Its place in the batch.
+        /// The command's index in the batch.
         place: usize,
     },
     /// An entry is of a format that this version does not know.
     #[error("entry format {format} is unknown here")]
     UnknownFormat {
-        /// Its number.
+        /// The format number.
         format: u8,
     },
-    /// An entry's header is not one, or lengths do not fit.
+    /// An entry has an invalid header or inconsistent lengths.
     #[error("the entry is damaged: {what}")]
     Entry {
-        /// What does not fit.
+        /// What is wrong.
         what: &'static str,
     },
 }
 
 impl DecodeError {
-    /// Whether a later version means something by them that this one does not know: they are not damaged.
+    /// Whether the bytes come from a newer version, as opposed to being corrupt.
     pub(crate) fn is_of_later_version(&self) -> bool {
         match self {
             Self::Unknown { .. } | Self::UnknownCommand { .. } | Self::UnknownFormat { .. } => true,
@@ -55,7 +55,7 @@ impl DecodeError {
         }
     }
 
-    /// The error and its causes in one line, for errors that keep no source.
+    /// Formats the error and its source on one line, for error types that cannot store a source.
     pub(crate) fn in_full(&self) -> String {
         match self {
             Self::Protobuf(source) => format!("{self}: {source}"),

@@ -1,4 +1,4 @@
-//! Events: on their way in, and as they are kept.
+//! The encoding of new and stored events.
 
 use bytes::Bytes;
 use prost::Message;
@@ -48,7 +48,8 @@ message!(
 message!(WorkingKey = WorkingKey { sealed, recipients });
 message!(Transformed = Transformed { body, request });
 
-/// An event's row; its place stands in the key. Invariant: it never holds the working key.
+/// Encodes an event's row. The event's log position is in the row's key.
+/// Invariant: the row never contains the working key.
 pub(crate) fn encode_event(new: &NewEvent, accepted: Timestamp, stripped: Option<Timestamp>) -> Bytes {
     let row = proto::Event {
         new: Some(proto::NewEvent {
@@ -61,7 +62,7 @@ pub(crate) fn encode_event(new: &NewEvent, accepted: Timestamp, stripped: Option
     row.encode_to_vec().into()
 }
 
-/// Reads what [`encode_event`] wrote.
+/// Decodes the output of [`encode_event`].
 pub(crate) fn decode_event(id: EventId, bytes: Bytes) -> Result<Event, DecodeError> {
     let row = proto::Event::decode(bytes)?;
     Ok(Event {

@@ -1,4 +1,4 @@
-//! Jobs over deliveries, as they are kept.
+//! The encoding of jobs.
 
 use pushrail_model::ids::DestinationId;
 use pushrail_model::job::{Job, JobCursor, JobKind, JobState, JobWindow};
@@ -64,7 +64,7 @@ message!(
     }
 );
 
-/// All of a tenant's: empty.
+/// An empty string means all of the tenant's destinations.
 impl Field<String> for Option<DestinationId> {
     fn to_field(&self) -> String {
         self.as_ref().map(ToString::to_string).unwrap_or_default()
@@ -78,7 +78,7 @@ impl Field<String> for Option<DestinationId> {
     }
 }
 
-/// Of any cause: unspecified.
+/// The unspecified value means any cause.
 impl Field<i32> for Option<Cause> {
     fn to_field(&self) -> i32 {
         self.map_or(proto::Cause::Unspecified.into(), |cause| cause.to_field())

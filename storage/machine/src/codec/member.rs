@@ -1,4 +1,4 @@
-//! The members of the cluster, as they were asked for.
+//! The encoding of the requested cluster membership.
 
 use pushrail_model::ids::{LogIndex, NodeId};
 use pushrail_model::member::{MemberWish, NodeAddresses, Standing};

@@ -1,4 +1,4 @@
-//! The generated messages; only the codec names them.
+//! The generated protobuf messages, which are used only for encoding and decoding.
 
 #![allow(
     missing_docs,

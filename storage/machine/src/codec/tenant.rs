@@ -1,4 +1,4 @@
-//! Tenants, routes, replays and ownerships, as they are kept.
+//! The encoding of tenants, routes, replays and shard assignments.
 
 use pushrail_model::replay::Replay;
 use pushrail_model::route::Route;

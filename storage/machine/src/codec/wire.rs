@@ -1,5 +1,5 @@
-//! How the model stands in protobuf messages. A struct's fields are listed once, beside the struct or in this directory;
-//! both directions follow from that list.
+//! Traits and macros that map model types to protobuf messages. A struct's fields are listed once, next to the struct
+//! or in this directory, and both conversions are generated from that list.
 
 use bytes::Bytes;
 use prost::Message;
@@ -8,50 +8,50 @@ use crate::codec::error::DecodeError;
 
 /// A type that has a protobuf message.
 pub(crate) trait Wire: Sized {
-    /// Its message.
+    /// The protobuf message type.
     type Message;
 
-    /// As a message.
+    /// Converts to the message.
     fn to_wire(&self) -> Self::Message;
 
-    /// From a message; refuses what the model does not know.
+    /// Converts from the message, and rejects values that the model cannot represent.
     fn from_wire(message: Self::Message) -> Result<Self, DecodeError>;
 }
 
-/// A type that stands in a field of a message as `P`.
+/// A type that is stored in a protobuf field of type `P`.
 pub(crate) trait Field<P>: Sized {
-    /// As the field has it.
+    /// Converts to the field's value.
     fn to_field(&self) -> P;
 
-    /// From the field of this name.
+    /// Converts from the field's value. `name` is used in errors.
     fn from_field(found: P, name: &'static str) -> Result<Self, DecodeError>;
 }
 
-/// A type that takes two fields of a message.
+/// A type that is stored in two protobuf fields.
 pub(crate) trait Pair<A, B> {
-    /// As the fields have it.
+    /// Splits the value into the two fields.
     fn split(&self) -> (A, B);
 
-    /// From the fields.
+    /// Builds the value from the two fields.
     fn join(first: A, second: B) -> Self;
 }
 
-/// The bytes of `value`.
+/// Encodes `value` as protobuf.
 pub(crate) fn encode<T: Wire<Message: Message>>(value: &T) -> Bytes {
     value.to_wire().encode_to_vec().into()
 }
 
-/// Reads what [`encode`] wrote; byte fields are slices of `bytes`.
+/// Decodes the output of [`encode`]. Byte fields are slices of `bytes`.
 pub(crate) fn decode<T: Wire<Message: Message + Default>>(bytes: Bytes) -> Result<T, DecodeError> {
     T::from_wire(T::Message::decode(bytes)?)
 }
 
-/// The choice that was made. One always is, and is left out by prost where a later version added it.
+/// Unwraps a `oneof`. Writers always set it, so `None` means that prost dropped a variant from a newer version.
 pub(crate) fn chosen<T>(choice: Option<T>, name: &'static str) -> Result<T, DecodeError> {
     choice.ok_or(DecodeError::Unknown { field: name })
 }
 
-/// A field that may not hold `found`.
+/// Returns the error for an invalid value in the field `name`.
 pub(crate) fn invalid(name: &'static str, found: impl ToString) -> DecodeError {
     DecodeError::Invalid {
         field: name,
@@ -59,7 +59,7 @@ pub(crate) fn invalid(name: &'static str, found: impl ToString) -> DecodeError {
     }
 }
 
-/// Stores a struct as a message: `message!(Model = Message { field, other: name_there, wide: (high, low) })`.
+/// Maps a struct to a message: `message!(Model = Message { field, other: name_there, wide: (high, low) })`.
 macro_rules! message {
     ($model:ty = $proto:ident { $($fields:tt)* }) => {
         $crate::codec::wire::message!(@ $model, $proto, [] [] $($fields)*,);
@@ -100,7 +100,7 @@ macro_rules! message {
     };
 }
 
-/// Lets types with a message stand in fields of others.
+/// Implements `Field` for types that implement `Wire`, so that they can be nested in other messages.
 macro_rules! message_fields {
     ($($model:ty),+ $(,)?) => {$(
         impl $crate::codec::wire::Field<<$model as $crate::codec::wire::Wire>::Message> for $model {
@@ -132,8 +132,8 @@ macro_rules! message_fields {
     )+};
 }
 
-/// Stores an enum without data, variant by variant; *unspecified* is refused, and so is a number that this version does
-/// not know, as such: a later one added it.
+/// Maps a fieldless enum to a protobuf enum. Decoding rejects `Unspecified` as invalid, and reports an unknown number
+/// as coming from a newer version.
 macro_rules! choice {
     ($model:ty = $proto:ident { $($variant:ident),+ $(,)? }) => {
         impl $crate::codec::wire::Field<i32> for $model {

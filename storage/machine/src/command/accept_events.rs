@@ -1,5 +1,5 @@
-//! `AcceptEvents`: keeps events and schedules their deliveries. Looked at in this order: the tenant's idempotency
-//! key, then its routing revision; only then is anything written.
+//! `AcceptEvents` stores events and schedules their deliveries. For each event it checks the idempotency key first and
+//! the tenant's routing revision second, and writes only if both checks pass.
 
 use pushrail_model::delivery::{Content, DeliveryKey};
 use pushrail_model::event::{IdempotencyKey, NewEvent};
@@ -21,12 +21,12 @@ use crate::tables::idempotency::KeptKey;
 use crate::tables::{self, events, quota};
 use crate::working_keys;
 
-/// Events of one partition.
+/// Stores events of one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AcceptEvents {
-    /// Of which.
+    /// The events' partition.
     pub partition: Partition,
-    /// At most [`pushrail_model::limits::COMMAND_EVENTS_MAX`].
+    /// The events, at most [`pushrail_model::limits::COMMAND_EVENTS_MAX`].
     pub events: Vec<NewEvent>,
 }
 
@@ -38,7 +38,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &AcceptEvents) -> R
         return Ok(reject::limit_reached("events in a command", limit));
     }
     if command.events.iter().any(|event| event.working_key.is_some()) {
-        // The log holds these keys, also those that no delivery needs.
+        // The Raft log contains these keys even if no delivery needs them, so they must be erased from it.
         erasure::note(context, Erased::Keys);
     }
     let answers = command
@@ -81,7 +81,7 @@ fn accept(
         return Ok(EventAnswer::RoutingMoved(revision));
     }
     let Some(targets) = targets(context, partition, event)? else {
-        // No node that has applied the revision can have chosen these; to decide anew is the cure in any case.
+        // A node at this revision cannot have selected these destinations. Routing again fixes it in any case.
         return Ok(EventAnswer::RoutingMoved(revision));
     };
 
@@ -130,7 +130,7 @@ fn accept(
     })
 }
 
-/// A key that is taken: by the same event, or by another.
+/// Returns the result for an idempotency key that is already in use: a duplicate or a conflict.
 fn answer_of_first(kept: &KeptKey, asked: &IdempotencyKey) -> EventAnswer {
     if kept.content_hash == asked.content_hash && kept.key == asked.key {
         EventAnswer::Accepted {
@@ -143,8 +143,8 @@ fn answer_of_first(kept: &KeptKey, asked: &IdempotencyKey) -> EventAnswer {
     }
 }
 
-/// The chosen destinations with what their deliveries need to know; `None` where one does not exist any more, stands twice,
-/// or they are more than routes could choose.
+/// Looks up the event's destinations. Returns `None` if one no longer exists or is listed twice, or if there are more
+/// than the routes could have selected.
 fn targets(
     context: &mut Context<'_, '_>,
     partition: Partition,
@@ -165,7 +165,7 @@ fn targets(
     Ok(Some(targets))
 }
 
-/// Takes the key for the event `id`; a row that has outlived its window makes room, and so does its expiry.
+/// Stores the idempotency key for the event `id`. It replaces an expired row for the key, and that row's expiry entry.
 fn keep_key(
     context: &mut Context<'_, '_>,
     key: &KeptKeyKey,

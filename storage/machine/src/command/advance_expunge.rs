@@ -1,4 +1,4 @@
-//! `AdvanceExpunge`: one bounded step of the erasure of a tenant's payloads. A step that comes twice is the next one.
+//! `AdvanceExpunge` runs one bounded step of erasing a tenant's payloads. A repeated command runs the next step.
 
 use bytes::Bytes;
 use pushrail_model::change::{Action, ChangeDetails};
@@ -18,12 +18,12 @@ use crate::tables::expunges::Expunge;
 use crate::tables::{self, events, names};
 use crate::{changes, expunge};
 
-/// Moves the erasure of a tenant's payloads on.
+/// Runs one step of erasing a tenant's payloads.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AdvanceExpunge {
     /// The tenant's partition.
     pub partition: Partition,
-    /// Whose.
+    /// The tenant.
     pub tenant: TenantNo,
 }
 
@@ -90,7 +90,7 @@ fn next_events(
     Ok(found.len())
 }
 
-/// Attempts lie by their day, then by tenant: a step stays within one day.
+/// Erases the responses in the next attempts. Attempts are sorted by day and then by tenant, so a step covers one day.
 fn next_attempts(
     context: &mut Context<'_, '_>,
     of: &ExpungeKey,
@@ -108,7 +108,7 @@ fn next_attempts(
     range.start = range.start.max(progress.from.to_vec());
     let found = tables::rows::<AttemptKey>(context.txn, range, limits::COMMAND_ATTEMPTS_MAX)?;
     for (key, record) in &found {
-        // Attempts of events that came later keep their answers.
+        // Attempts of events that were published after the erasure started keep their responses.
         let delivery = tables::get(context.txn, &record.attempt.delivery)?;
         if delivery.is_none_or(|delivery| delivery.content == Content::Expunged) {
             expunge::answer(context, key)?;

@@ -1,5 +1,5 @@
-//! `AdvanceJob`: one bounded step of a job, from where the step before ended. A step that comes twice, or from a
-//! leader that has been replaced, starts where the job no longer stands, and moves nothing.
+//! `AdvanceJob` runs one bounded step of a job, starting at the job's cursor. A repeated step, or one from a deposed
+//! leader, names an outdated cursor and has no effect.
 
 mod step;
 pub(super) mod waiting;
@@ -27,31 +27,31 @@ use crate::reject;
 use crate::store::{Direction, KeyRange, Read, StoreError};
 use crate::tables::{self, damaged, more};
 
-/// Moves a job on by one bounded step.
+/// Advances a job by one bounded step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AdvanceJob {
     /// The tenant's partition.
     pub partition: Partition,
-    /// Whose.
+    /// The tenant.
     pub tenant: TenantNo,
-    /// Which.
+    /// The job.
     pub job: JobNo,
-    /// From where: nothing happens where the job stands elsewhere by now.
+    /// The job's expected cursor. The command has no effect if the cursor has moved.
     pub from: JobCursor,
-    /// Deliveries that it takes, at most [`pushrail_model::limits::JOB_STEP_TAKEN_MAX`].
+    /// The maximum number of deliveries to change, up to [`pushrail_model::limits::JOB_STEP_TAKEN_MAX`].
     pub taken_max: u32,
-    /// Deliveries that it reads, at most [`pushrail_model::limits::JOB_STEP_READ_MAX`].
+    /// The maximum number of deliveries to read, up to [`pushrail_model::limits::JOB_STEP_READ_MAX`].
     pub read_max: u32,
-    /// What the leader found to be none of the job's business, so that the step begins behind it.
+    /// Deliveries that the leader has already found not to match the job. The step starts after them.
     pub passed_by: Option<PassedBy>,
 }
 
-/// Deliveries in a row that a job has nothing to do with.
+/// Consecutive deliveries that a job skips.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PassedBy {
-    /// The last one.
+    /// The position of the last skipped delivery.
     pub to: JobCursor,
-    /// How many.
+    /// The number of skipped deliveries.
     pub deliveries: u64,
 }
 
@@ -94,7 +94,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &AdvanceJob) -> Res
             .target(key.partition, key.tenant, job.destination)?
             .is_none_or(|target| target.removed)
     {
-        // Its destination went, and its dead letters with it.
+        // The destination was removed, together with its dead letters.
         jobs::end(&mut job, JobState::Cancelled, context.now, "");
         let remover = remover(context, &key, &job)?;
         jobs::record(context, &key, &job, remover.as_ref(), "")?;
@@ -132,7 +132,8 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &AdvanceJob) -> Res
     Ok(jobs::response(&job))
 }
 
-/// Who removed the destination of a job whose beginning is on record: from where is told by that removal's own change.
+/// Returns who removed the job's destination, if the job is in the change log. The actor has only a name, because the
+/// removal's own change log entry has the address.
 fn remover(context: &Context<'_, '_>, key: &JobKey, job: &Job) -> Result<Option<Actor>, StoreError> {
     if job.on_record.is_none() {
         return Ok(None);
@@ -154,7 +155,7 @@ fn remover(context: &Context<'_, '_>, key: &JobKey, job: &Job) -> Result<Option<
     }))
 }
 
-/// The next dead letters.
+/// Scans the job's next dead letters.
 fn look(read: &dyn Read, key: &JobKey, job: &Job, bounds: Bounds) -> Result<Step, StoreError> {
     let place = |died: Timestamp, cursor: JobCursor| DeadLetterKey {
         partition: key.partition,
@@ -164,7 +165,7 @@ fn look(read: &dyn Read, key: &JobKey, job: &Job, bounds: Bounds) -> Result<Step
         seq: cursor.seq,
     };
     let range = KeyRange {
-        // Behind what it has met: a scan that began in front would walk over all that the steps before removed.
+        // Start after the cursor. An earlier start would iterate over the tombstones of all previous steps.
         start: just_after(&place(job.cursor.died, job.cursor).encode()),
         end: Some(prefix(&[
             &key.partition,
@@ -194,7 +195,7 @@ fn look(read: &dyn Read, key: &JobKey, job: &Job, bounds: Bounds) -> Result<Step
     Ok(step)
 }
 
-/// Does to a delivery what the job is for; says whether there was anything to do.
+/// Applies the job's action to a delivery. Returns whether the delivery changed.
 fn take(context: &mut Context<'_, '_>, job: &Job, key: &DeliveryKey) -> Result<bool, StoreError> {
     let damage = |what| damaged(DeliveryKey::TABLE, &key.encode(), what);
     let delivery = tables::get(context.txn, key)?;
@@ -211,7 +212,7 @@ fn take(context: &mut Context<'_, '_>, job: &Job, key: &DeliveryKey) -> Result<b
         return Err(damage("a dead letter stands without its dead delivery"));
     }
     match job.kind {
-        // What waits for a retry has all its retries before it again, too.
+        // A retry job also starts a new run, which resets the retry count.
         JobKind::Replay | JobKind::Retry => lifecycle::run_again(context, target, key, delivery)?,
         JobKind::Discard => lifecycle::discard(context, target, key, delivery, &job.actor)?,
     }

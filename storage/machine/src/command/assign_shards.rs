@@ -1,5 +1,5 @@
-//! `AssignShards`: the leader gives shards out, or asks their owners to let them go. Each move names the epoch that
-//! it starts from, so a second copy of the command finds nothing to do.
+//! `AssignShards` assigns shards to nodes, or asks their owners to release them. Each move names the shard's expected
+//! epoch, so a repeated command has no effect.
 
 use pushrail_model::ids::{Epoch, NodeId};
 use pushrail_model::response::Response;
@@ -11,32 +11,32 @@ use crate::keys::{AssignmentKey, RestoredKey};
 use crate::store::StoreError;
 use crate::tables;
 
-/// Gives shards out.
+/// Assigns shards to nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AssignShards {
-    /// At most one for each shard.
+    /// The moves, at most one per shard.
     pub moves: Vec<ShardMove>,
 }
 
-/// In which way a shard moves.
+/// How a shard moves to its new owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MoveKind {
-    /// At once: it has no owner, or its owner's lease is over.
+    /// Immediately, because the shard has no owner or the owner's lease has expired.
     Give,
-    /// In two steps: the owner finishes what is in flight and releases it.
+    /// In two steps: the owner is asked to finish its attempts, and then releases the shard.
     Ask,
 }
 
-/// What is to happen to one shard.
+/// The move of one shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ShardMove {
-    /// Which.
+    /// The shard.
     pub shard: ShardId,
-    /// The epoch that this move starts from, 0 where the shard never had an owner: another one, and nothing happens.
+    /// The shard's expected epoch, or 0 if it never had an owner. The move has no effect if the epoch differs.
     pub from_epoch: Epoch,
-    /// To whom.
+    /// The new owner.
     pub to: NodeId,
-    /// In which way.
+    /// How the shard moves.
     pub how: MoveKind,
 }
 
@@ -66,7 +66,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &AssignShards) -> R
     Ok(Response::Shards(changed))
 }
 
-/// The ownership after the move, where it changes anything.
+/// Returns the assignment after the move, or `None` if the move has no effect.
 fn moved(present: Option<Ownership>, wish: ShardMove) -> Option<Ownership> {
     let epoch = present.map_or(Epoch(0), |ownership| ownership.epoch);
     if epoch != wish.from_epoch {

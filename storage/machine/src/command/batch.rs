@@ -1,4 +1,4 @@
-//! What the log carries: entries of batches of commands.
+//! The structure of the log: an entry contains batches, and a batch contains commands.
 
 use pushrail_model::ids::{BatchNumber, BootId, LogIndex, NodeId};
 use pushrail_model::time::Timestamp;
@@ -7,29 +7,29 @@ use crate::codec::wire::{Field, Wire};
 use crate::codec::{DecodeError, proto};
 use crate::command::Command;
 
-/// What the log carries: batches, with the state's time on them.
+/// A log entry: batches of commands with a timestamp.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// Its place in the log.
+    /// The entry's index in the log.
     pub index: LogIndex,
     /// The term of the leader that proposed it.
     pub term: u64,
-    /// The leader's stamp.
+    /// The cluster time that the leader assigned.
     pub time: Timestamp,
-    /// What the nodes sent.
+    /// The batches that the nodes sent.
     pub batches: Vec<Batch>,
 }
 
-/// What one node sends at once, under its own number.
+/// A numbered group of commands from one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Batch {
-    /// The node.
+    /// The node that sent the batch.
     pub node: NodeId,
-    /// Its present start.
+    /// The sender's current boot.
     pub boot: BootId,
-    /// Its number of this batch.
+    /// The number that the sender gave the batch.
     pub number: BatchNumber,
-    /// Its lowest batch without an answer: rows below are dropped, batches below refused.
+    /// The sender's lowest batch that has no response yet. Older responses are deleted, and older batches are ignored.
     pub lowest_open: BatchNumber,
     /// The commands.
     pub commands: Vec<Command>,
@@ -58,7 +58,7 @@ impl Wire for Batch {
             commands: commands
                 .map(|(place, command)| match command.command {
                     Some(kind) => Command::from_kind(kind),
-                    // prost leaves out a choice that it does not know.
+                    // prost decodes an unknown `oneof` variant as `None`.
                     None => Err(DecodeError::UnknownCommand { place }),
                 })
                 .collect::<Result<_, _>>()?,

@@ -1,5 +1,5 @@
-//! `CancelDeliveries`: ends some of what is still owed to a removed destination, the waiting first, then its dead
-//! letters. When nothing is left, it says on record how many there were.
+//! `CancelDeliveries` cancels some of a removed destination's open deliveries: first the scheduled ones, then the dead
+//! letters. When none are left, it records their total in the change log.
 
 use pushrail_model::change::{Action, ChangeDetails};
 use pushrail_model::delivery::DeliveryKey;
@@ -19,14 +19,14 @@ use crate::store::{KeyRange, Read, StoreError};
 use crate::tables::removed::Reached;
 use crate::tables::{self, damaged};
 
-/// Ends some of a removed destination's open deliveries.
+/// Cancels some of a removed destination's open deliveries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CancelDeliveries {
     /// The tenant's partition.
     pub partition: Partition,
-    /// Whose.
+    /// The tenant.
     pub tenant: TenantNo,
-    /// Which.
+    /// The removed destination.
     pub destination: DestinationNo,
 }
 
@@ -54,7 +54,7 @@ pub(super) fn handle(
         .target(command.partition, command.tenant, command.destination)?
         .ok_or_else(|| missing(command))?;
 
-    // One more than a step takes: whether anything is left is known without another look.
+    // Read one extra row to learn whether any remain after this step.
     let limit = limits::COMMAND_CANCELS_MAX + 1;
     let waiting = due::after(context.txn, target.queue, removal.waiting, Timestamp::MAX, limit)?;
     let dead = letters(context.txn, &key, removal.dead, limit - waiting.len())?;
@@ -65,9 +65,9 @@ pub(super) fn handle(
         rows += 1;
     }
     removal.cancelled += u64::from(rows);
-    // A step that began in front would walk over all that the steps before have ended.
-    // Invariant: nothing comes in behind these places: nothing new is owed to a removed destination, nothing runs again
-    // there, and what fails there moves nothing.
+    // Save the positions, so that the next step does not iterate over the tombstones of earlier steps.
+    // Invariant: no row is inserted before these positions. A removed destination gets no new deliveries and no
+    // replays, and its failed attempts change nothing.
     removal.waiting = waiting.last().copied().unwrap_or(removal.waiting);
     removal.dead = dead.last().copied().unwrap_or(removal.dead);
     if done {
@@ -87,7 +87,7 @@ pub(super) fn handle(
     Ok(Response::Advanced { rows, done })
 }
 
-/// The dead letters from this place on, at most `limit`.
+/// Returns up to `limit` dead letters, starting at the given position.
 fn letters(
     read: &dyn Read,
     removal: &RemovalKey,

@@ -1,4 +1,4 @@
-//! `CancelJob`: somebody ends a job. What it has done stays done.
+//! `CancelJob` cancels a job. Its completed steps are not undone.
 
 use pushrail_model::change::Actor;
 use pushrail_model::ids::{JobId, JobNo, TenantId};
@@ -15,18 +15,18 @@ use crate::reject;
 use crate::store::StoreError;
 use crate::tables::{self, names};
 
-/// Ends a job where it stands.
+/// Cancels a job.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CancelJob {
-    /// Whose.
+    /// The tenant.
     pub tenant: TenantId,
-    /// Which.
+    /// The job.
     pub job: JobNo,
-    /// Who ends it, as commands said it that nothing was put into the change log for; empty in all others.
+    /// The caller's name in older commands, which write no change log entry. Empty otherwise.
     pub former_actor: String,
-    /// Stands in the change log.
+    /// The request id, for the change log.
     pub request_id: String,
-    /// Who asked; `None`: nothing is put into the change log.
+    /// The caller. If `None`, no change log entry is written.
     pub actor: Option<Actor>,
 }
 

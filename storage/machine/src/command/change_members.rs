@@ -1,5 +1,5 @@
-//! `ChangeMembers`: who is to join, to move or to leave. Whether it can be was checked by the node that took it, on a state that this
-//! names; here stands for good that a node which left never comes back.
+//! `ChangeMembers` requests that nodes join, move or leave. The receiving node has already validated the change against
+//! the state at `seen`. The handler enforces that a removed node never rejoins.
 
 use std::collections::BTreeMap;
 
@@ -17,46 +17,46 @@ use crate::query::members;
 use crate::store::StoreError;
 use crate::tables;
 
-/// Changes who is to be a member.
+/// Changes the requested membership.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChangeMembers {
-    /// How.
+    /// The requested change.
     pub change: MemberChange,
-    /// The state on which this was checked: refused where another change of the members came since.
+    /// The index at which the change was validated. The command is rejected if the membership has changed since.
     pub seen: LogIndex,
-    /// Who asked.
+    /// The caller.
     pub actor: Option<Actor>,
 }
 
-/// A change of the members. One that was asked for already changes nothing.
+/// A membership change. Repeating a change has no effect.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MemberChange {
     /// A node joins.
     Add {
-        /// Which; never one that was removed.
+        /// The new node. It must never have been removed.
         node: NodeId,
-        /// Where it is reached.
+        /// The node's addresses.
         addresses: NodeAddresses,
     },
-    /// A member has other addresses.
+    /// A member's addresses change.
     Move {
-        /// Which.
+        /// The member.
         node: NodeId,
-        /// Where it is reached from now on.
+        /// The new addresses.
         addresses: NodeAddresses,
     },
-    /// A member leaves for good.
+    /// A member leaves permanently.
     Remove {
-        /// Which.
+        /// The member.
         node: NodeId,
     },
-    /// A node joins, and once it is ready a member leaves for good.
+    /// A node joins, and once it is ready, a member leaves permanently.
     Replace {
-        /// Who leaves.
+        /// The member that leaves.
         node: NodeId,
-        /// Who joins; a member already, perhaps.
+        /// The node that replaces it, which may already be a member.
         successor: NodeId,
-        /// Where the successor is reached.
+        /// The successor's addresses.
         addresses: NodeAddresses,
     },
 }
@@ -168,7 +168,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &ChangeMembers) -> 
     Ok(Response::Done)
 }
 
-/// The rows that the change asks for.
+/// Returns the member rows that the change requests.
 fn wanted(
     change: &MemberChange,
     present: &BTreeMap<NodeId, MemberWish>,

@@ -1,5 +1,5 @@
-//! `CountCauses`: a step of counting dead letters by their causes, for those that died before there were such
-//! counters. A state without this command's row counts no causes at all, so that an old log means what it meant.
+//! `CountCauses` backfills the counters of dead letters by cause, one step at a time. Until this command first runs, no
+//! causes are counted, so that older logs still produce the same state.
 
 use bytes::Bytes;
 
@@ -15,13 +15,13 @@ use crate::store::{KeyRange, StoreError};
 use crate::tables;
 use crate::tables::counts::CauseCounting;
 
-/// Counts dead letters by their causes, from where the step before ended: those that died before there were such
-/// counters. From each step on the counters follow whatever lies before its end.
+/// Runs one step of counting existing dead letters by cause. After each step, the counters are kept up to date for all
+/// keys that have been counted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CountCauses {
-    /// The last key that has been counted, empty at first: nothing happens where the count stands elsewhere by now.
+    /// The last key that was counted, or empty at the start. The command has no effect if the position has moved.
     pub from: Bytes,
-    /// Dead letters that it counts, at most [`pushrail_model::limits::JOB_STEP_READ_MAX`].
+    /// The maximum number of dead letters to count, up to [`pushrail_model::limits::JOB_STEP_READ_MAX`].
     pub read_max: u32,
 }
 

@@ -1,5 +1,5 @@
-//! `DisableDestination`: nothing has arrived at a destination for days. It rests until somebody resumes it, as one whose
-//! receiver said so.
+//! `DisableDestination` disables a destination that has been failing for too long. It stays disabled until it is
+//! resumed, as it would after HTTP 410.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails};
 use pushrail_model::destination::{Destination, DestinationState};
@@ -15,20 +15,20 @@ use crate::keys::{DestinationCountsKey, DestinationKey};
 use crate::store::StoreError;
 use crate::tables::{self, names};
 
-/// Disables a destination at which nothing arrives.
+/// Disables a destination that has been failing for too long.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DisableDestination {
-    /// Where it stands.
+    /// The tenant's partition.
     pub partition: Partition,
-    /// Whose it is.
+    /// The tenant.
     pub tenant: TenantNo,
-    /// Which.
+    /// The destination.
     pub destination: DestinationNo,
-    /// Since when nothing had arrived, as it was decided: something may have since.
+    /// When the failures began, as the leader saw it. The command has no effect if a delivery has succeeded since.
     pub failing_since: Timestamp,
-    /// In words.
+    /// A human-readable reason.
     pub why: String,
-    /// In whose name.
+    /// The actor for the change log.
     pub actor: Option<Actor>,
 }
 
@@ -79,7 +79,7 @@ pub(super) fn handle(
     })
 }
 
-/// Its queue rests until somebody resumes it.
+/// Disables a destination, which stops its deliveries until it is resumed.
 pub(super) fn disable(
     context: &mut Context<'_, '_>,
     key: &DestinationKey,

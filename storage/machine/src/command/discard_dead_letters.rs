@@ -1,5 +1,5 @@
-//! `DiscardDeadLetters`: somebody gives chosen dead letters up. They are never tried again; who did it, and every
-//! attempt made, stay on record.
+//! `DiscardDeadLetters` discards selected dead letters, so they are never attempted again. Their attempts and the
+//! caller's name remain recorded.
 
 use pushrail_model::change::{Action, Actor};
 use pushrail_model::delivery::{DeliveryKey, DeliveryState};
@@ -17,18 +17,18 @@ use crate::reject;
 use crate::store::StoreError;
 use crate::tables::{self, names};
 
-/// Gives chosen dead letters of one tenant up. A repeat finds them discarded.
+/// Discards selected dead letters of one tenant. A repeated command reports them as discarded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiscardDeadLetters {
-    /// Whose.
+    /// The tenant.
     pub tenant: TenantId,
-    /// Who gives them up, as commands said it that nothing was put into the change log for; empty in all others.
+    /// The caller's name in older commands, which write no change log entry. Empty otherwise.
     pub former_actor: String,
-    /// Which, at most [`pushrail_model::limits::COMMAND_DISCARDS_MAX`]; all of this tenant's.
+    /// The tenant's deliveries to discard, at most [`pushrail_model::limits::COMMAND_DISCARDS_MAX`].
     pub deliveries: Vec<DeliveryKey>,
-    /// Stands in the change log.
+    /// The request id, for the change log.
     pub request_id: String,
-    /// Who asked; `None`: nothing is put into the change log.
+    /// The caller. If `None`, no change log entry is written.
     pub actor: Option<Actor>,
 }
 

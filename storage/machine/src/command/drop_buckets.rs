@@ -1,6 +1,6 @@
-//! `DropBuckets`: rows that lie in buckets of time, attempts by day, idempotency keys and requests by hour, go when the
-//! bucket is over, for their tenant where it has a say. What is not over stays, whoever asked; what is gone already
-//! costs a seek.
+//! `DropBuckets` deletes expired time buckets: attempts by day, and idempotency keys, requests and per-minute counters
+//! by hour. The handler checks expiry itself, using the tenant's retention where it applies. A bucket that is already
+//! empty costs one seek.
 
 use std::collections::BTreeSet;
 
@@ -20,30 +20,30 @@ use crate::retention;
 use crate::store::{KeyRange, Read, StoreError, Table, prefix_end};
 use crate::tables;
 
-/// Drops a bucket of some tenants of one partition.
+/// Deletes one time bucket for some tenants of one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DropBuckets {
-    /// Of which.
+    /// The partition.
     pub partition: Partition,
-    /// What lies in it.
+    /// The kind of rows to delete.
     pub rows: Bucketed,
-    /// The day or the hour, counted from the epoch.
+    /// The bucket's day or hour, counted from the Unix epoch.
     pub bucket: u32,
-    /// Whose, at most [`pushrail_model::limits::UPKEEP_TENANTS_MAX`]: those for whom it is not over keep it. Of requests and minutes
-    /// nobody is named.
+    /// The tenants, at most [`pushrail_model::limits::UPKEEP_TENANTS_MAX`]. Those whose bucket has not expired keep it.
+    /// The list is empty for requests and per-minute counters.
     pub tenants: Vec<TenantNo>,
 }
 
-/// Rows that lie in buckets of time.
+/// The kinds of rows that are stored in time buckets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Bucketed {
     /// The attempt log, by the day on which an attempt began.
     Attempts,
     /// Idempotency keys, by the hour in which their default window ends.
     IdempotencyKeys,
-    /// Requests that changed settings, by the hour in which their window ends: of all tenants alike.
+    /// Requests that changed settings, by the hour in which their window ends. The window is the same for all tenants.
     Requests,
-    /// What came of the attempts of each minute, by the hour: of all tenants alike.
+    /// Per-minute attempt counters, by hour. Their retention is the same for all tenants.
     Minutes,
 }
 
@@ -84,7 +84,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &DropBuckets) -> Re
     }
 }
 
-/// Those of all tenants of the partition.
+/// Deletes an hour of per-minute counters for all tenants of the partition.
 fn drop_minutes(context: &mut Context<'_, '_>, command: &DropBuckets) -> Result<Response, StoreError> {
     let start = prefix(&[&command.bucket, &command.partition]);
     let is_over = retention::bucket_over(command.rows, command.bucket, &Retention::default(), context.now);
@@ -102,7 +102,8 @@ fn drop_minutes(context: &mut Context<'_, '_>, command: &DropBuckets) -> Result<
     })
 }
 
-/// Those of all tenants of the partition: their names stand in the keys, since a tenant may have gone before.
+/// Deletes an hour of requests for all tenants of the partition. Their keys use tenant ids instead of numbers, because
+/// the tenant may have been removed.
 fn drop_requests(context: &mut Context<'_, '_>, command: &DropBuckets) -> Result<Response, StoreError> {
     let mut expired = Vec::new();
     if retention::bucket_over(command.rows, command.bucket, &Retention::default(), context.now) {
@@ -125,8 +126,9 @@ fn drop_requests(context: &mut Context<'_, '_>, command: &DropBuckets) -> Result
     })
 }
 
-/// All orders of the attempt log and its index begin with day and tenant, so one range of each holds all. Neighbours go together:
-/// where all tenants of a partition keep alike, a day costs two deletions.
+/// Deletes a day of attempts. Keys of the attempt log and its indexes start with day, partition and tenant, so one
+/// range per table covers a tenant. Adjacent ranges are merged: if all tenants of a partition have the same retention,
+/// a day costs one deletion per table.
 fn drop_attempts(
     context: &mut Context<'_, '_>,
     command: &DropBuckets,
@@ -157,7 +159,7 @@ fn drop_attempts(
                 .txn
                 .delete_range(Table::FailedAttempts, start.clone(), end.clone());
         }
-        // Only from the second format on, of which the first knows nothing.
+        // This table has rows only from data format 2 on.
         if any(context.txn, Table::AttemptsByRecord, &start, &end)? {
             context
                 .txn
@@ -172,7 +174,8 @@ fn drop_attempts(
     })
 }
 
-/// Whether attempts began or were recorded on that day. One of the evening before may be all that was recorded.
+/// Whether any attempt started or was recorded in this range. A day's only record may be of an attempt that started the
+/// evening before.
 fn any_attempts(read: &dyn Read, start: &[u8], end: &[u8]) -> Result<bool, StoreError> {
     Ok(any(read, Table::Attempts, start, end)? || any(read, Table::AttemptsByRecord, start, end)?)
 }
@@ -192,7 +195,8 @@ fn any(read: &dyn Read, table: Table, start: &[u8], end: &[u8]) -> Result<bool, 
     Ok(any)
 }
 
-/// Keys lie by their hash, so each goes on its own; its expiry row says which, without reading it.
+/// Deletes expired idempotency keys one by one, because they are sorted by hash. Each expiry row identifies its key's
+/// row, so that row need not be read.
 fn drop_keys(
     context: &mut Context<'_, '_>,
     command: &DropBuckets,
@@ -219,7 +223,7 @@ fn drop_keys(
         };
         tables::delete(context.txn, &kept);
     }
-    // They stand one behind the other but for tenants that are not over: a run for each tenant's.
+    // Expiry rows are contiguous only within a tenant, because rows of other tenants in between may be kept.
     for of_tenant in expired.chunk_by(|one, next| one.tenant == next.tenant) {
         let mut run = Run::default();
         for key in of_tenant {

@@ -1,5 +1,5 @@
-//! `DropEvents`: the events of a tenant next in line go once they are over, and their deliveries with them. One that a
-//! delivery still needs is retained: it stays, and is looked at again by `DropRetained`.
+//! `DropEvents` deletes a tenant's oldest expired events and their deliveries. An event that a delivery still needs is
+//! marked as retained, and `DropRetained` checks it again later.
 
 use std::collections::BTreeMap;
 
@@ -21,20 +21,21 @@ use crate::store::{Direction, KeyRange, StoreError};
 use crate::tables::retained::{EventCursor, Retained};
 use crate::tables::{self, events, transformed};
 
-/// Drops the events of a tenant that are next in line, or carries them forward.
+/// Deletes a tenant's oldest expired events, or marks them as retained.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DropEvents {
-    /// The tenant's.
+    /// The tenant's partition.
     pub partition: Partition,
-    /// Whose.
+    /// The tenant.
     pub tenant: TenantNo,
-    /// Up to where they have gone before: another place, and nothing happens.
+    /// The expected position of the tenant's deletion cursor. The command has no effect if the cursor has moved.
     pub from: EventSeq,
-    /// All from there on up to the last of these, in order, at most [`pushrail_model::limits::UPKEEP_EVENTS_MAX`].
+    /// The next events after the cursor, in order and without gaps, at most
+    /// [`pushrail_model::limits::UPKEEP_EVENTS_MAX`].
     pub events: Vec<EventSeq>,
-    /// All destinations that these events go to.
+    /// All destinations of these events.
     pub destinations: Vec<DestinationNo>,
-    /// What these events are found by, at most [`pushrail_model::limits::UPKEEP_ROWS_MAX`].
+    /// The events' index rows, at most [`pushrail_model::limits::UPKEEP_ROWS_MAX`].
     pub index: Vec<EventIndexRow>,
 }
 
@@ -124,7 +125,8 @@ fn beyond_bounds(command: &DropEvents) -> Option<Response> {
         .map(|(what, _, limit)| reject::limit_reached(what, u64::try_from(limit).unwrap_or(u64::MAX)))
 }
 
-/// Whether these are the next ones in order, and over. Acceptance follows the log, so the last one speaks for all.
+/// Whether the events are next in order and have expired. Events are sorted by acceptance, so checking the last one is
+/// enough.
 fn due(context: &mut Context<'_, '_>, command: &DropEvents) -> Result<bool, StoreError> {
     let EventCursor(cursor) = tables::get(context.txn, &cursor_key(command))?.unwrap_or_default();
     let in_order = command.events.is_sorted_by(|one, next| one < next);
@@ -145,8 +147,8 @@ fn due(context: &mut Context<'_, '_>, command: &DropEvents) -> Result<bool, Stor
 
 type Deliveries = BTreeMap<DestinationNo, Vec<(DeliveryKey, DeliveryState)>>;
 
-/// The deliveries of these events, by destination. An event's destinations never change, so that the leader could
-/// name them; what has become of the deliveries is read here, where nothing can move any more.
+/// Reads the events' deliveries, grouped by destination. The leader can list the destinations because they never
+/// change. The deliveries' states can change until the command is applied, so they are read here.
 fn deliveries(context: &Context<'_, '_>, command: &DropEvents) -> Result<Deliveries, StoreError> {
     let mut found = Deliveries::new();
     let (Some(first), Some(last)) = (command.events.first(), command.events.last()) else {
@@ -169,7 +171,7 @@ fn deliveries(context: &Context<'_, '_>, command: &DropEvents) -> Result<Deliver
     Ok(found)
 }
 
-/// What each event is needed for, and where it goes.
+/// For each event, how much of it is still needed, and its destinations.
 type Needs = BTreeMap<EventSeq, (Need, Vec<DestinationNo>)>;
 
 fn needs(deliveries: &Deliveries, need: impl Fn(DeliveryState) -> Need) -> Needs {

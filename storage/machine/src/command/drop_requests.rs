@@ -1,5 +1,5 @@
-//! `DropRequests`: what is left of requests goes once nobody repeats them any more: answers of replays, jobs that have
-//! ended. What is not over stays, whoever asked.
+//! `DropRequests` deletes replay results and finished jobs once their requests can no longer be repeated. The handler
+//! checks expiry itself, and keeps rows that have not expired.
 
 use pushrail_model::ids::{JobNo, TenantNo};
 use pushrail_model::job::JobState;
@@ -18,30 +18,30 @@ use crate::retention;
 use crate::store::StoreError;
 use crate::tables::{self, Row};
 
-/// Lets go what is left of requests of one partition.
+/// Deletes expired replay results and finished jobs of one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DropRequests {
-    /// Of which.
+    /// The partition.
     pub partition: Partition,
-    /// What, at most [`pushrail_model::limits::UPKEEP_REQUESTS_MAX`]: what is not over stays.
+    /// The rows to delete if they have expired, at most [`pushrail_model::limits::UPKEEP_REQUESTS_MAX`].
     pub rows: Vec<RequestRow>,
 }
 
-/// What a request has left.
+/// A row that is kept to recognise a repeated request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Left {
-    /// The answers of a replay of chosen dead letters, under its request id.
+    /// The results of a replay of selected deliveries, identified by its request id.
     Replay(String),
     /// A job that has ended.
     Job(JobNo),
 }
 
-/// What is left of one request.
+/// Identifies a tenant's replay result or finished job.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RequestRow {
-    /// Whose; 0 where it was the tenant itself.
+    /// The tenant.
     pub tenant: TenantNo,
-    /// What.
+    /// The row to delete.
     pub left: Left,
 }
 
@@ -82,7 +82,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &DropRequests) -> R
     })
 }
 
-/// Whether it has gone now.
+/// Deletes the row if it has expired. Returns whether it was deleted.
 fn drop_row(
     context: &mut Context<'_, '_>,
     command: &DropRequests,
@@ -104,7 +104,7 @@ fn drop_row(
                 tenant,
                 job: *job,
             };
-            // Its number must not be given again.
+            // Keep the newest job, so that its number is not reused.
             if jobs::is_newest(context.txn, &key)? {
                 return Ok(false);
             }

@@ -1,5 +1,5 @@
-//! `DropRetained`: looks again at events that were retained. One that nothing needs any more goes with its
-//! deliveries; one that stands for the record alone loses its payload; any other stays as it is.
+//! `DropRetained` checks events that were kept past their retention. An event that is no longer needed is deleted with
+//! its deliveries. If only its metadata is needed, its payload is deleted. Other events are unchanged.
 
 use std::collections::BTreeSet;
 
@@ -20,16 +20,16 @@ use crate::store::StoreError;
 use crate::tables::retained::Retained;
 use crate::tables::{self, events, transformed};
 
-/// Looks again at events of a tenant that were retained.
+/// Checks a tenant's retained events, and deletes what is no longer needed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DropRetained {
-    /// The tenant's.
+    /// The tenant's partition.
     pub partition: Partition,
-    /// Whose.
+    /// The tenant.
     pub tenant: TenantNo,
-    /// Which, at most [`pushrail_model::limits::UPKEEP_RETAINED_MAX`].
+    /// The events, at most [`pushrail_model::limits::UPKEEP_RETAINED_MAX`].
     pub events: Vec<EventSeq>,
-    /// What these events are found by.
+    /// The events' index rows.
     pub index: Vec<EventIndexRow>,
 }
 
@@ -66,7 +66,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &DropRetained) -> R
     })
 }
 
-/// Whether the event has gone.
+/// Checks one retained event. Returns whether it was deleted.
 fn look_again(
     context: &mut Context<'_, '_>,
     command: &DropRetained,

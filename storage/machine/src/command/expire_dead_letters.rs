@@ -1,5 +1,5 @@
-//! `ExpireDeadLetters`: dead letters whose retention has ended leave the queue; their deliveries say so from then on, and
-//! the change log how many there were of which destination.
+//! `ExpireDeadLetters` removes dead letters whose retention has ended. It marks their deliveries as expired, and
+//! records the count for each destination in the change log.
 
 use std::collections::BTreeMap;
 
@@ -20,23 +20,23 @@ use crate::retention;
 use crate::store::StoreError;
 use crate::tables::{self, names};
 
-/// Takes dead letters of one partition out of their queues.
+/// Expires dead letters of one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExpireDeadLetters {
-    /// Of which.
+    /// The partition.
     pub partition: Partition,
-    /// At most [`pushrail_model::limits::UPKEEP_LETTERS_MAX`]: those that are not over stay.
+    /// The dead letters, at most [`pushrail_model::limits::UPKEEP_LETTERS_MAX`]. Those that have not expired are kept.
     pub letters: Vec<LetterRef>,
-    /// In whose name; `None`: nothing is put into the change log.
+    /// The actor for the change log. If `None`, no change log entry is written.
     pub actor: Option<Actor>,
 }
 
-/// A dead letter, as its expiry names it.
+/// Identifies a dead letter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LetterRef {
-    /// Which delivery.
+    /// The delivery.
     pub delivery: DeliveryKey,
-    /// When it died: one that has died anew since is another letter.
+    /// When it became a dead letter. If it was replayed and failed again, the new dead letter has a different time.
     pub died: Timestamp,
 }
 
@@ -74,7 +74,7 @@ pub(super) fn handle(
     })
 }
 
-/// One change for each destination and command: each delivery tells of itself, and only for as long as it is kept.
+/// Writes one change log entry per destination. The deliveries also show that they expired, but are deleted later.
 fn put_on_record(
     context: &mut Context<'_, '_>,
     command: &ExpireDeadLetters,
@@ -95,7 +95,7 @@ fn put_on_record(
     Ok(())
 }
 
-/// Whether it has expired now; not where somebody has dealt with it since, or where it is kept longer.
+/// Expires a dead letter, unless it was replayed or discarded or its retention is now longer. Returns whether it did.
 fn expire(context: &mut Context<'_, '_>, letter: &LetterRef) -> Result<bool, StoreError> {
     let key = &letter.delivery;
     let retention = context.retention(key.partition, key.tenant)?;

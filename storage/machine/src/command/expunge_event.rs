@@ -1,4 +1,4 @@
-//! `ExpungeEvent`: erases the payload of one event, on record.
+//! `ExpungeEvent` erases the payload of one event, and records that in the change log.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails};
 use pushrail_model::ids::{EventId, TenantId};
@@ -15,11 +15,11 @@ use crate::{changes, expunge, reject};
 /// Erases the payload of an event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExpungeEvent {
-    /// Whose.
+    /// The tenant.
     pub tenant: TenantId,
-    /// Which.
+    /// The event.
     pub event: EventId,
-    /// Who asked.
+    /// The caller.
     pub actor: Actor,
 }
 
@@ -30,7 +30,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &ExpungeEvent) -> R
         return Ok(reject::not_found("tenant", &command.tenant));
     };
     let event = events::get(context.txn, tenant.number, command.event)?;
-    // Tenants of other partitions have the same numbers.
+    // Tenant numbers are unique only within a partition.
     let Some(event) = event.filter(|event| event.id.partition == Partition::of(&tenant.id)) else {
         return Ok(reject::not_found("event", command.event));
     };

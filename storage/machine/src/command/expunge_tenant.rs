@@ -1,5 +1,5 @@
-//! `ExpungeTenant`: begins to erase the payloads of all events that a tenant has published, also if it was removed since.
-//! The state's clock ticks once, so that later events are told apart by their time.
+//! `ExpungeTenant` starts erasing the payloads of all events that a tenant has published, even if the tenant has been
+//! removed. It advances cluster time by one tick, so that later events have a later timestamp and are kept.
 
 use bytes::Bytes;
 use pushrail_model::change::{Action, Actor, ChangeDetails};
@@ -12,14 +12,14 @@ use crate::query::expunges::{self, Expunge};
 use crate::store::StoreError;
 use crate::{changes, reject, tables};
 
-/// Begins to erase a tenant's payloads.
+/// Starts erasing a tenant's payloads.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExpungeTenant {
-    /// Whose.
+    /// The tenant.
     pub tenant: TenantId,
-    /// A repeat erases nothing that came since.
+    /// The request id. A repeated request does not erase events that were published in between.
     pub request_id: String,
-    /// Who asked.
+    /// The caller.
     pub actor: Actor,
 }
 

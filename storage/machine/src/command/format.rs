@@ -1,4 +1,4 @@
-//! Which format of the data a command needs.
+//! Determines the data format that a command requires.
 
 use pushrail_model::event::{Details, NewEvent};
 use pushrail_model::format::{FIRST, SECOND, format_of_name};
@@ -11,7 +11,7 @@ use crate::command::{
 };
 
 impl Command {
-    /// The oldest format that has this command with these names in it.
+    /// Returns the oldest data format that supports this command, including the ids in it.
     pub fn format(&self) -> u32 {
         let names: &[&str] = match self {
             Self::InitCluster(command) => return command.format,
@@ -82,7 +82,7 @@ impl Command {
             Self::RemoveDestination(command) => &[command.tenant.as_str(), command.id.as_str()],
             Self::RemoveRoute(command) => &[command.tenant.as_str(), command.id.as_str()],
             Self::RotateCredential(command) => &[command.tenant.as_str(), command.id.as_str()],
-            // These name nothing that a caller chose.
+            // These commands contain no ids that a caller chose.
             Self::RecordAttempts(_)
             | Self::AssignShards(_)
             | Self::ReleaseShards(_)

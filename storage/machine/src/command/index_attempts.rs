@@ -1,5 +1,5 @@
-//! `IndexAttempts`: a step of putting failed attempts of before into their index, from the newest to the oldest. Those
-//! that are recorded from the second format on are there from the beginning.
+//! `IndexAttempts` backfills the index of failed attempts, one step at a time, from newest to oldest. Attempts that are
+//! recorded in data format 2 or later are indexed immediately.
 
 use bytes::Bytes;
 
@@ -15,12 +15,12 @@ use crate::store::{Direction, KeyRange, StoreError};
 use crate::tables;
 use crate::tables::index_reach::IndexReach;
 
-/// Puts failed attempts into their index, from where the step before ended.
+/// Runs one step of indexing existing failed attempts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IndexAttempts {
-    /// The last key that was looked at, empty at first: nothing happens where the index reaches further by now.
+    /// The last key that was examined, or empty at the start. The command has no effect if the position has moved.
     pub from: Bytes,
-    /// Attempts that it looks at, at most [`pushrail_model::limits::JOB_STEP_READ_MAX`].
+    /// The maximum number of attempts to examine, up to [`pushrail_model::limits::JOB_STEP_READ_MAX`].
     pub read_max: u32,
 }
 
@@ -36,7 +36,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &IndexAttempts) -> 
         return Ok(Response::Done);
     }
     let reach = tables::get(context.txn, &IndexReachKey {})?.unwrap_or_else(|| IndexReach {
-        // Some of this entry's may have been accepted in the first format.
+        // Some events of this entry may have been accepted in data format 1, without index rows.
         events_from: context.index.0 + context.id_offset + 1,
         ..IndexReach::default()
     });
@@ -57,7 +57,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &IndexAttempts) -> 
     Ok(Response::Done)
 }
 
-/// What a step has seen.
+/// The result of scanning attempts for one step.
 #[derive(Default)]
 struct Looked {
     failed: Vec<FailedAttemptKey>,
@@ -77,7 +77,7 @@ fn look(context: &Context<'_, '_>, from: &Bytes, read_max: usize) -> Result<Look
     };
     let (mut rows, mut bytes) = (0, 0);
     tables::scan(context.txn, range, |key: AttemptKey, record| {
-        // Responses may be long; a step is short all the same.
+        // Responses can be large, so the step is limited by bytes as well as by rows.
         if rows >= read_max || bytes >= limits::UPKEEP_BYTES_MAX {
             looked.all = false;
             return Ok(tables::more(false));

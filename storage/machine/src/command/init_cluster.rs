@@ -1,4 +1,4 @@
-//! `InitCluster`: names the cluster, draws its key and sets the format that it begins with, once.
+//! `InitCluster` sets the cluster's id, hash key and initial data format. It takes effect only once.
 
 use pushrail_model::response::{Rejection, Response};
 
@@ -14,19 +14,19 @@ use crate::tables;
 use crate::tables::cluster::ClusterRow;
 use pushrail_model::format::FIRST;
 
-/// Names the cluster and draws its key.
+/// Sets the cluster's id, hash key and initial data format.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InitCluster {
-    /// Random, 128 bits: nodes of different clusters never mix.
+    /// The cluster's random 128-bit id, which keeps nodes of different clusters from mixing.
     pub cluster: u128,
-    /// Seed of the hashes that nodes make of idempotency keys and contents.
+    /// The seed that nodes use to hash idempotency keys and event contents.
     pub hash_key: u64,
-    /// The format of its data: the newest that all first members read.
+    /// The initial data format: the newest that all founding members support.
     pub format: u32,
 }
 
 impl InitCluster {
-    /// Where the format is the first, the message is the one that nodes of the first release know.
+    /// Encodes the command. For data format 1, it uses the message that nodes of the first release understand.
     pub(super) fn to_kind(&self) -> Kind {
         let (cluster_high, cluster_low) = self.cluster.split();
         let cluster = proto::InitCluster {

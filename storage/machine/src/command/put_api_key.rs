@@ -1,4 +1,4 @@
-//! `PutApiKey`: makes a key for the API. Its secret was made by the node that took this, and is nowhere else.
+//! `PutApiKey` creates an API key. The receiving node generates the secret, and only its hash is replicated.
 
 use pushrail_model::api_key::ApiKey;
 use pushrail_model::change::{Action, Actor, ChangeDetails};
@@ -15,12 +15,12 @@ use crate::reject;
 use crate::store::StoreError;
 use crate::tables::{self, names};
 
-/// Makes a key.
+/// Creates an API key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PutApiKey {
-    /// It; the state says when it was made.
+    /// The key. The handler sets its creation time.
     pub key: ApiKey,
-    /// Who asked.
+    /// The caller.
     pub actor: Option<Actor>,
 }
 

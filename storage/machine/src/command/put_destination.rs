@@ -1,4 +1,4 @@
-//! `PutDestination`: makes a destination. The tenant's routing revision moves with it.
+//! `PutDestination` creates a destination, and advances the tenant's routing revision.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails};
 use pushrail_model::destination::{Destination, DestinationSpec, DestinationState};
@@ -20,18 +20,18 @@ use crate::tables;
 use crate::tables::names::{self, DestinationPlace};
 use crate::tables::requests::Led;
 
-/// Makes a destination.
+/// Creates a destination.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PutDestination {
-    /// Whose.
+    /// The tenant.
     pub tenant: TenantId,
-    /// Its id.
+    /// The destination's id.
     pub id: DestinationId,
-    /// What it is.
+    /// The destination's configuration.
     pub spec: DestinationSpec,
-    /// A repeat is harmless.
+    /// The request id, which makes the command idempotent.
     pub request_id: String,
-    /// Who asked; `None`: nothing is put into the change log.
+    /// The caller. If `None`, no change log entry is written.
     pub actor: Option<Actor>,
 }
 

@@ -1,4 +1,4 @@
-//! `PutRoute`: makes a route. The tenant's routing revision moves with it.
+//! `PutRoute` creates a route, and advances the tenant's routing revision.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails};
 use pushrail_model::ids::{DestinationId, RouteId, RouteNo, TenantId};
@@ -17,22 +17,22 @@ use crate::store::StoreError;
 use crate::tables::requests::Led;
 use crate::tables::{self, names};
 
-/// Makes a route.
+/// Creates a route.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PutRoute {
-    /// Whose.
+    /// The tenant.
     pub tenant: TenantId,
-    /// Its id.
+    /// The route's id.
     pub id: RouteId,
-    /// Which event types.
+    /// The event types that the route matches.
     pub pattern: Pattern,
-    /// What must be true of an event; empty: nothing.
+    /// A JavaScript expression that must be true for the event, or empty.
     pub filter: String,
-    /// To which destination.
+    /// The route's destination.
     pub destination: DestinationId,
-    /// A repeat is harmless.
+    /// The request id, which makes the command idempotent.
     pub request_id: String,
-    /// Who asked; `None`: nothing is put into the change log.
+    /// The caller. If `None`, no change log entry is written.
     pub actor: Option<Actor>,
 }
 

@@ -1,4 +1,4 @@
-//! `PutTenant`: makes a tenant.
+//! `PutTenant` creates a tenant.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails};
 use pushrail_model::ids::{TenantId, TenantNo};
@@ -20,22 +20,22 @@ use crate::tables::cluster::{self, NextTenant};
 use crate::tables::names::{self, TenantPlace};
 use crate::tables::requests::Led;
 
-/// Makes a tenant.
+/// Creates a tenant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PutTenant {
-    /// Its id.
+    /// The tenant's id.
     pub id: TenantId,
-    /// For people.
+    /// A human-readable description.
     pub description: String,
-    /// A repeat is harmless.
+    /// The request id, which makes the command idempotent.
     pub request_id: String,
-    /// How long its rows are kept; checked by the node that took it.
+    /// How long the tenant's data is kept. The receiving node has validated it.
     pub retention: Retention,
-    /// How much it may publish.
+    /// The tenant's publishing limits.
     pub quota: Quota,
-    /// Who asked; `None`: nothing is put into the change log.
+    /// The caller. If `None`, no change log entry is written.
     pub actor: Option<Actor>,
-    /// For whom the payloads of new events are sealed; none: they are not.
+    /// The public keys that new payloads are encrypted for. If empty, payloads are not encrypted.
     pub recipients: Vec<String>,
 }
 

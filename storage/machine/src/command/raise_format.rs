@@ -1,4 +1,4 @@
-//! `RaiseFormat`: from here on the data have another format.
+//! `RaiseFormat` raises the data format for all later commands.
 
 use pushrail_model::response::Response;
 
@@ -9,10 +9,10 @@ use crate::format;
 use crate::store::StoreError;
 use pushrail_model::format::NEWEST;
 
-/// Raises the format of the cluster's data.
+/// Raises the cluster's data format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RaiseFormat {
-    /// To which. One that is reached already changes nothing.
+    /// The new format. The command has no effect if the cluster has already reached it.
     pub format: u32,
 }
 
@@ -30,7 +30,7 @@ impl Wire for RaiseFormat {
     }
 }
 
-/// A format that this version reads: what follows it could not be applied rightly.
+/// Checks that this version supports `format`. Otherwise it could not apply the following entries correctly.
 pub(super) fn readable(format: u32) -> Result<u32, DecodeError> {
     if format > NEWEST {
         return Err(DecodeError::Unknown {

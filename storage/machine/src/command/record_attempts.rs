@@ -1,5 +1,5 @@
-//! `RecordAttempts`: puts attempts on record and follows their verdicts as far as they are still allowed. Attempts
-//! may come late, from an owner that was cut off or from the run before a replay: each is on record all the same.
+//! `RecordAttempts` records attempts and applies their verdicts if they are still valid. Late attempts, from a
+//! disconnected owner or from the run before a replay, are recorded too.
 
 use pushrail_model::attempt::Attempt;
 use pushrail_model::change::Actor;
@@ -26,18 +26,18 @@ use crate::store::StoreError;
 use crate::tables::{self, damaged};
 use crate::tally::FinalState;
 
-/// Attempts of one partition.
+/// Records attempts of one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordAttempts {
-    /// Of which.
+    /// The partition.
     pub partition: Partition,
-    /// At most [`pushrail_model::limits::COMMAND_ATTEMPTS_MAX`].
+    /// The attempts, at most [`pushrail_model::limits::COMMAND_ATTEMPTS_MAX`].
     pub attempts: Vec<Attempt>,
 }
 
 message!(RecordAttempts = RecordAttempts { partition, attempts });
 
-/// Who disables a destination, on record.
+/// The actor's name in the change log when a receiver's response disables a destination.
 const RECEIVER: &str = "receiver";
 
 pub(super) fn handle(
@@ -95,7 +95,7 @@ fn record(
         Step::Settle | Step::DeadLetter(_) | Step::Nothing | Step::Cancel => None,
     };
     attempts::record(context, &mut delivery, attempt, step != Step::Nothing, next_due);
-    // Nodes of the first release count nothing by the minute, and all copies are alike.
+    // The first release has no per-minute counters, and all replicas must stay identical.
     if context.format >= format::SECOND {
         let ended = match step {
             Step::Settle => Some(FinalState::Delivered),
@@ -128,7 +128,7 @@ fn record(
     Ok(AttemptAnswer::Effective)
 }
 
-/// What an attempt moves.
+/// The effect of an attempt on its delivery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Step {
     Settle,
@@ -138,9 +138,11 @@ enum Step {
     Nothing,
 }
 
-/// What the verdict moves. A success settles its own run, whoever made it, for it is true, but for what somebody has
-/// discarded; a failure counts only from the present epoch and run, as the next attempt, and while its destination is
-/// there: a removal ends what is owed in order, and never looks back.
+/// Decides the effect of an attempt's verdict.
+///
+/// A success settles its own run whichever node made it, unless the delivery was discarded or cancelled. A failure
+/// applies only if it is the next attempt of the current run and epoch, and the destination has not been removed: a
+/// removal cancels deliveries in key order and would miss one that moved.
 fn next_step(
     attempt: &Attempt,
     delivery: &Delivery,
@@ -174,7 +176,7 @@ fn next_step(
     }
 }
 
-/// A success is true of what waits and of what was given up; what was cancelled stays so.
+/// Whether a success can settle a delivery in this state. Discarded and cancelled deliveries stay as they are.
 fn may_settle(state: DeliveryState) -> bool {
     match state {
         DeliveryState::Scheduled { .. } | DeliveryState::Dead { .. } | DeliveryState::Expired { .. } => true,
@@ -184,11 +186,11 @@ fn may_settle(state: DeliveryState) -> bool {
     }
 }
 
-/// Whether any state can have led an owner to this attempt: within a run, attempts are numbered without a gap.
+/// Whether an owner could have made this attempt in some earlier state. Attempt numbers have no gaps within a run.
 fn could_have_been_made(attempt: &Attempt, delivery: &Delivery) -> bool {
     let number = attempt.number.0;
     if attempt.run == delivery.run && delivery.state == (DeliveryState::Scheduled { due: NEVER }) {
-        // It waits for its turn, and was never due.
+        // The delivery waits behind others with its ordering key, and has never been due.
         return false;
     }
     if attempt.run == delivery.run {
@@ -197,7 +199,7 @@ fn could_have_been_made(attempt: &Attempt, delivery: &Delivery) -> bool {
     let of_that_run = delivery.marks.iter().filter(|mark| mark.run == attempt.run);
     match of_that_run.map(|mark| mark.number.0).max() {
         Some(last) => attempt.run < delivery.run && (1..=last).contains(&number),
-        // Forgotten by its delivery: older than all that it remembers.
+        // The delivery lists no attempt of that run, which is possible only if older attempts were evicted.
         None => {
             attempt.run < delivery.run
                 && attempt.run.0 >= 1
@@ -214,7 +216,7 @@ fn target_of(context: &mut Context<'_, '_>, attempt: &Attempt) -> Result<Destina
         .ok_or_else(|| missing(&key))
 }
 
-/// What a receiver said may disable its destination: its queue rests until somebody resumes it.
+/// Disables the destination if the attempt's failure requires it, as HTTP 410 does.
 fn disable_if_told(context: &mut Context<'_, '_>, attempt: &Attempt) -> Result<(), StoreError> {
     let why = match &attempt.outcome {
         Outcome::Failed(failure) if failure.disables => failure.why.clone(),

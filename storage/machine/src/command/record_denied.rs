@@ -1,4 +1,4 @@
-//! `RecordDenied`: puts on record which requests a node refused in a minute, and lets go what has been there for long enough.
+//! `RecordDenied` records the requests that a node denied in one minute, and deletes expired records.
 
 use pushrail_model::api_key::Denied;
 use pushrail_model::ids::NodeId;
@@ -13,14 +13,14 @@ use crate::reject;
 use crate::store::{StoreError, Table};
 use crate::tables;
 
-/// Refused requests of a minute.
+/// Records the requests that a node denied in one minute.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordDenied {
-    /// Which node refused them.
+    /// The node that denied the requests.
     pub node: NodeId,
-    /// The minute since the epoch.
+    /// The minute, counted from the Unix epoch.
     pub minute: u32,
-    /// One for each key, and one for all that came without a valid one; none: only what is over goes.
+    /// One summary per API key, and one for requests without a valid key. If empty, only expired records are deleted.
     pub denied: Vec<Denied>,
 }
 
@@ -40,7 +40,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &RecordDenied) -> R
             node: command.node,
             key: denied.key.as_ref().map(ToString::to_string).unwrap_or_default(),
         };
-        // A node that was started again within a minute goes on counting.
+        // Add to the existing count, because a node that restarts can report the same minute twice.
         let before = tables::get(context.txn, &key)?.map_or(0, |before| before.count);
         let denied = Denied {
             count: before.saturating_add(denied.count),

@@ -1,4 +1,4 @@
-//! `ReleaseShards`: an owner has finished what was in flight, and lets shards go where they were asked to go.
+//! `ReleaseShards` hands shards to their next owners, once the current owner has finished its attempts.
 
 use pushrail_model::ids::{Epoch, NodeId};
 use pushrail_model::response::Response;
@@ -11,12 +11,12 @@ use crate::keys::AssignmentKey;
 use crate::store::StoreError;
 use crate::tables;
 
-/// Lets shards go that were asked to move.
+/// Releases shards that their owner was asked to hand over.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReleaseShards {
-    /// Who lets go.
+    /// The current owner.
     pub node: NodeId,
-    /// Which, each with the epoch under which it was held.
+    /// The shards, each with the epoch under which the node owns it.
     pub shards: Vec<(ShardId, Epoch)>,
 }
 

@@ -1,4 +1,4 @@
-//! `RemoveApiKey`: revokes a key for the API. Another one may have its name later, with another secret.
+//! `RemoveApiKey` revokes an API key. A new key, with a different secret, may reuse its id.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails};
 use pushrail_model::ids::{ApiKeyId, TenantId};
@@ -12,12 +12,12 @@ use crate::reject;
 use crate::store::StoreError;
 use crate::tables;
 
-/// Revokes a key.
+/// Revokes an API key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RemoveApiKey {
-    /// Which.
+    /// The key's id.
     pub id: ApiKeyId,
-    /// Who asked.
+    /// The caller.
     pub actor: Option<Actor>,
 }
 

@@ -1,6 +1,6 @@
-//! `RemoveDestination`: removes a destination with its routes and its credential. Its name is free at once and nothing
-//! starts any more; what is still owed to it is ended by `CancelDeliveries`, step by step. Its row stays under its
-//! number for those deliveries that are on record. The tenant's routing revision moves with it.
+//! `RemoveDestination` removes a destination with its routes and its credential, and advances the tenant's routing
+//! revision. The id can be reused immediately, and no more attempts start. `CancelDeliveries` then cancels the open
+//! deliveries in steps. The row is kept under its number, because stored deliveries refer to it.
 
 use bytes::Bytes;
 
@@ -24,18 +24,18 @@ use crate::tables::removed::{Reached, Removal};
 use crate::tables::requests::Led;
 use crate::tables::{self, names};
 
-/// Removes a destination and its routes; its open deliveries end in [`crate::command::CancelDeliveries`].
+/// Removes a destination and its routes. [`crate::command::CancelDeliveries`] then cancels its open deliveries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RemoveDestination {
-    /// Whose.
+    /// The tenant.
     pub tenant: TenantId,
-    /// Which.
+    /// The destination's id.
     pub id: DestinationId,
-    /// The version that is meant; 0: whichever it has.
+    /// The expected version, or 0 to accept any version.
     pub version: u64,
-    /// A repeat is harmless.
+    /// The request id, which makes the command idempotent.
     pub request_id: String,
-    /// Who asked.
+    /// The caller.
     pub actor: Option<Actor>,
 }
 
@@ -132,7 +132,7 @@ pub(super) fn handle(
     ))
 }
 
-/// The name leads nowhere from now on, but is remembered: by it people ask for what is on record.
+/// Frees the destination's id for reuse. The old mapping is kept separately, so its history can still be queried by id.
 fn free_name(
     context: &mut Context<'_, '_>,
     partition: Partition,
@@ -154,7 +154,7 @@ fn free_name(
     tables::put(context.txn, &former, &DestinationPlace(destination.number));
 }
 
-/// What its row is from now on: held for good, and without its secrets.
+/// Marks the destination as removed, which holds its deliveries permanently, and deletes its credentials.
 fn dead_letter(context: &Context<'_, '_>, destination: &mut Destination, command: &RemoveDestination) {
     destination.state = DestinationState::Removed {
         at: context.now,

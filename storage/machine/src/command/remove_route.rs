@@ -1,5 +1,5 @@
-//! `RemoveRoute`: removes a route. What it was stays under its number, for the decisions that name it. The tenant's
-//! routing revision moves with it.
+//! `RemoveRoute` removes a route, and advances the tenant's routing revision. A copy is kept under the route's number,
+//! because routing decisions refer to it.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails};
 use pushrail_model::ids::{RouteId, TenantId};
@@ -21,15 +21,15 @@ use crate::tables::{self, names};
 /// Removes a route.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RemoveRoute {
-    /// Whose.
+    /// The tenant.
     pub tenant: TenantId,
-    /// Which.
+    /// The route's id.
     pub id: RouteId,
-    /// The version that is meant; 0: whichever it has.
+    /// The expected version, or 0 to accept any version.
     pub version: u64,
-    /// A repeat is harmless.
+    /// The request id, which makes the command idempotent.
     pub request_id: String,
-    /// Who asked.
+    /// The caller.
     pub actor: Option<Actor>,
 }
 
@@ -91,7 +91,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &RemoveRoute) -> Re
     ))
 }
 
-/// Takes a route away, and off its tenant's count; the tenant's row is the caller's to write.
+/// Removes a route and decrements the tenant's route count. The caller must write the tenant's row.
 pub(super) fn remove(
     context: &mut Context<'_, '_>,
     tenant: &mut Tenant,

@@ -1,5 +1,5 @@
-//! `RemoveTenant`: removes a tenant that has neither destinations nor routes. Its name is free at once; its row stays
-//! under its number, which is never given again, because what it published may still be there.
+//! `RemoveTenant` removes a tenant that has no destinations, routes or API keys. Its id can be reused immediately. Its
+//! row is kept under its number, which is never reused, because its events may still be stored.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails};
 use pushrail_model::ids::TenantId;
@@ -18,16 +18,16 @@ use crate::tables::cluster::{self, NextTenant};
 use crate::tables::requests::Led;
 use crate::tables::{self, names};
 
-/// Removes a tenant that has neither destinations nor routes.
+/// Removes a tenant that has no destinations, routes or API keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RemoveTenant {
-    /// Which.
+    /// The tenant's id.
     pub id: TenantId,
-    /// The version that is meant; 0: whichever it has.
+    /// The expected version, or 0 to accept any version.
     pub version: u64,
-    /// A repeat is harmless.
+    /// The request id, which makes the command idempotent.
     pub request_id: String,
-    /// Who asked.
+    /// The caller.
     pub actor: Option<Actor>,
 }
 
@@ -63,7 +63,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &RemoveTenant) -> R
         );
         return Ok(reject::not_empty("tenant", &command.id, holds));
     }
-    // A tenant that gets this name later is another one.
+    // API keys refer to the tenant by id, so they would grant access to a later tenant with the same id.
     let keys = api_keys::of_tenant(context.txn, &command.id)?;
     if keys > 0 {
         return Ok(reject::not_empty(
@@ -89,14 +89,14 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &RemoveTenant) -> R
             tenant: tenant.number,
         },
     );
-    // Nobody can speak of what it had any more.
+    // The tenant's removed routes and destinations can no longer be queried.
     let of_tenant = prefix(&[&partition, &tenant.number]);
     if let Some(end) = prefix_end(&of_tenant) {
         for table in [Table::FormerRoutes, Table::FormerDestinations] {
             context.txn.delete_range(table, of_tenant.clone(), end.clone());
         }
     }
-    // A name that is used again goes on above every version that it has ever had, and so does all in it.
+    // A later tenant with this id, and its objects, must start above every version that this tenant has used.
     let next = cluster::next_tenant(context.txn, partition)?;
     tables::put(
         context.txn,

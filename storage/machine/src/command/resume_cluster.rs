@@ -1,4 +1,4 @@
-//! `ResumeCluster`: a restored cluster begins to work. Its retry windows go on where the restored data left them.
+//! `ResumeCluster` lets a restored cluster start delivering. Retry windows continue from where they were in the backup.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails};
 use pushrail_model::ids::TenantId;
@@ -11,10 +11,10 @@ use crate::store::{KeyRange, StoreError};
 use crate::tables::cluster::Format;
 use crate::{changes, id_offset, tables};
 
-/// Resumes a restored cluster; changes nothing in any other.
+/// Resumes a restored cluster. It has no effect on any other cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ResumeCluster {
-    /// Who asked.
+    /// The caller.
     pub actor: Option<Actor>,
 }
 
@@ -25,7 +25,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &ResumeCluster) -> 
         return Ok(Response::Done);
     }
     tables::delete(context.txn, &RestoredKey {});
-    // The source may have elected leaders and given ids up to this moment.
+    // The original cluster may have elected leaders and issued ids until now, so new ids must start above them.
     context.id_offset = id_offset::lifted(context.id_offset, context.index, context.now);
     let format = Format {
         format: context.format,
@@ -33,7 +33,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &ResumeCluster) -> 
         id_offset: context.id_offset,
     };
     tables::put(context.txn, &FormatKey {}, &format);
-    // One step suffices for all: no publish and no attempt waits behind it.
+    // All destinations can be updated in one step, because no publish or attempt is waiting yet.
     for (key, mut destination) in
         tables::rows::<DestinationKey>(context.txn, KeyRange::prefix(&[]), usize::MAX)?
     {

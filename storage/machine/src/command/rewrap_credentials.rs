@@ -1,5 +1,5 @@
-//! `RewrapCredentials`: the leader has sealed credentials by another key, and left out those whose time is over. What
-//! they say is the same, so no version moves; where the credential has changed meanwhile, nothing happens.
+//! `RewrapCredentials` stores credentials that the leader has re-encrypted, without the expired ones. The plaintext is
+//! the same, so versions do not change. A credential that has changed in the meantime is skipped.
 
 use bytes::Bytes;
 
@@ -16,27 +16,27 @@ use crate::reject;
 use crate::store::StoreError;
 use crate::tables;
 
-/// Seals credentials by another key.
+/// Stores re-encrypted credentials.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RewrapCredentials {
-    /// At most [`pushrail_model::limits::COMMAND_REWRAPS_MAX`].
+    /// One item per destination, at most [`pushrail_model::limits::COMMAND_REWRAPS_MAX`].
     pub credentials: Vec<Rewrap>,
 }
 
-/// The same credentials of one destination, sealed by another key, and without those whose time is over.
+/// One destination's re-encrypted credentials, without the expired ones.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rewrap {
     /// The tenant's partition.
     pub partition: Partition,
-    /// Whose.
+    /// The tenant.
     pub tenant: TenantNo,
-    /// Which.
+    /// The destination.
     pub destination: DestinationNo,
-    /// The credential revision that this starts from: another one, and nothing happens.
+    /// The expected credential revision. The item is skipped if the revision differs.
     pub revision: u64,
-    /// The present one.
+    /// The current credential.
     pub credential: Bytes,
-    /// Those before it that still count.
+    /// The previous credentials that are still valid.
     pub previous: Vec<PreviousCredential>,
 }
 

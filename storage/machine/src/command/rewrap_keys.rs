@@ -1,4 +1,4 @@
-//! `RewrapKeys`: keys of private events are sealed by another key of the ring. One that was destroyed meanwhile stays so.
+//! `RewrapKeys` stores re-encrypted keys of private events. A key that was destroyed in the meantime is not restored.
 
 use bytes::Bytes;
 use pushrail_model::ids::{EventId, TenantNo};
@@ -11,21 +11,21 @@ use crate::keys::HeldKeyKey;
 use crate::store::StoreError;
 use crate::tables;
 
-/// Replaces keys of private events by the same keys, sealed anew.
+/// Stores re-encrypted keys of private events.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RewrapKeys {
-    /// At most [`pushrail_model::limits::COMMAND_KEYS_MAX`].
+    /// The keys, at most [`pushrail_model::limits::COMMAND_KEYS_MAX`].
     pub keys: Vec<SealedKey>,
 }
 
 /// The key to a private event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SealedKey {
-    /// Whose event.
+    /// The event's tenant.
     pub tenant: TenantNo,
-    /// Which.
+    /// The event.
     pub event: EventId,
-    /// Sealed by the cluster's key ring.
+    /// The key, encrypted with the cluster's key ring.
     pub sealed: Bytes,
 }
 

@@ -1,5 +1,5 @@
-//! `RotateCredential`: gives a destination another credential. The one before counts too until its overlap is over;
-//! without an overlap it is out at once, and so is every earlier one.
+//! `RotateCredential` replaces a destination's credential. The previous one stays valid until the overlap ends. Without
+//! an overlap, all earlier credentials become invalid immediately.
 
 use bytes::Bytes;
 
@@ -21,22 +21,22 @@ use crate::store::StoreError;
 use crate::tables::names;
 use crate::tables::requests::Led;
 
-/// Gives a destination another credential; the one before counts too for a while.
+/// Replaces a destination's credential. The previous one stays valid during the overlap.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RotateCredential {
-    /// Whose.
+    /// The tenant.
     pub tenant: TenantId,
-    /// Which.
+    /// The destination's id.
     pub id: DestinationId,
-    /// The new one, sealed by the node.
+    /// The new credential, encrypted by the receiving node.
     pub credential: Bytes,
-    /// For how long the one before counts; zero: neither it nor any earlier one from now on.
+    /// How long the previous credential stays valid. Zero invalidates it and all earlier ones immediately.
     pub overlap: Span,
-    /// The version that is meant; 0: whichever it has.
+    /// The expected version, or 0 to accept any version.
     pub version: u64,
-    /// A repeat is harmless: the credential stays that of the first.
+    /// The request id. A repeated request keeps the credential of the first one.
     pub request_id: String,
-    /// Who asked.
+    /// The caller.
     pub actor: Option<Actor>,
 }
 
@@ -62,7 +62,7 @@ pub(super) fn handle(
         act: Act::Rotate,
         id: &command.request_id,
     };
-    // What a repeat brings is thrown away, so that no secret that was followed by another comes back.
+    // The credential in a repeated request is ignored, so that a secret that was rotated out cannot come back.
     let content_hash = rotation_content(command.overlap);
     if let Some(answer) = requests::answer(context.txn, &asked, content_hash)? {
         return Ok(answer);

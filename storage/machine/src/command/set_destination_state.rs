@@ -1,5 +1,4 @@
-//! `SetDestinationState`: a person pauses or resumes a destination. While it is held, the windows of its deliveries
-//! stand still.
+//! `SetDestinationState` pauses or resumes a destination. Paused time does not count towards retry windows.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails};
 use pushrail_model::destination::DestinationState;
@@ -22,24 +21,24 @@ use crate::tables::{self, names};
 /// Pauses or resumes a destination.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SetDestinationState {
-    /// Whose.
+    /// The tenant.
     pub tenant: TenantId,
-    /// Which.
+    /// The destination's id.
     pub destination: DestinationId,
-    /// What is wanted.
+    /// The requested state.
     pub wanted: WantedState,
-    /// A repeat is harmless.
+    /// The request id, which makes the command idempotent.
     pub request_id: String,
-    /// Who asked; `None`: nothing is put into the change log.
+    /// The caller. If `None`, no change log entry is written.
     pub actor: Option<Actor>,
 }
 
-/// What a person wants of a destination.
+/// The state that a user requests for a destination or a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WantedState {
-    /// Serve it; ends a pause and a disablement.
+    /// Resume. This also enables a disabled destination.
     Active,
-    /// Let its queue rest.
+    /// Pause.
     Paused,
 }
 
@@ -83,7 +82,7 @@ pub(super) fn handle(
         WantedState::Paused => DestinationState::Paused,
     };
     if destination.state == wanted {
-        // Known all the same: a repeat of it must not undo what another does in between.
+        // Remember the request although it changes nothing, so that repeating it cannot undo a later change.
         let led = Led {
             tenant: tenant.number,
             object: destination.number.0,
@@ -99,7 +98,7 @@ pub(super) fn handle(
 
     let before = changes::destination(&destination);
     (destination.held, destination.held_since) = match command.wanted {
-        // Its windows stand still until the cluster is resumed, too.
+        // In a restored cluster, retry windows stay paused until the cluster is resumed too.
         WantedState::Active if tables::exists(context.txn, &RestoredKey {})? => {
             (destination.held, destination.held_since)
         }
@@ -136,7 +135,7 @@ pub(super) fn handle(
     ))
 }
 
-/// Who resumes it has the whole time again until it is disabled for want of a delivery.
+/// Restarts the timer that disables a failing destination, so that a resumed destination gets the full time again.
 fn fail_anew(
     context: &mut Context<'_, '_>,
     partition: Partition,
@@ -148,7 +147,7 @@ fn fail_anew(
         tenant,
         destination,
     };
-    // Where nothing has failed there is nothing to change; nodes of the first release note no failure.
+    // Write only if there are failures. The first release records none, so data format 1 is unaffected.
     let counts = tables::get(context.txn, &key)?.unwrap_or_default();
     if counts.latest.failing_since.is_some() {
         let latest = Latest {

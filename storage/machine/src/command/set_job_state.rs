@@ -1,4 +1,4 @@
-//! `SetJobState`: somebody stops a job where it stands, or lets it go on from there.
+//! `SetJobState` pauses a job, or resumes it from where it stopped.
 
 use pushrail_model::change::Actor;
 use pushrail_model::ids::{JobId, JobNo, TenantId};
@@ -15,18 +15,18 @@ use crate::reject;
 use crate::store::StoreError;
 use crate::tables::{self, names};
 
-/// Stops a job, or lets it go on; one that is over stays as it is.
+/// Pauses or resumes a job. It has no effect on a finished job.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SetJobState {
-    /// Whose.
+    /// The tenant.
     pub tenant: TenantId,
-    /// Which.
+    /// The job.
     pub job: JobNo,
-    /// Whether it is to go on.
+    /// The requested state.
     pub wanted: WantedState,
-    /// Stands in the change log.
+    /// The request id, for the change log.
     pub request_id: String,
-    /// Who asked; `None`: nothing is put into the change log.
+    /// The caller. If `None`, no change log entry is written.
     pub actor: Option<Actor>,
 }
 

@@ -1,6 +1,6 @@
-//! `StartJob`: begins a replay or a discard of all that lies dead at a destination now, a replay of a span of time, or a
-//! retry of all that waits. The state's clock ticks once, so that *dead by then* is a time, and whatever dies later is
-//! told apart by its own.
+//! `StartJob` starts a job: a replay or discard of a destination's current dead letters, a replay of a time range, or a
+//! retry of all waiting deliveries. It advances cluster time by one tick, so that later dead letters have a later
+//! timestamp and are not part of the job.
 
 use pushrail_model::change::Actor;
 use pushrail_model::ids::{DestinationId, DestinationNo, EventSeq, TenantId, TenantNo};
@@ -19,30 +19,30 @@ use crate::reject;
 use crate::store::StoreError;
 use crate::tables::{self, names};
 
-/// Begins a job over deliveries as they stand at this very moment.
+/// Starts a job over the deliveries that match when the command is applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StartJob {
-    /// Whose.
+    /// The tenant.
     pub tenant: TenantId,
-    /// What it does.
+    /// What the job does with its deliveries.
     pub kind: JobKind,
-    /// At which destination; `None`: at all of the tenant, for a replay of a span of time.
+    /// The destination. A replay of a time range may use `None` for all of the tenant's destinations.
     pub destination: Option<DestinationId>,
-    /// Only those whose last attempt failed of this.
+    /// If set, the job covers only dead letters whose last attempt failed with this cause.
     pub cause: Option<Cause>,
-    /// Who wants it, as commands said it that nothing was put into the change log for; empty in all others.
+    /// The caller's name in older commands, which write no change log entry. Empty otherwise.
     pub former_actor: String,
-    /// A repeat is harmless: it finds the first one's job.
+    /// The request id. A repeated request gets the job that the first one started.
     pub request_id: String,
-    /// Who asked; `None`: nothing is put into the change log, neither now nor when the job ends.
+    /// The caller. If `None`, neither the start nor the end of the job is written to the change log.
     pub actor: Option<Actor>,
-    /// Which deliveries it replays; `None`: dead letters.
+    /// The time range to replay, or `None` if the job is not a replay of a time range.
     pub window: Option<JobWindow>,
-    /// Events a second at most; 0: as many as its destination keeps up with.
+    /// The maximum number of events per second, or 0 for as many as the destination can handle.
     pub rate: u32,
-    /// How many deliveries were counted for it, where it is not over dead letters.
+    /// The number of matching deliveries that the proposer counted. It is ignored for jobs over dead letters.
     pub total: Option<u64>,
-    /// Whether deliveries run their destination's present transform, instead of sending the same again.
+    /// Whether deliveries run their destination's current transform instead of reusing the earlier result.
     pub retransform: bool,
 }
 
@@ -63,7 +63,7 @@ message!(
 );
 
 impl StartJob {
-    /// Whether the first format had such jobs.
+    /// Whether data format 1 supports this job.
     pub(super) fn is_of_first_format(&self) -> bool {
         self.is_over_dead_letters() && self.rate == 0 && !self.retransform
     }
@@ -72,7 +72,7 @@ impl StartJob {
         self.window.is_none() && self.kind != JobKind::Retry
     }
 
-    /// Whether it asks for what `job` was begun for, its destination aside.
+    /// Whether the command has the same parameters as `job`, apart from the destination.
     fn asks_for(&self, job: &Job) -> bool {
         let span = |window: &Option<JobWindow>| {
             window.map(|window| (window.since, window.until, window.failed_only))
@@ -94,7 +94,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &StartJob) -> Resul
         None => None,
     };
     let repeated = |job: &Job| reject::repeats(&command.request_id, &job.request_id);
-    // Order: a repeat is answered as the first was, also where its destination has been removed since.
+    // Order: check for a repeated request first, so that it succeeds even if the destination has been removed since.
     if let Some((_, job)) = all.iter().find(|(_, job)| repeated(job)) {
         let place = of(partition, tenant.number, job.destination);
         let same = command.asks_for(job) && was_named(context, &place, command.destination.as_ref())?;
@@ -165,7 +165,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &StartJob) -> Resul
     Ok(jobs::response(&job))
 }
 
-/// How many deliveries it is for: dead letters have counters.
+/// Returns the number of deliveries that the job covers. For dead letters, it comes from the counters.
 fn total(
     context: &mut Context<'_, '_>,
     command: &StartJob,
@@ -187,7 +187,7 @@ fn total(
     })
 }
 
-/// What is accepted after this entry is none of the job's business.
+/// Limits the time range to events that were accepted before this entry.
 fn up_to_now(context: &Context<'_, '_>, window: JobWindow) -> JobWindow {
     let here = EventSeq {
         index: context.index.0 + context.id_offset,
@@ -207,7 +207,7 @@ fn of(partition: Partition, tenant: TenantNo, destination: DestinationNo) -> Des
     }
 }
 
-/// Whether the destination had this id, be it removed since.
+/// Whether the destination at `key` has this id, even if it has been removed.
 fn was_named(
     context: &Context<'_, '_>,
     key: &DestinationKey,

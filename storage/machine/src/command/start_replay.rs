@@ -1,5 +1,6 @@
-//! `StartReplay`: chosen deliveries run again, in this command. Each gets a run of its own; its attempts so far stay on
-//! record. One that only waits for a retry becomes due, and goes on with the run that it is in.
+//! `StartReplay` replays selected deliveries in a single command. Each starts a new run, and its earlier attempts
+//! remain recorded. The command can also make deliveries that are waiting for a retry due immediately, which starts a
+//! new run too.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails};
 use pushrail_model::delivery::{Content, Delivery, DeliveryKey, DeliveryState};
@@ -21,28 +22,28 @@ use crate::store::StoreError;
 use crate::tables::{self, names};
 use crate::working_keys;
 
-/// Runs chosen deliveries of one tenant again.
+/// Replays selected deliveries of one tenant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StartReplay {
-    /// Whose.
+    /// The tenant.
     pub tenant: TenantId,
-    /// A repeat is harmless: it finds the first one's answer.
+    /// The request id. A repeated request gets the results of the first one.
     pub request_id: String,
-    /// Which, at most [`pushrail_model::limits::COMMAND_REPLAYS_MAX`]; all that the caller named, those too that are none of this
-    /// tenant's.
+    /// All deliveries that the caller listed, including any that are not this tenant's, at most
+    /// [`pushrail_model::limits::COMMAND_REPLAYS_MAX`].
     pub deliveries: Vec<DeliveryKey>,
-    /// Of the deliveries as the caller named them, hashed by the node that took it: where they stand may be forgotten by the time of
-    /// a repeat.
+    /// The hash of the delivery ids as the caller listed them. The receiving node computes it, because the ids may no
+    /// longer resolve to keys when the request is repeated.
     pub content_hash: u128,
-    /// Who asked; `None`: nothing is put into the change log.
+    /// The caller. If `None`, no change log entry is written.
     pub actor: Option<Actor>,
-    /// Whether each destination has an entry of its own in the change log, by which it is found.
+    /// Whether to write one change log entry per destination, so that filtering by destination finds it.
     pub by_destination: bool,
-    /// Which of them start again.
+    /// Which of the listed deliveries are replayed.
     pub of: ReplayOf,
-    /// Whether deliveries run their destination's present transform, instead of sending the same again.
+    /// Whether deliveries run their destination's current transform instead of reusing the earlier result.
     pub retransform: bool,
-    /// The key that the caller brought, where all of them are of one private event.
+    /// The key that the caller supplied, if all deliveries belong to one private event.
     pub working_key: Option<WorkingKey>,
 }
 
@@ -60,7 +61,7 @@ message!(
     }
 );
 
-/// Dead letters are what it was before there was a choice: unspecified.
+/// `DeadLetters` is encoded as unspecified, because commands that predate this field replay dead letters.
 impl Field<i32> for ReplayOf {
     fn to_field(&self) -> i32 {
         let choice = match self {
@@ -198,13 +199,13 @@ fn start(
     Ok(ReplayAnswer::Started)
 }
 
-/// Lets the next attempt run the destination's present transform.
+/// Makes the next attempt run the destination's current transform.
 pub(super) fn forget_transform(delivery: &mut Delivery) {
     delivery.transformed_by = None;
     delivery.cancelled_by_transform = false;
 }
 
-/// Why a delivery cannot run again, if it cannot: what was delivered can.
+/// Returns why a delivery cannot be replayed, or `None` if it can. Successful deliveries can be replayed.
 pub(super) fn why_not_again(
     context: &Context<'_, '_>,
     target: DestinationContext,
@@ -219,7 +220,7 @@ pub(super) fn why_not_again(
         _ if delivery.content == Content::Expunged => Ok(Some(ReplayAnswer::PayloadGone)),
         _ if delivery.cancelled_by_transform => Ok(Some(ReplayAnswer::Cancelled)),
         DeliveryState::Delivered { .. } | DeliveryState::Expired { .. } | DeliveryState::Cancelled { .. } => {
-            // An event that outlives its retention can have lost its payload.
+            // An event that is kept past its retention may have lost its payload.
             let retained = RetainedKey {
                 partition: key.partition,
                 tenant: key.tenant,
@@ -248,14 +249,14 @@ fn retry(
         return Ok(ReplayAnswer::NotWaiting);
     };
     if due > context.now && delivery.attempts_made == 0 {
-        // Its first attempt was put off on purpose.
+        // The first attempt is delayed on purpose, so this is not a retry.
         return Ok(ReplayAnswer::NotWaiting);
     }
     context.hint_again(target.queue);
     if due <= context.now {
         return Ok(ReplayAnswer::Underway);
     }
-    // With all its retries before it: whoever asks too early must not use them up.
+    // A new run resets the retry count, so that retrying too early does not use up the retries.
     lifecycle::run_again(context, target, key, delivery)?;
     Ok(ReplayAnswer::Started)
 }

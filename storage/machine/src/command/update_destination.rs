@@ -1,5 +1,5 @@
-//! `UpdateDestination`: changes what a caller said about a destination, if it still is as the caller saw it. Kind and
-//! credential stay.
+//! `UpdateDestination` replaces a destination's configuration if its version is still the expected one. The destination
+//! type and the credential do not change.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails};
 use pushrail_model::delivery::DeliveryKey;
@@ -21,23 +21,23 @@ use crate::{lifecycle, reject};
 /// Changes a destination.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UpdateDestination {
-    /// Whose.
+    /// The tenant.
     pub tenant: TenantId,
-    /// Which.
+    /// The destination's id.
     pub id: DestinationId,
-    /// What it is to be; kind and credential stay as they are, whatever stands here.
+    /// The new configuration. Its `kind` and `credential` are ignored.
     pub spec: DestinationSpec,
-    /// The version that this was made for.
+    /// The expected version.
     pub version: u64,
-    /// A repeat is harmless.
+    /// The request id, which makes the command idempotent.
     pub request_id: String,
-    /// Of what the caller said, hashed by the node that took it before it filled in what stands.
+    /// The hash of the caller's request, computed before the receiving node filled in the unchanged fields.
     pub content_hash: u128,
-    /// Who asked.
+    /// The caller.
     pub actor: Option<Actor>,
 }
 
-/// Dead letters that one change lets events pass by: some tenths of a second of the thread that applies.
+/// Maximum dead letters that one update may unblock, which takes the apply thread a few hundred milliseconds.
 const LETTERS_MAX: usize = 10_000;
 
 message!(
@@ -124,7 +124,7 @@ pub(super) fn handle(
     Ok(requests::carried_out(context, &asked, command.content_hash, led))
 }
 
-/// The dead letters of a destination, one more than may be let past at once.
+/// Returns a destination's dead letters, up to one more than an update may unblock.
 fn held_behind(read: &dyn Read, place: &DestinationKey) -> Result<Vec<DeliveryKey>, StoreError> {
     let of_destination = prefix(&[&place.partition, &place.tenant, &place.destination]);
     let mut dead = Vec::new();

@@ -1,5 +1,5 @@
-//! `UpdateRoute`: changes a route, if it still is as the caller saw it. It gets another number, and what it was stays
-//! under the old one: a decision names what was decided by. The tenant's routing revision moves with it.
+//! `UpdateRoute` changes a route if its version is still the expected one, and advances the tenant's routing revision.
+//! The route gets a new number. The old version is kept under the old number, because routing decisions refer to it.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails};
 use pushrail_model::ids::{DestinationId, RouteId, RouteNo, TenantId};
@@ -20,23 +20,23 @@ use crate::tables::{self, names};
 /// Changes a route.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UpdateRoute {
-    /// Whose.
+    /// The tenant.
     pub tenant: TenantId,
-    /// Which.
+    /// The route's id.
     pub id: RouteId,
-    /// Which event types.
+    /// The event types that the route matches.
     pub pattern: Pattern,
-    /// What must be true of an event; empty: nothing.
+    /// A JavaScript expression that must be true for the event, or empty.
     pub filter: String,
-    /// To which destination.
+    /// The route's destination.
     pub destination: DestinationId,
-    /// The version that this was made for.
+    /// The expected version.
     pub version: u64,
-    /// A repeat is harmless.
+    /// The request id, which makes the command idempotent.
     pub request_id: String,
-    /// Of what the caller said, hashed by the node that took it before it filled in what stands.
+    /// The hash of the caller's request, computed before the receiving node filled in the unchanged fields.
     pub content_hash: u128,
-    /// Who asked.
+    /// The caller.
     pub actor: Option<Actor>,
 }
 

@@ -1,4 +1,4 @@
-//! `UpdateTenant`: changes a tenant, if it still is as the caller saw it.
+//! `UpdateTenant` changes a tenant if its version is still the expected one.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails};
 use pushrail_model::ids::TenantId;
@@ -20,23 +20,23 @@ use crate::tables::{self, names};
 /// Changes a tenant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UpdateTenant {
-    /// Which.
+    /// The tenant's id.
     pub id: TenantId,
-    /// For people.
+    /// A human-readable description.
     pub description: String,
-    /// How long its rows are kept.
+    /// How long the tenant's data is kept.
     pub retention: Retention,
-    /// How much it may publish.
+    /// The tenant's publishing limits.
     pub quota: Quota,
-    /// The version that this was made for.
+    /// The expected version.
     pub version: u64,
-    /// A repeat is harmless.
+    /// The request id, which makes the command idempotent.
     pub request_id: String,
-    /// Of what the caller said, hashed by the node that took it before it filled in what stands.
+    /// The hash of the caller's request, computed before the receiving node filled in the unchanged fields.
     pub content_hash: u128,
-    /// Who asked.
+    /// The caller.
     pub actor: Option<Actor>,
-    /// For whom the payloads of new events are sealed; none: they are not.
+    /// The public keys that new payloads are encrypted for. If empty, payloads are not encrypted.
     pub recipients: Vec<String>,
 }
 
@@ -75,7 +75,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &UpdateTenant) -> R
     tenant.description.clone_from(&command.description);
     tenant.retention = command.retention;
     if tenant.quota != command.quota {
-        // What was used up was counted at the rates that were.
+        // Reset the usage, because it was computed with the old rates.
         let used = QuotaUseKey {
             partition: Partition::of(&tenant.id),
             tenant: tenant.number,
@@ -84,7 +84,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &UpdateTenant) -> R
     }
     tenant.quota = command.quota;
     if tenant.recipients != command.recipients {
-        // Events that were prepared for the former recipients, or for none, are prepared again.
+        // Events that were encrypted for the previous recipients, or not encrypted, must be prepared again.
         tenant.routing_revision = context.index;
         tenant.recipients.clone_from(&command.recipients);
     }

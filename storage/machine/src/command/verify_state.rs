@@ -1,4 +1,5 @@
-//! `VerifyState`: notes the entry at which the nodes compare their states. Each node computes its digest outside `apply`.
+//! `VerifyState` marks the entry at which the nodes compare their states. Each node computes its digest outside
+//! `apply`.
 
 use pushrail_model::response::Response;
 
@@ -10,7 +11,7 @@ use crate::store::StoreError;
 use crate::tables;
 use crate::tables::cluster::Verification;
 
-/// Has the nodes compare their states as this entry leaves them.
+/// Makes the nodes compare their states as of this entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct VerifyState;
 

@@ -1,12 +1,12 @@
-//! How much work a command is, beside its bytes: eighty of them can move 256 deliveries. Whoever puts commands together
-//! bounds both. It is an estimate of the proposer's alone: `apply` never asks for it.
+//! Estimates the work that a command causes. Size alone is not enough: a command of 80 bytes can change 256 deliveries.
+//! The proposer limits both size and weight when it combines commands. `apply` never uses the weight.
 
 use pushrail_model::limits;
 
 use crate::command::{AcceptEvents, AdvanceJob, Batch, Command, CountCauses, IndexAttempts};
 
 impl Command {
-    /// Deliveries that it makes, moves or takes away at most, or the like of them: each is some rows.
+    /// Returns the maximum number of deliveries, or comparable items, that the command creates, changes or deletes.
     pub fn weight(&self) -> usize {
         match self {
             Self::AcceptEvents(command) => deliveries(command),
@@ -17,7 +17,7 @@ impl Command {
             Self::CountCauses(CountCauses { read_max, .. }) => size(*read_max),
             Self::IndexAttempts(IndexAttempts { read_max, .. }) => size(*read_max),
             Self::CancelDeliveries(_) => limits::COMMAND_CANCELS_MAX,
-            // More goes with what these name than they tell: whoever put them together has bounded it.
+            // These commands affect more rows than they list. Their proposer has limited the total.
             Self::DropBuckets(_)
             | Self::DropEvents(_)
             | Self::DropRetained(_)
@@ -58,7 +58,7 @@ impl Command {
 }
 
 impl Batch {
-    /// That of all its commands.
+    /// Returns the total weight of the batch's commands.
     pub fn weight(&self) -> usize {
         let weights = self.commands.iter().map(Command::weight);
         weights.fold(0, usize::saturating_add)
@@ -66,7 +66,7 @@ impl Batch {
 }
 
 fn deliveries(command: &AcceptEvents) -> usize {
-    // An event without a destination is kept, too. What it is found by are small rows: eight count as a delivery.
+    // An event without destinations is stored too. Index rows are small, so eight of them count as one delivery.
     let each = command
         .events
         .iter()

@@ -1,4 +1,4 @@
-//! The chain of each tenant's changes.
+//! Checks the hash chain of each tenant's change log.
 
 use std::collections::BTreeMap;
 
@@ -11,10 +11,11 @@ use crate::store::{KeyRange, Read, StoreError};
 use crate::tables;
 use crate::tables::change_heads::ChangeHead;
 
-/// The first byte of the heads' keys.
+/// The tag byte that the keys of chain heads start with.
 const HEADS: u8 = 31;
 
-/// Each change follows from the one before it, and the head is the last one. Only changes from before the chain have no hash.
+/// Checks that each entry links to the previous one, and that the head is the last entry. Only entries that predate the
+/// chain may lack a hash.
 pub(super) fn chains(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     let mut heads: BTreeMap<ChangeHeadKey, ChangeHead> = BTreeMap::new();
     for (key, change) in all::<ChangeKey>(read)? {

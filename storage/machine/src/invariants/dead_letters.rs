@@ -1,4 +1,4 @@
-//! What must hold of the counters of causes and of jobs.
+//! Checks the counters of dead letters by cause, and the jobs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
@@ -10,7 +10,7 @@ use crate::store::{KeyRange, Read, StoreError};
 use crate::tables;
 use crate::tables::counts::CauseCount;
 
-/// The counters of causes hold exactly the dead letters that have been counted.
+/// Checks that the counters by cause match the dead letters that have been counted so far.
 pub(super) fn causes(read: &dyn Read, wrong: &mut Vec<String>) -> Result<(), StoreError> {
     let counting = tables::get(read, &CauseCountingKey {})?.unwrap_or_default();
     let all = || KeyRange::prefix(&[]);
@@ -30,8 +30,8 @@ pub(super) fn causes(read: &dyn Read, wrong: &mut Vec<String>) -> Result<(), Sto
     Ok(())
 }
 
-/// A job is marked exactly while it runs, has an end exactly once it is over, and takes no more dead letters than it was
-/// for.
+/// Checks that exactly the running jobs are marked as running, that exactly the finished ones have an end time, and
+/// that no job processes more dead letters than its total.
 pub(super) fn jobs(read: &dyn Read, wrong: &mut Vec<String>) -> Result<(), StoreError> {
     let mut running = BTreeSet::new();
     for (key, job) in tables::rows::<JobKey>(read, KeyRange::prefix(&[]), usize::MAX)? {

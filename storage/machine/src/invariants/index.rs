@@ -1,4 +1,4 @@
-//! What must hold of the indexes by which events and failed attempts are found.
+//! Checks the search indexes of events and failed attempts.
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
@@ -9,7 +9,7 @@ use crate::keys::{AttemptKey, EventIndexKey, EventKey, FailedAttemptKey, IndexRe
 use crate::store::{KeyRange, Read, StoreError};
 use crate::tables::{self, events};
 
-/// Each row leads to an event that is found by it, and each event has all of its rows, as far as the index reaches.
+/// Checks that each index row matches an event, and that each event in the indexed range has all of its rows.
 pub(super) fn events(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     let reach = tables::get(read, &IndexReachKey {})?;
     let from = reach.map_or(u64::MAX, |reach| reach.events_from);
@@ -35,7 +35,7 @@ pub(super) fn events(check: &mut Check, read: &dyn Read) -> Result<(), StoreErro
     Ok(())
 }
 
-/// Each row leads to an attempt that failed so, and each failed attempt has one, as far as the index reaches.
+/// Checks that each index row matches an attempt, and that each failed attempt in the indexed range has a row.
 pub(super) fn attempts(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     let reach = tables::get(read, &IndexReachKey {})?.unwrap_or_default();
     let mut found = marks::<FailedAttemptKey>(read)?;

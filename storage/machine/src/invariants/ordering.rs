@@ -1,4 +1,5 @@
-//! Of each order group one delivery is due or dead, and all others wait; nothing waits elsewhere.
+//! Checks that each ordering group has exactly one delivery at its head, scheduled or dead, and that all others wait.
+//! No delivery waits outside a group.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,7 +44,7 @@ pub(super) fn check(check: &mut Check, read: &dyn Read) -> Result<(), StoreError
             tenant: group.tenant,
             destination: group.destination,
         };
-        // Nobody's turn comes at a removed destination: all are cancelled, step by step.
+        // At a removed destination no delivery becomes the head, because all are being cancelled.
         let removed = tables::get(read, &destination)?.is_some_and(|destination| destination.is_removed());
         check.expect(removed || turns == 1, || {
             format!("it is the turn of {turns} of {group:?}")

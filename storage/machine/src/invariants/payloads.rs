@@ -1,4 +1,5 @@
-//! Keys of private events stand exactly while they are needed, and nothing outlives the payload that it was made of.
+//! Checks that the key of a private event is stored exactly while it is needed, and that no transform result outlives
+//! its event's payload.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! What must hold of tenants, destinations and routes, of what is left of removed ones, and of the change log.
+//! Checks tenants, destinations and routes, the rows that removed ones leave behind, and the change log.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ use crate::store::{Read, StoreError};
 use crate::tables::cluster::{clock, next_tenant};
 use crate::tables::names::DestinationPlace;
 
-/// Names lead to what bears them; tenants count what they have. Gives each destination's shard.
+/// Checks that ids map to the right objects and that the tenants' counts are correct. Returns each destination's shard.
 pub(super) fn targets(check: &mut Check, read: &dyn Read) -> Result<Targets, StoreError> {
     tenants(check, read)?;
     let mut targets = Targets::new();
@@ -103,8 +103,8 @@ fn tenants(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Removals are of removed destinations, and all others are through; numbers are given once; the two orders of the
-/// change log hold the same.
+/// Checks that removal rows belong to removed destinations, and that any removed destination without one has no open
+/// deliveries. Also checks that numbers are not reused, and that the change log matches its index by time.
 pub(super) fn rest(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     let removals: BTreeSet<_> = keys_of(&all::<RemovalKey>(read)?);
     let mut removed = BTreeSet::new();
@@ -154,7 +154,7 @@ pub(super) fn rest(check: &mut Check, read: &dyn Read) -> Result<(), StoreError>
     Ok(())
 }
 
-/// What is open at a removed destination lies where its removal still comes: that never looks back.
+/// Checks that no open delivery of a removed destination is before the removal's cursor, which only moves forward.
 fn ahead(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     let removals: BTreeMap<_, _> = all::<RemovalKey>(read)?.into_iter().collect();
     let removal_of = |partition, tenant, destination| {
@@ -177,7 +177,7 @@ fn ahead(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// What has gone was spent: nothing that is made from now on begins at a version that its name has had.
+/// Checks that the versions of removed objects count as used, so that a new object never repeats a version of its id.
 fn versions(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     let mut spent = BTreeMap::new();
     for (key, tenant) in all::<TenantKey>(read)? {
@@ -213,7 +213,7 @@ fn versions(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Each request that is known has its expiry.
+/// Checks that each remembered request has an expiry row.
 fn requests(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     let now = clock(read)?;
     let known = all::<RequestKey>(read)?;
@@ -226,7 +226,7 @@ fn requests(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Under a name versions only rise, whoever bears it.
+/// Checks that the version under an id never decreases, even if a new object reuses the id.
 pub(super) fn step(check: &mut Check, before: &dyn Read, after: &dyn Read) -> Result<(), StoreError> {
     let (then, now) = (named(before)?, named(after)?);
     for (name, (was, old)) in then {
@@ -241,12 +241,12 @@ pub(super) fn step(check: &mut Check, before: &dyn Read, after: &dyn Read) -> Re
     Ok(())
 }
 
-/// Tenant, sort and name.
+/// The tenant's id, the kind of object and the object's id.
 type Name = (String, &'static str, String);
-/// The numbers of tenant and object, and its version.
+/// The numbers of the tenant and the object, and the object's version.
 type Life = ((u32, u32), u64);
 
-/// What bears each name, and at which version.
+/// Returns the object that currently has each id, and its version.
 fn named(read: &dyn Read) -> Result<BTreeMap<Name, Life>, StoreError> {
     let mut found = BTreeMap::new();
     let mut tenants = BTreeMap::new();

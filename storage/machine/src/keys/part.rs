@@ -1,5 +1,5 @@
-//! The parts of keys and how they stand there: numbers big-endian, so that bytes sort as numbers do; a name as its
-//! text, which ends the key.
+//! The encoding of key parts. Numbers are big-endian, so their bytes sort numerically. A string is stored as UTF-8 and
+//! takes up the rest of the key.
 
 use pushrail_model::ids::{
     ApiKeyId, AttemptNumber, BatchNumber, BootId, DestinationId, DestinationNo, Epoch, EventSeq, JobNo,
@@ -11,16 +11,16 @@ use pushrail_model::time::Timestamp;
 
 use crate::codec::wire::Field as _;
 
-/// A part of a key: of fixed length, or a name that ends the key.
+/// A part of a key: a fixed-size value, or a string that ends the key.
 pub(crate) trait Part: Sized {
-    /// Appends it.
+    /// Appends the part to `key`.
     fn write(&self, key: &mut Vec<u8>);
 
-    /// Takes it off the front.
+    /// Reads the part from the front of `rest`, and advances `rest`.
     fn read(rest: &mut &[u8]) -> Option<Self>;
 }
 
-/// The bytes that all keys with these first parts begin with.
+/// Encodes the leading parts of a key, as a prefix for scans.
 pub(crate) fn prefix(parts: &[&dyn Prefix]) -> Vec<u8> {
     let mut key = Vec::with_capacity(24);
     for part in parts {
@@ -29,9 +29,9 @@ pub(crate) fn prefix(parts: &[&dyn Prefix]) -> Vec<u8> {
     key
 }
 
-/// A part seen as an object, for [`prefix`].
+/// An object-safe form of `Part`, for [`prefix`].
 pub(crate) trait Prefix {
-    /// Appends it.
+    /// Appends the part to `key`.
     fn append(&self, key: &mut Vec<u8>);
 }
 
@@ -126,14 +126,14 @@ impl Part for TenantId {
 
     fn read(rest: &mut &[u8]) -> Option<Self> {
         match std::mem::take(rest) {
-            // In the change log: the cluster's.
+            // The change log uses an empty id for changes to the cluster.
             [] => Some(Self::none()),
             name => std::str::from_utf8(name).ok()?.parse().ok(),
         }
     }
 }
 
-/// A name in the middle of a key: a byte that no name holds ends it.
+/// A string in the middle of a key. It is terminated by a zero byte, which no id contains.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Ended<T>(pub(crate) T);
 
@@ -163,12 +163,12 @@ impl Part for EventSeq {
     }
 }
 
-/// Failed attempts that are alike.
+/// The cause and status by which the index groups failed attempts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct FailureGroup {
-    /// Why they failed; `None`: they were delivered.
+    /// The cause of the failure, or `None` if the attempts were delivered.
     pub(crate) cause: Option<Cause>,
-    /// What the receiver answered; 0: nothing.
+    /// The response's status code, or 0 if there was none.
     pub(crate) status: u16,
 }
 
@@ -193,7 +193,7 @@ impl Part for FailureGroup {
     }
 }
 
-// Invariant: causes stand in keys under the numbers that they have in messages, which never change.
+// Invariant: keys store a cause as its protobuf enum number, which never changes.
 impl Part for Cause {
     fn write(&self, key: &mut Vec<u8>) {
         key.push(self.to_field().to_le_bytes()[0]);

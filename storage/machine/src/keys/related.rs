@@ -1,4 +1,4 @@
-//! From one key to another: a row that leads to a second one, or falls due with it.
+//! Derives keys from each other, such as a row's index entries and its expiry row.
 
 use pushrail_model::attempt::Attempt;
 use pushrail_model::delivery::DeliveryKey;
@@ -16,7 +16,7 @@ use crate::keys::{
 };
 
 impl OrderedKey {
-    /// The place of a delivery in its group.
+    /// Returns the key of a delivery in its ordering group.
     pub(crate) fn of(delivery: &DeliveryKey, group: u64) -> Self {
         Self {
             partition: delivery.partition,
@@ -31,7 +31,7 @@ impl OrderedKey {
 const MINUTE: Span = Span::from_secs(60);
 
 impl MinuteCountsKey {
-    /// Where a delivery's attempt counts that is recorded at this time.
+    /// Returns the key of the counters for an attempt of `delivery` that is recorded at `now`.
     pub(crate) fn of(delivery: &DeliveryKey, now: Timestamp) -> Self {
         Self {
             hour: now.hour(),
@@ -42,12 +42,12 @@ impl MinuteCountsKey {
         }
     }
 
-    /// The minute of a time within its hour.
+    /// Returns the minute of `time` within its hour.
     pub(crate) fn minute_of(time: Timestamp) -> u8 {
         u8::try_from(time.0 / MINUTE.0 % 60).unwrap_or_default()
     }
 
-    /// When the minute begins.
+    /// Returns the start of the minute.
     pub(crate) fn begins(&self) -> Timestamp {
         let hour = Timestamp(u64::from(self.hour).saturating_mul(Span::HOUR.0));
         hour.plus(Span(u64::from(self.minute) * MINUTE.0))
@@ -55,7 +55,7 @@ impl MinuteCountsKey {
 }
 
 impl ChangeKey {
-    /// The same change among all.
+    /// Returns this entry's key in the index by time.
     pub(crate) fn by_time(&self) -> ChangeByTimeKey {
         ChangeByTimeKey {
             at: self.at,
@@ -67,7 +67,7 @@ impl ChangeKey {
 }
 
 impl ChangeByTimeKey {
-    /// Where the change itself stands.
+    /// Returns the key of the change log entry itself.
     pub(crate) fn place(&self) -> ChangeKey {
         ChangeKey {
             partition: self.partition,
@@ -79,7 +79,7 @@ impl ChangeByTimeKey {
 }
 
 impl RequestKey {
-    /// The row by which it is found when its time is over.
+    /// Returns the key of the request's expiry row.
     pub(crate) fn expiry(&self, at: Timestamp) -> RequestExpiryKey {
         RequestExpiryKey {
             hour: at.plus(limits::REQUEST_WINDOW).hour(),
@@ -94,7 +94,7 @@ impl RequestKey {
 }
 
 impl RequestExpiryKey {
-    /// The row that goes with it.
+    /// Returns the key of the request that expires.
     pub(crate) fn request(&self) -> RequestKey {
         RequestKey {
             partition: self.partition,
@@ -108,7 +108,7 @@ impl RequestExpiryKey {
 }
 
 impl KeptKeyKey {
-    /// The row by which it is found when its time is over.
+    /// Returns the key of the idempotency key's expiry row.
     pub(crate) fn expiry(&self, accepted: Timestamp) -> KeptKeyExpiryKey {
         KeptKeyExpiryKey {
             hour: accepted.plus(limits::IDEMPOTENCY_WINDOW).hour(),
@@ -120,7 +120,7 @@ impl KeptKeyKey {
 }
 
 impl EventKey {
-    /// An event by its public id.
+    /// Returns the key of the event with this public id.
     pub(crate) fn of(tenant: TenantNo, id: EventId) -> Self {
         Self {
             partition: id.partition,
@@ -131,7 +131,7 @@ impl EventKey {
 }
 
 impl DueKey {
-    /// The due row of a delivery of `queue`.
+    /// Returns the key of a delivery's due row in `queue`.
     pub(crate) fn of(queue: QueueKey, due: Timestamp, seq: EventSeq) -> Self {
         Self {
             shard: queue.shard,
@@ -142,7 +142,7 @@ impl DueKey {
         }
     }
 
-    /// Whose queue it stands in.
+    /// Returns the queue that the row belongs to.
     pub(crate) fn queue(&self) -> QueueKey {
         QueueKey {
             shard: self.shard,
@@ -153,7 +153,7 @@ impl DueKey {
 }
 
 impl DeadLetterKey {
-    /// The dead letter of a delivery that died at `died`.
+    /// Returns the key of the dead letter for a delivery that failed at `died`.
     pub(crate) fn of(delivery: &DeliveryKey, died: Timestamp) -> Self {
         Self {
             partition: delivery.partition,
@@ -164,7 +164,7 @@ impl DeadLetterKey {
         }
     }
 
-    /// The row by which it is found when its retention is over.
+    /// Returns the key of the dead letter's expiry row.
     pub(crate) fn expiry(&self) -> DeadLetterExpiryKey {
         DeadLetterExpiryKey {
             day: self.died.plus(limits::DEAD_LETTER_RETENTION).day(),
@@ -178,7 +178,7 @@ impl DeadLetterKey {
 }
 
 impl CauseCountKey {
-    /// The counter of a destination's dead letters of one cause.
+    /// Returns the key of the counter for the dead letter's destination and `cause`.
     pub(crate) fn of(letter: &DeadLetterKey, cause: Cause) -> Self {
         Self {
             partition: letter.partition,
@@ -190,7 +190,7 @@ impl CauseCountKey {
 }
 
 impl JobKey {
-    /// The mark that stands while it runs.
+    /// Returns the key that marks the job as running.
     pub(crate) fn running(&self) -> RunningJobKey {
         RunningJobKey {
             partition: self.partition,
@@ -201,7 +201,8 @@ impl JobKey {
 }
 
 impl AttemptKey {
-    /// The identity of an attempt. Its day and start are those it reports itself, so that a repeat finds it.
+    /// Returns an attempt's key. It uses the start time that the attempt reports, so a repeated report has the same
+    /// key.
     pub(crate) fn of(attempt: &Attempt) -> Self {
         Self {
             day: attempt.start.day(),
@@ -216,7 +217,7 @@ impl AttemptKey {
         }
     }
 
-    /// The same attempt among all of its tenant.
+    /// Returns the attempt's key in the per-tenant index.
     pub(crate) fn by_tenant(&self) -> AttemptByTenantKey {
         AttemptByTenantKey {
             day: self.day,
@@ -233,7 +234,7 @@ impl AttemptKey {
 }
 
 impl FailedAttemptKey {
-    /// The row of an attempt; `None` where it needs none.
+    /// Returns an attempt's key in the index of failed attempts, or `None` if it is not indexed.
     pub(crate) fn of(attempt: &Attempt) -> Option<Self> {
         let status = attempt.observed.status;
         let cause = match &attempt.outcome {
@@ -260,13 +261,13 @@ impl FailedAttemptKey {
     }
 }
 
-/// Whether all attempts that were answered with this status have a row among the failed ones.
+/// Whether all attempts with this status are in the index of failed attempts.
 pub(crate) fn is_of_failure(status: u16) -> bool {
     !(200..300).contains(&status)
 }
 
 impl AttemptByTenantKey {
-    /// The row that it leads to.
+    /// Returns the key of the attempt record.
     pub(crate) fn attempt(&self) -> AttemptKey {
         AttemptKey {
             day: self.day,

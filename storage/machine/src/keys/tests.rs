@@ -1,10 +1,10 @@
-//! Keys sort as what they are made of, and are read back as they were written.
+//! Tests that keys sort by their parts and survive a round trip.
 
 use proptest::prelude::*;
 
 use super::*;
 
-/// Small and large numbers both, so that every byte of a part is met.
+/// Generates both small and large numbers, to exercise every byte of a part.
 fn number() -> impl Strategy<Value = u64> {
     prop_oneof![0..3u64, 250..260u64, any::<u64>()]
 }

@@ -1,4 +1,4 @@
-//! Keys for the API, and requests that were refused.
+//! Queries for API keys and denied requests.
 
 use pushrail_model::api_key::{ApiKey, Denied};
 use pushrail_model::ids::{ApiKeyId, NodeId, TenantId};
@@ -9,23 +9,23 @@ use crate::keys::{ApiKeyKey, DeniedKey, Key, prefix};
 use crate::store::{Direction, KeyRange, Read, StoreError, prefix_end};
 use crate::tables;
 
-/// The first bytes of their keys.
+/// The tag bytes of the rows for API keys and for denied requests.
 const KEYS: u8 = 6;
 const DENIED: u8 = 7;
 const MINUTE: Span = Span::from_secs(60);
 
-/// The key of this name.
+/// Returns the API key with this id.
 pub fn find(read: &dyn Read, id: &ApiKeyId) -> Result<Option<ApiKey>, StoreError> {
     tables::get(read, &ApiKeyKey { id: id.clone() })
 }
 
-/// All keys, by name.
+/// Returns all API keys, sorted by id.
 pub fn all(read: &dyn Read) -> Result<Vec<ApiKey>, StoreError> {
     let rows = tables::rows::<ApiKeyKey>(read, KeyRange::prefix(&[KEYS]), usize::MAX)?;
     Ok(rows.into_iter().map(|(_, key)| key).collect())
 }
 
-/// How many are for this tenant alone.
+/// Returns the number of API keys that are limited to this tenant.
 pub(crate) fn of_tenant(read: &dyn Read, tenant: &TenantId) -> Result<usize, StoreError> {
     let keys = all(read)?;
     Ok(keys
@@ -34,18 +34,18 @@ pub(crate) fn of_tenant(read: &dyn Read, tenant: &TenantId) -> Result<usize, Sto
         .count())
 }
 
-/// Requests that a node refused in a minute.
+/// The requests that a node denied in one minute.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeniedRow {
-    /// When the minute began.
+    /// The start of the minute.
     pub minute: Timestamp,
-    /// Which node.
+    /// The node that denied the requests.
     pub node: NodeId,
-    /// What it refused.
+    /// The summary of the requests.
     pub denied: Denied,
 }
 
-/// The newest rows of refused requests, behind `from` (the key of the last one before), with that of the last.
+/// Returns records of denied requests with their keys, newest first. `from` is the last key of the previous page.
 pub fn denied(
     read: &dyn Read,
     now: Timestamp,
@@ -70,7 +70,7 @@ pub fn denied(
     Ok(rows.into_iter().map(row).collect())
 }
 
-/// Whether there are rows of refused requests that nobody needs any more.
+/// Whether any record of denied requests has expired.
 pub fn has_old_denied(read: &dyn Read, now: Timestamp) -> Result<bool, StoreError> {
     let Some((start, end)) = denied_over(now) else {
         return Ok(false);
@@ -83,7 +83,7 @@ pub fn has_old_denied(read: &dyn Read, now: Timestamp) -> Result<bool, StoreErro
     Ok(!tables::rows::<DeniedKey>(read, range, 1)?.is_empty())
 }
 
-/// The minute since the epoch.
+/// Returns the number of whole minutes since the Unix epoch.
 pub fn minute(at: Timestamp) -> u32 {
     u32::try_from(at.0 / MINUTE.0).unwrap_or(u32::MAX)
 }
@@ -92,7 +92,7 @@ fn first_kept(now: Timestamp) -> Vec<u8> {
     prefix(&[&DENIED, &minute(now.minus(limits::DENIED_KEPT))])
 }
 
-/// The keys from the first that is over to the first that is not.
+/// Returns the key range of the expired records of denied requests.
 pub(crate) fn denied_over(now: Timestamp) -> Option<(Vec<u8>, Vec<u8>)> {
     let (start, end) = (vec![DENIED], first_kept(now));
     (start < end).then_some((start, end))

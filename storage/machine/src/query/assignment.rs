@@ -1,4 +1,4 @@
-//! Who delivers for which shard.
+//! Queries for the assignment of shards to nodes.
 
 use pushrail_model::shard::{Ownership, ShardId};
 
@@ -6,7 +6,7 @@ use crate::keys::AssignmentKey;
 use crate::store::{KeyRange, Read, StoreError};
 use crate::tables;
 
-/// Every shard that has an owner, in order.
+/// Returns every shard that has an owner, in order.
 pub fn all(read: &dyn Read) -> Result<Vec<(ShardId, Ownership)>, StoreError> {
     let rows = tables::rows::<AssignmentKey>(read, KeyRange::prefix(&[]), usize::MAX)?;
     Ok(rows
@@ -15,7 +15,7 @@ pub fn all(read: &dyn Read) -> Result<Vec<(ShardId, Ownership)>, StoreError> {
         .collect())
 }
 
-/// Who owns a shard.
+/// Returns a shard's assignment.
 pub fn of(read: &dyn Read, shard: ShardId) -> Result<Option<Ownership>, StoreError> {
     tables::get(read, &AssignmentKey { shard })
 }

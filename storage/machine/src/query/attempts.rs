@@ -1,5 +1,5 @@
-//! The attempt log: of a delivery, of an event, of a tenant or one of its destinations in a span of time. Failed attempts
-//! are found by their index.
+//! Queries for the attempt log: by delivery, by event, or by tenant or destination in a time range. Failed attempts are
+//! looked up through their index.
 
 mod failed;
 
@@ -22,8 +22,7 @@ use crate::store::{Direction, KeyRange, Read, StoreError};
 use crate::tables::cluster::clock;
 use crate::tables::{self, damaged};
 
-/// The newest attempts of a delivery that it remembers and that are still kept, `newest` at most, in the order in which
-/// they were recorded.
+/// Returns up to `newest` of a delivery's latest attempts, in recording order. Expired attempts are omitted.
 pub fn of_delivery(
     read: &dyn Read,
     key: &DeliveryKey,
@@ -39,7 +38,7 @@ pub fn of_delivery(
     Ok(records)
 }
 
-/// The attempts of all deliveries of an event by their starts, behind `from`: the `next` of the page before.
+/// Lists the attempts of all deliveries of an event by start time. `from` is the previous page's `next`.
 pub fn of_event(
     read: &dyn Read,
     event: &Event,
@@ -53,14 +52,14 @@ pub fn of_event(
     if of_type.is_some_and(|wanted| *wanted != event.new.event_type) {
         return Ok(look.page());
     }
-    // Marks are small and few; the records that they stand for are neither.
+    // Collect only the keys first, because the records can be large.
     let mut rows = Vec::new();
     for key in delivery_keys(event) {
         if let Some(delivery) = tables::get(read, &key)? {
             rows.extend(delivery.marks.iter().map(|mark| row(&key, mark)));
         }
     }
-    // By start, then by what tells two apart, as `list` has them: it goes on from there once the event has gone.
+    // Use the same order as `list`, which can then continue from this cursor after the event is deleted.
     let place = |row: AttemptKey| (row.by_tenant().encode(), row);
     let mut rows: Vec<(Vec<u8>, AttemptKey)> = rows.into_iter().map(place).collect();
     rows.sort_by(|(one, _), (other, _)| match direction {
@@ -88,8 +87,7 @@ pub fn of_event(
     Ok(look.page())
 }
 
-/// The record's key that a mark of this delivery stands for.
-/// Where the record of an attempt stands that a delivery remembers.
+/// Returns the key of the attempt record that a delivery's `mark` refers to.
 pub(crate) fn row(key: &DeliveryKey, mark: &AttemptMark) -> AttemptKey {
     AttemptKey {
         day: mark.start.day(),
@@ -104,7 +102,7 @@ pub(crate) fn row(key: &DeliveryKey, mark: &AttemptMark) -> AttemptKey {
     }
 }
 
-/// A record that a delivery remembers; `None` where its retention has ended before its delivery's.
+/// Reads an attempt record that a delivery refers to. Returns `None` if the record has expired before the delivery.
 fn remembered(
     read: &dyn Read,
     row: &AttemptKey,
@@ -118,7 +116,7 @@ fn remembered(
     record.map(|record| whole(read, record)).transpose()
 }
 
-/// The record with what came back, which stands with the first event of its exchange.
+/// Completes a record with its batch's response, which is stored only with the batch's first event.
 pub(super) fn whole(read: &dyn Read, mut record: AttemptRecord) -> Result<AttemptRecord, StoreError> {
     let attempt = &mut record.attempt;
     let Some(exchange) = attempt
@@ -133,11 +131,11 @@ pub(super) fn whole(read: &dyn Read, mut record: AttemptRecord) -> Result<Attemp
         number: exchange.number,
         ..AttemptKey::of(attempt)
     };
-    // A sealed error of its own stands in place of the shared answer.
+    // The attempt has its own encrypted error, which takes the place of the shared response.
     if attempt.observed.excerpt_sealed {
         return Ok(record);
     }
-    // It has the same retention, and may go a step before.
+    // The first event's record has the same retention, but may have been deleted one step earlier.
     if let Some(first) = tables::get(read, &first)? {
         let shared = first.attempt.observed;
         attempt.observed.excerpt = shared.excerpt;
@@ -147,33 +145,33 @@ pub(super) fn whole(read: &dyn Read, mut record: AttemptRecord) -> Result<Attemp
     Ok(record)
 }
 
-/// Which attempts of a tenant; what is absent narrows nothing.
+/// A filter for a tenant's attempts. Unset fields match everything.
 #[derive(Clone, Debug)]
 pub struct Filter {
-    /// Of this event alone, which has gone: of one that is there, `of_event` knows them.
+    /// Only attempts of this event. Use this for a deleted event, and `of_event` for one that still exists.
     pub event: Option<EventSeq>,
-    /// At this destination.
+    /// Only attempts at this destination.
     pub destination: Option<DestinationNo>,
-    /// Delivered, or failed.
+    /// Only attempts with this outcome.
     pub outcome: Option<Came>,
-    /// Failed of this.
+    /// Only attempts that failed with this cause.
     pub cause: Option<Cause>,
-    /// Answered with this.
+    /// Only attempts with this status code.
     pub status: Option<u16>,
-    /// Of events of this type.
+    /// Only attempts of events of this type.
     pub event_type: Option<EventType>,
-    /// Begun at or after this.
+    /// Only attempts that started at or after this time.
     pub since: Timestamp,
-    /// Begun before this.
+    /// Only attempts that started before this time.
     pub until: Timestamp,
 }
 
-/// What came of an attempt.
+/// The outcome of an attempt, without details.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Came {
-    /// The receiver took it.
+    /// The receiver accepted the event.
     Delivered,
-    /// It did not.
+    /// The attempt failed.
     Failed,
 }
 
@@ -193,26 +191,26 @@ impl Default for Filter {
 }
 
 impl Filter {
-    /// Whether an attempt of this event at this destination may be one of them.
+    /// Whether an attempt of this event at this destination can match the filter.
     pub(super) fn may_match(&self, event: EventSeq, destination: DestinationNo) -> bool {
         self.event.is_none_or(|wanted| wanted == event)
             && self.destination.is_none_or(|wanted| wanted == destination)
     }
 
-    /// Whether all such attempts are in the index of failed ones.
+    /// Whether all matching attempts are in the index of failed attempts.
     fn is_indexed(&self) -> bool {
         self.outcome == Some(Came::Failed) || self.cause.is_some() || self.status.is_some_and(is_of_failure)
     }
 
-    /// Whether a list follows the order of a destination: others have that of the tenant.
+    /// Returns the destination whose records the list scans directly, or `None` if it scans a tenant-wide index.
     fn of_destination(&self) -> Option<DestinationNo> {
-        // Those of an event may lie anywhere among all others. The tenant's own order has keys alone, a destination's lies
-        // between the records: whole responses would be read for nothing.
+        // An event's attempts can be anywhere in the log. The per-tenant index has only keys, whereas scanning a
+        // destination would read every record with its response.
         self.destination
             .filter(|_| self.event.is_none() && !self.is_indexed())
     }
 
-    /// Whether the record is one of them, but for its event's type.
+    /// Whether a record matches the filter. The event type is not checked here.
     pub fn matches(&self, record: &AttemptRecord) -> bool {
         let attempt = &record.attempt;
         let (came, cause) = match &attempt.outcome {
@@ -231,8 +229,8 @@ impl Filter {
     }
 }
 
-/// Whether the last so many exchanges with a destination, over so long a time, all failed for reasons that pass. It reads as
-/// many attempts as a page has.
+/// Whether a destination's latest requests all failed transiently, at least `exchanges` of them over at least `time`.
+/// It reads at most 500 attempts.
 pub fn only_fails(
     read: &dyn Read,
     of: (Partition, TenantNo),
@@ -270,7 +268,7 @@ pub fn only_fails(
     Ok(false)
 }
 
-/// The attempts of a tenant by their starts, behind `from`: the `next` of the page before.
+/// Lists a tenant's attempts by start time. `from` is the previous page's `next`.
 pub fn list(
     read: &dyn Read,
     (partition, tenant): (Partition, TenantNo),
@@ -302,7 +300,7 @@ pub fn list(
         let range = behind(range, from);
         let ended = match destination {
             Some(_) => of_destination(read, range, filter, &mut look)?,
-            // Where the index does not reach yet, all are looked at. Both have the same order and the same keys.
+            // Days that the index does not cover yet are scanned in full. Both paths use the same order and cursors.
             None if reach.as_ref().is_some_and(|reach| reach.holds_attempts(&of_day)) => {
                 failed::of_day(read, &of_day, range, filter, &mut look)?
             }
@@ -311,7 +309,7 @@ pub fn list(
         if ended {
             break;
         }
-        // Behind all of this day, whoever's it is: there the next page begins if this one ends here.
+        // Move the cursor past this day, so that the next page starts there if this one ends now.
         look.passed(match direction {
             Direction::Ascending => (day.saturating_add(1)).to_be_bytes().to_vec(),
             Direction::Descending => day.to_be_bytes().to_vec(),
@@ -320,7 +318,7 @@ pub fn list(
     Ok(look.page())
 }
 
-/// Whether the page ended within the range.
+/// Scans a destination's attempts in `range`. Returns whether the page ended within the range.
 fn of_destination(
     read: &dyn Read,
     range: KeyRange,
@@ -341,7 +339,7 @@ fn of_destination(
     Ok(ended)
 }
 
-/// Whether the page ended within the range.
+/// Scans a tenant's attempts in `range`. Returns whether the page ended within the range.
 fn of_tenant(
     read: &dyn Read,
     range: KeyRange,
@@ -366,8 +364,8 @@ fn of_tenant(
     Ok(ended)
 }
 
-/// The record at `key`, if it is one of those that are wanted. It may have gone before the row that led to it: their
-/// retention ends in bounded steps.
+/// Returns the record at `key` if it matches the filter. A record may be deleted before its index row, because
+/// retention works in steps.
 fn wanted(
     read: &dyn Read,
     filter: &Filter,
@@ -381,7 +379,7 @@ fn wanted(
     }
 }
 
-/// When the attempts began that lie where a page of [`list`] ended: the list has been looked through up to then.
+/// Returns the start time up to which [`list`] has searched, given a page's `next`.
 pub fn reached(filter: &Filter, next: &[u8]) -> Option<Timestamp> {
     if let Ok(day) = <[u8; 4]>::try_from(next) {
         return Some(Timestamp(u64::from(u32::from_be_bytes(day)) * Span::DAY.0));
@@ -392,7 +390,7 @@ pub fn reached(filter: &Filter, next: &[u8]) -> Option<Timestamp> {
     }
 }
 
-/// As [`reached`], for a page of [`of_event`].
+/// Like [`reached`], but for a page of [`of_event`].
 pub fn reached_of_event(next: &[u8]) -> Option<Timestamp> {
     AttemptByTenantKey::decode(next).map(|key| key.start)
 }
@@ -412,7 +410,7 @@ pub(super) fn of_type(
     }
 }
 
-/// The days of a span for which there are attempts at all, from the one that the cursor stands in.
+/// Returns the days to scan: those in the filter's range that can have attempts, starting at the cursor's day.
 fn days(
     read: &dyn Read,
     filter: &Filter,
@@ -433,7 +431,7 @@ fn days(
         .map(|day| u32::from_be_bytes(*day));
     Ok(match direction {
         Direction::Ascending => (first.max(begun.unwrap_or(first))..=last).collect(),
-        // A cursor that is a day and no more stands behind all of it.
+        // A cursor that consists only of a day means that the day is finished.
         Direction::Descending => (first..=last.min(begun.unwrap_or(last)))
             .rev()
             .filter(|day| from != Some(day.to_be_bytes().as_slice()))

@@ -1,4 +1,4 @@
-//! The change log: of one tenant's name, or of all, by time.
+//! Lists the change log in time order, for one tenant or for all.
 
 use std::ops::ControlFlow;
 
@@ -13,22 +13,23 @@ use crate::query::page::{Page, behind};
 use crate::store::{Direction, KeyRange, Read, StoreError};
 use crate::tables::{self, damaged, more};
 
-/// Which changes, before anything in them is looked at.
+/// The range of change log entries to scan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wanted {
-    /// Of the tenant of this name, or of each that ever bore it; `None`: of all.
+    /// Only entries of tenants that have or had this id. `None` selects all entries.
     pub tenant: Option<TenantId>,
-    /// Made at or after this.
+    /// Only entries at or after this time.
     pub since: Timestamp,
-    /// Made before this.
+    /// Only entries before this time.
     pub until: Timestamp,
-    /// Which end comes first.
+    /// The sort order.
     pub direction: Direction,
 }
 
-/// The changes that are wanted and that `keep` keeps, behind `from` (the `next` of the page before). `full` is shown each
-/// as it joins the page, and says whether it is the last one. A page is short where few of many are kept: it looks at no
-/// more than [`limits::CHANGES_LOOKED_AT_MAX`].
+/// Lists the entries in `wanted` for which `keep` returns true. `from` is the previous page's `next`.
+///
+/// `full` is called for each entry that is added, and returns whether the page is full. A page may be short, because at
+/// most [`limits::CHANGES_LOOKED_AT_MAX`] entries are examined.
 pub fn list(
     read: &dyn Read,
     wanted: &Wanted,

@@ -1,4 +1,4 @@
-//! Tenants, their destinations and their routes.
+//! Queries for tenants, destinations and routes.
 
 use std::ops::ControlFlow;
 
@@ -16,12 +16,12 @@ use crate::query::page::{behind, just_after};
 use crate::store::{KeyRange, Read, StoreError};
 use crate::tables::{self, more, names};
 
-/// The tenant of this name.
+/// Returns the tenant with this id.
 pub fn tenant(read: &dyn Read, id: &TenantId) -> Result<Option<Tenant>, StoreError> {
     names::tenant(read, id)
 }
 
-/// The tenants behind `after`, by their ids.
+/// Lists the tenants after `after`, sorted by id.
 pub fn tenants(read: &dyn Read, after: Option<&TenantId>, limit: usize) -> Result<Vec<Tenant>, StoreError> {
     let after = after.map(|id| TenantNameKey { id: id.clone() }.encode());
     let range = KeyRange {
@@ -35,7 +35,7 @@ pub fn tenants(read: &dyn Read, after: Option<&TenantId>, limit: usize) -> Resul
     Ok(found)
 }
 
-/// The tenant's destination of this name.
+/// Returns the tenant's destination with this id.
 pub fn destination(
     read: &dyn Read,
     tenant: &Tenant,
@@ -44,8 +44,7 @@ pub fn destination(
     names::destination(read, Partition::of(&tenant.id), tenant.number, id)
 }
 
-/// The tenant's destination of this name, or where nobody bears it now, the one that bore it last: what is on record of it
-/// outlives it.
+/// Returns the tenant's destination with this id, or else the last removed one that had it, whose history may remain.
 pub fn last_destination(
     read: &dyn Read,
     tenant: &Tenant,
@@ -57,7 +56,7 @@ pub fn last_destination(
     }
 }
 
-/// A destination by its number inside keys.
+/// Returns a destination by its number.
 pub fn destination_by_number(
     read: &dyn Read,
     partition: Partition,
@@ -72,7 +71,7 @@ pub fn destination_by_number(
     tables::get(read, &key)
 }
 
-/// The tenant's destinations behind `after`, by their ids.
+/// Lists the tenant's destinations after `after`, sorted by id.
 pub fn destinations(
     read: &dyn Read,
     tenant: &Tenant,
@@ -97,7 +96,7 @@ pub fn destinations(
     Ok(found)
 }
 
-/// The tenant's route of this name.
+/// Returns the tenant's route with this id.
 pub fn route(read: &dyn Read, tenant: &Tenant, id: &RouteId) -> Result<Option<Route>, StoreError> {
     let key = RouteKey {
         partition: Partition::of(&tenant.id),
@@ -107,7 +106,7 @@ pub fn route(read: &dyn Read, tenant: &Tenant, id: &RouteId) -> Result<Option<Ro
     tables::get(read, &key)
 }
 
-/// A route of the tenant's as it was before it was changed or removed, by the number that it had.
+/// Returns the earlier version of a changed or removed route, by the number that it had.
 pub fn former_route(read: &dyn Read, tenant: &Tenant, number: RouteNo) -> Result<Option<Route>, StoreError> {
     let key = FormerRouteKey {
         partition: Partition::of(&tenant.id),
@@ -117,11 +116,11 @@ pub fn former_route(read: &dyn Read, tenant: &Tenant, number: RouteNo) -> Result
     tables::get(read, &key)
 }
 
-/// A destination and where it stands: the whole state's, in the order of their keys.
+/// A destination with its partition and tenant.
 pub type Placed = (Partition, TenantNo, Destination);
 
-/// The destinations of all tenants behind the key `after`, those that were removed left out; looks at no more than
-/// `limit` rows. Also the key of the last row looked at, where there may be more.
+/// Lists the destinations of all tenants after the key `after`, except removed ones, and examines at most `limit` rows.
+/// Also returns the last examined key if there may be more.
 pub fn all_destinations(
     read: &dyn Read,
     after: Option<&[u8]>,
@@ -140,7 +139,7 @@ pub fn all_destinations(
     Ok((found.collect(), next))
 }
 
-/// The place of a destination among those of all tenants, to go on behind it.
+/// Returns a destination's key, for use as the cursor of `all_destinations`.
 pub fn place_of(partition: Partition, tenant: TenantNo, destination: &Destination) -> Vec<u8> {
     let key = DestinationKey {
         partition,
@@ -150,7 +149,7 @@ pub fn place_of(partition: Partition, tenant: TenantNo, destination: &Destinatio
     key.encode()
 }
 
-/// A tenant by its number inside keys, removed or not.
+/// Returns a tenant by its number, even if it has been removed.
 pub fn tenant_by_number(
     read: &dyn Read,
     partition: Partition,
@@ -159,7 +158,7 @@ pub fn tenant_by_number(
     tables::get(read, &TenantKey { partition, tenant })
 }
 
-/// All the tenant's routes, by their ids; at most [`limits::ROUTES_PER_TENANT_MAX`].
+/// Returns all of the tenant's routes, sorted by id. There are at most [`limits::ROUTES_PER_TENANT_MAX`].
 pub fn routes(read: &dyn Read, tenant: &Tenant) -> Result<Vec<Route>, StoreError> {
     let range = KeyRange::prefix(&prefix(&[&Partition::of(&tenant.id), &tenant.number]));
     let rows = tables::rows::<RouteKey>(read, range, limits::ROUTES_PER_TENANT_MAX)?;

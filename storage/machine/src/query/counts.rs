@@ -1,4 +1,4 @@
-//! Counters: never a scan of what they count.
+//! Queries for delivery counts. They read stored counters and never scan the deliveries.
 
 use pushrail_model::ids::{DestinationNo, TenantNo};
 use pushrail_model::shard::{Partition, ShardId};
@@ -10,7 +10,7 @@ use crate::tables::counts::ShardCount;
 
 pub use crate::tables::counts::DestinationCounts;
 
-/// How many deliveries of a destination are in which state.
+/// Returns the number of a destination's deliveries in each state.
 pub fn destination(
     read: &dyn Read,
     partition: Partition,
@@ -25,13 +25,13 @@ pub fn destination(
     Ok(tables::get(read, &key)?.unwrap_or_default())
 }
 
-/// How many deliveries of a shard are scheduled.
+/// Returns the number of scheduled deliveries in a shard.
 pub fn shard(read: &dyn Read, shard: ShardId) -> Result<u64, StoreError> {
     let ShardCount(scheduled) = tables::get(read, &ShardCountKey { shard })?.unwrap_or_default();
     Ok(scheduled)
 }
 
-/// How many deliveries are scheduled in each shard that ever had one.
+/// Returns the number of scheduled deliveries for each shard that ever had one.
 pub fn shards(read: &dyn Read) -> Result<Vec<(ShardId, u64)>, StoreError> {
     let rows = tables::rows::<ShardCountKey>(read, KeyRange::prefix(&[]), usize::MAX)?;
     let counts = rows
@@ -40,7 +40,7 @@ pub fn shards(read: &dyn Read) -> Result<Vec<(ShardId, u64)>, StoreError> {
     Ok(counts.collect())
 }
 
-/// All destinations together: reads one row for each.
+/// Returns the sums over all destinations. It reads one row per destination.
 pub fn totals(read: &dyn Read) -> Result<DestinationCounts, StoreError> {
     let rows = tables::rows::<DestinationCountsKey>(read, KeyRange::prefix(&[]), usize::MAX)?;
     Ok(rows

@@ -1,4 +1,4 @@
-//! The dead-letter queues of a tenant: their letters, and how many of which cause.
+//! Lists a tenant's dead letters, and counts them by cause and time.
 
 use bytes::Bytes;
 
@@ -18,20 +18,20 @@ use crate::store::{Direction, KeyRange, Read, StoreError};
 use crate::tables::counts::CauseCount;
 use crate::tables::{self, more};
 
-/// Which dead letters; what is absent narrows nothing.
+/// A filter for dead letters. Unset fields match everything.
 #[derive(Clone, Debug)]
 pub struct Filter {
-    /// Of this destination.
+    /// Only dead letters of this destination.
     pub destination: Option<DestinationNo>,
-    /// Whose last attempt failed of this.
+    /// Only dead letters whose last attempt failed with this cause.
     pub cause: Option<Cause>,
-    /// Whose last attempt was answered with this.
+    /// Only dead letters whose last attempt had this status code.
     pub status: Option<u16>,
-    /// Of events of this type.
+    /// Only dead letters of events of this type.
     pub event_type: Option<EventType>,
-    /// Died at or after this.
+    /// Only dead letters created at or after this time.
     pub since: Timestamp,
-    /// Died before this.
+    /// Only dead letters created before this time.
     pub until: Timestamp,
 }
 
@@ -48,8 +48,7 @@ impl Default for Filter {
     }
 }
 
-/// The dead letters of a tenant behind `from` (the `next` of the page before): destination by destination, in the
-/// order of their deaths within each.
+/// Lists a tenant's dead letters, sorted by destination and then by time. `from` is the previous page's `next`.
 pub fn list(
     read: &dyn Read,
     (partition, tenant): (Partition, TenantNo),
@@ -99,7 +98,7 @@ fn matches(
     }
 }
 
-/// The dead letter of a delivery; `None` where it is not dead.
+/// Returns a delivery's dead letter, or `None` if the delivery is not dead.
 pub fn letter(read: &dyn Read, key: &DeliveryKey) -> Result<Option<DeadLetter>, StoreError> {
     match tables::get(read, key)?.map(|delivery| delivery.state) {
         Some(DeliveryState::Dead { at, .. }) => tables::get(read, &DeadLetterKey::of(key, at)),
@@ -114,18 +113,18 @@ pub fn letter(read: &dyn Read, key: &DeliveryKey) -> Result<Option<DeadLetter>, 
     }
 }
 
-/// How many dead letters of a destination failed of a cause.
+/// The number of a destination's dead letters with one cause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OfCause {
-    /// Whose.
+    /// The destination.
     pub destination: DestinationNo,
-    /// Of what.
+    /// The cause.
     pub cause: Cause,
-    /// How many; never zero.
+    /// The number of dead letters, which is never zero.
     pub dead: u64,
 }
 
-/// The causes that a tenant's dead letters, or those of one destination, failed of: read from counters.
+/// Lists the numbers of dead letters by cause, for a tenant or one of its destinations. It reads only counters.
 pub fn causes(
     read: &dyn Read,
     (partition, tenant): (Partition, TenantNo),
@@ -161,16 +160,16 @@ pub fn causes(
     Ok(look.page())
 }
 
-/// How many dead letters of a destination died when.
+/// A histogram of a destination's dead letters over time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Deaths {
-    /// The beginnings of equal parts of the time, and how many died in each.
+    /// The start of each interval and its number of dead letters. The intervals have equal length.
     pub parts: Vec<(Timestamp, u64)>,
-    /// Where to go on, if that was not all: opaque, to be given back with the same question.
+    /// An opaque cursor, if the count is incomplete. Pass it back with the same query to continue.
     pub next: Option<Vec<u8>>,
 }
 
-/// When the oldest dead letter of a destination died.
+/// Returns the time of a destination's oldest dead letter.
 pub fn oldest(
     read: &dyn Read,
     (partition, tenant): (Partition, TenantNo),
@@ -185,7 +184,7 @@ pub fn oldest(
     Ok(oldest)
 }
 
-/// Counts the dead letters of a destination that died in a span of time, in so many parts of it; reads `reads` at most.
+/// Counts a destination's dead letters in `parts` intervals of a time range. It reads at most `reads` rows.
 pub fn deaths(
     read: &dyn Read,
     (partition, tenant, destination): (Partition, TenantNo, DestinationNo),
@@ -221,7 +220,7 @@ pub fn deaths(
     Ok(deaths)
 }
 
-/// Where the counting of dead letters by their causes goes on; `None` where all have been counted.
+/// Returns the position at which counting dead letters by cause continues, or `None` if it is complete.
 pub fn counted_to(read: &dyn Read) -> Result<Option<Bytes>, StoreError> {
     let counting = tables::get(read, &CauseCountingKey {})?.unwrap_or_default();
     Ok((!counting.done).then_some(counting.counted_to))

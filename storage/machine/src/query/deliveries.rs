@@ -1,4 +1,4 @@
-//! The deliveries of a tenant, or of one of its destinations, in the order in which their events were accepted.
+//! Lists the deliveries of a tenant or a destination, in the order in which their events were accepted.
 
 use pushrail_model::delivery::{Delivery, DeliveryKey, DeliveryState};
 use pushrail_model::event::{Event, EventType};
@@ -13,18 +13,18 @@ use crate::query::page::{Budget, Look, Page, behind, just_after};
 use crate::store::{Direction, KeyRange, Read, StoreError};
 use crate::tables::{self, damaged, events, more};
 
-/// Which deliveries; what is absent narrows nothing.
+/// A filter for deliveries. Unset fields match everything.
 #[derive(Clone, Debug)]
 pub struct Filter {
-    /// To this destination.
+    /// Only deliveries to this destination.
     pub destination: Option<DestinationNo>,
-    /// In this state.
+    /// Only deliveries in this state.
     pub state: Option<Standing>,
-    /// Of events of this type.
+    /// Only deliveries of events of this type.
     pub event_type: Option<EventType>,
-    /// Of events accepted at or after this.
+    /// Only deliveries of events accepted at or after this time.
     pub since: Timestamp,
-    /// Of events accepted before this.
+    /// Only deliveries of events accepted before this time.
     pub until: Timestamp,
 }
 
@@ -60,25 +60,25 @@ impl Filter {
     }
 }
 
-/// What has become of a delivery, in a word.
+/// The state of a delivery, without details.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
-    /// Its next attempt is due, or will be.
+    /// The delivery is waiting for its next attempt.
     Scheduled,
-    /// The receiver took it.
+    /// The receiver accepted the event.
     Delivered,
-    /// It lies in the dead-letter queue.
+    /// The delivery is in the dead-letter queue.
     Dead,
-    /// It was dead, and nobody dealt with it in time.
+    /// The delivery was a dead letter until its retention ended.
     Expired,
-    /// Somebody gave it up.
+    /// The delivery was discarded on request.
     Discarded,
-    /// Its destination was removed.
+    /// The destination was removed, or the transform cancelled the delivery.
     Cancelled,
 }
 
 impl Standing {
-    /// Of a state.
+    /// Returns the variant for `state`.
     pub fn of(state: DeliveryState) -> Self {
         match state {
             DeliveryState::Scheduled { .. } => Self::Scheduled,
@@ -91,19 +91,19 @@ impl Standing {
     }
 }
 
-/// A delivery that was found.
+/// A delivery in a list.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Found {
-    /// Where it stands.
+    /// The delivery's key.
     pub key: DeliveryKey,
-    /// What has become of it.
+    /// The delivery.
     pub delivery: Delivery,
-    /// The type of its event, and when that was accepted; `None` where the event is gone.
+    /// The event's type and acceptance time, or `None` if the event has been deleted.
     pub event: Option<(EventType, Timestamp)>,
 }
 
-/// The deliveries of a tenant behind `from`: the `next` of the page before. Each question finds the ends of the span of
-/// time anew: a page is to be one question.
+/// Lists a tenant's deliveries. `from` is the previous page's `next`. Each call searches for the ends of the time range
+/// again, so fetch a whole page with one call.
 pub fn list(
     read: &dyn Read,
     of: (Partition, TenantNo),
@@ -168,7 +168,7 @@ fn of_destination(
     })
 }
 
-/// A page may end between two deliveries of one event, so its cursor bears the place in it.
+/// A cursor: an event's key and a delivery's index, because a page can end between two deliveries of one event.
 struct Place<'a> {
     event: &'a [u8],
     place: u16,
@@ -183,7 +183,7 @@ impl<'a> Place<'a> {
         })
     }
 
-    /// What of `range` lies at its event or behind it.
+    /// Narrows `range` to the cursor's event and the events after it.
     fn narrow(&self, mut range: KeyRange) -> KeyRange {
         match range.direction {
             Direction::Ascending => {
@@ -201,7 +201,7 @@ impl<'a> Place<'a> {
         range
     }
 
-    /// Whether the delivery at `place` of the event at `key` lies behind it.
+    /// Whether the cursor is before the delivery at index `place` of the event at `key`.
     fn is_before(&self, key: &[u8], place: u16, direction: Direction) -> bool {
         self.event != key
             || match direction {
@@ -211,7 +211,7 @@ impl<'a> Place<'a> {
     }
 }
 
-/// By way of the events: each names its deliveries.
+/// Scans a tenant's events, and reads the deliveries that each one lists.
 fn of_tenant(
     read: &dyn Read,
     range: KeyRange,
@@ -232,7 +232,7 @@ fn of_tenant(
         let event = events::of_row(&tables::key_of(event_key)?, value)?;
         let mut keys: Vec<(u16, DeliveryKey)> = (0..).zip(delivery_keys(&event)).collect();
         if keys.is_empty() && from.as_ref().is_none_or(|from| from.event != event_key) {
-            // Looked at like a delivery: events that went nowhere must not make a page endless.
+            // Charge events without deliveries to the budget too, or the scan could be unbounded.
             look.passed([event_key, &last_place(direction)].concat());
         }
         if direction == Direction::Descending {
@@ -261,7 +261,7 @@ fn of_tenant(
     })
 }
 
-/// Behind all deliveries of an event.
+/// Returns the cursor suffix that comes after all deliveries of an event.
 fn last_place(direction: Direction) -> [u8; 2] {
     match direction {
         Direction::Ascending => u16::MAX.to_be_bytes(),

@@ -1,4 +1,4 @@
-//! A delivery: what has become of it, and where it stands.
+//! Looks up individual deliveries and their keys.
 
 use pushrail_model::delivery::{AttemptMark, Delivery, DeliveryKey};
 use pushrail_model::ids::{DeliveryId, DestinationNo, TenantNo};
@@ -9,17 +9,18 @@ use crate::keys::TransformedKey;
 use crate::store::{Read, StoreError};
 use crate::tables::{self, events};
 
-/// What has become of a delivery.
+/// Returns the delivery at `key`.
 pub fn delivery(read: &dyn Read, key: &DeliveryKey) -> Result<Option<Delivery>, StoreError> {
     tables::get(read, key)
 }
 
-/// Destinations that [`keys`] asks before it reads an event.
+/// The number of recently seen destinations that [`keys`] tries before it reads an event.
 const ASKED_FIRST_MAX: usize = 16;
 
-/// Where deliveries of a tenant stand, by their public ids, in their order; `None` where there is no such delivery. An
-/// event knows its destinations, but is read with its payload. What is named together went mostly to few destinations:
-/// so those that were met are asked first, which costs a small row each.
+/// Resolves the public ids of a tenant's deliveries to keys, in order. An unknown id gives `None`.
+///
+/// An event lists its destinations, but reading it also reads its payload. The ids of one request usually share a few
+/// destinations, so those already seen are tried first, at the cost of one small read each.
 pub fn keys(
     read: &dyn Read,
     (partition, tenant): (Partition, TenantNo),
@@ -44,7 +45,8 @@ pub fn keys(
     Ok(keys)
 }
 
-/// An event is owed to a destination once, so the delivery at that place of it is the one.
+/// Looks for a delivery at each of `destinations`. An event has one delivery per destination, so a matching index
+/// identifies it.
 fn at_one_of(
     read: &dyn Read,
     tenant: TenantNo,
@@ -65,7 +67,7 @@ fn at_one_of(
     Ok(None)
 }
 
-/// Where a tenant's delivery stands, by its public id: its event knows the destination at that place.
+/// Resolves a delivery's public id to its key, by reading the event's list of destinations.
 pub fn key(read: &dyn Read, tenant: TenantNo, id: DeliveryId) -> Result<Option<DeliveryKey>, StoreError> {
     let Some(event) = events::get(read, tenant, id.event)? else {
         return Ok(None);
@@ -79,7 +81,7 @@ pub fn key(read: &dyn Read, tenant: TenantNo, id: DeliveryId) -> Result<Option<D
     }))
 }
 
-/// What the transform returned that this attempt of a delivery ran; `None`: it has gone with its event's payload.
+/// Returns the result of the transform that the attempt `by` ran, or `None` if it was deleted with the payload.
 pub fn transformed(
     read: &dyn Read,
     key: &DeliveryKey,

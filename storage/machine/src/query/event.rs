@@ -1,4 +1,4 @@
-//! An event, and its whole story.
+//! Looks up an event, optionally with its deliveries and attempts.
 
 use pushrail_model::attempt::AttemptRecord;
 use pushrail_model::delivery::{Delivery, DeliveryKey, DeliveryState, NEVER};
@@ -14,46 +14,47 @@ use crate::store::{Read, StoreError};
 use crate::tables::retained::EventCursor;
 use crate::tables::{self, damaged, events};
 
-/// Bytes of transformed payloads in one explanation: the largest one fits, and so does the whole into a gRPC message.
+/// Maximum bytes of transform results in one explanation. The largest result fits, and the whole explanation still fits
+/// into a gRPC message.
 const TRANSFORMED_BYTES_MAX: usize = 1280 * 1024;
 
-/// An event with all that came of it.
+/// An event with its deliveries and their attempts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Explained {
     /// The event, with its routing decisions.
     pub event: Event,
-    /// Its deliveries, by their places.
+    /// Its deliveries, in the order of its destinations.
     pub deliveries: Vec<ExplainedDelivery>,
 }
 
-/// A delivery with all that came of it.
+/// A delivery with its destination and attempts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExplainedDelivery {
-    /// Where it stands.
+    /// The delivery's key.
     pub key: DeliveryKey,
-    /// Where it goes.
+    /// The destination.
     pub destination: Destination,
-    /// What has become of it.
+    /// The delivery.
     pub delivery: Delivery,
     /// Its newest attempts, oldest first.
     pub attempts: Vec<AttemptRecord>,
-    /// The event that comes first, where it waits for its turn.
+    /// The event at the head of the ordering group, if the delivery is waiting behind it.
     pub behind: Option<EventId>,
 }
 
-/// A tenant's event.
+/// Returns a tenant's event.
 pub fn event(read: &dyn Read, tenant: TenantNo, id: EventId) -> Result<Option<Event>, StoreError> {
     events::get(read, tenant, id)
 }
 
-/// Where a tenant's event was to go, by its places; `None` where there is no such event.
+/// Returns the keys of an event's deliveries in order, or `None` if there is no such event.
 pub fn owed(read: &dyn Read, tenant: TenantNo, id: EventId) -> Result<Option<Vec<DeliveryKey>>, StoreError> {
     let event = events::get(read, tenant, id)?;
     Ok(event.map(|event| delivery_keys(&event).collect()))
 }
 
-/// Whether a tenant's events have gone up to this one and beyond. If it was ever there, its attempts may still be on
-/// record: they are kept for longer.
+/// Whether retention has already passed this event's position. If the event existed, its attempts may still be stored,
+/// because they can be kept for longer.
 pub fn may_have_gone(read: &dyn Read, tenant: TenantNo, id: EventId) -> Result<bool, StoreError> {
     let cursor = EventCursorKey {
         partition: id.partition,
@@ -63,8 +64,8 @@ pub fn may_have_gone(read: &dyn Read, tenant: TenantNo, id: EventId) -> Result<b
     Ok(cursor.is_some_and(|EventCursor(cursor)| id.seq < cursor))
 }
 
-/// A tenant's event with all that came of it. Of all its attempts the newest of each delivery are read, some
-/// `attempts_max` in all, and one of each delivery at least.
+/// Returns a tenant's event with its deliveries and their newest attempts. It reads about `attempts_max` attempts in
+/// total, and at least one per delivery.
 pub fn explain(
     read: &dyn Read,
     tenant: TenantNo,
@@ -105,7 +106,7 @@ pub fn explain(
     Ok(Some(Explained { event, deliveries }))
 }
 
-/// Adds what a transform returned to the first of the attempts that sent it, while there is room.
+/// Attaches each transform result to the first attempt that sent it, until `room` is used up.
 fn add_transformed(
     read: &dyn Read,
     records: &mut [AttemptRecord],
@@ -129,7 +130,7 @@ fn add_transformed(
     Ok(())
 }
 
-/// The first event of the group that a delivery waits in.
+/// Returns the event at the head of the delivery's ordering group, if the delivery is waiting.
 fn behind(read: &dyn Read, key: &DeliveryKey, delivery: &Delivery) -> Result<Option<EventId>, StoreError> {
     let waits = delivery.state == DeliveryState::Scheduled { due: NEVER };
     let Some(group) = delivery.order_group.filter(|_| waits) else {
@@ -142,8 +143,8 @@ fn behind(read: &dyn Read, key: &DeliveryKey, delivery: &Delivery) -> Result<Opt
     }))
 }
 
-/// Whether the event of a delivery is of the type `wanted`. What speaks of it has mostly `told` its type; where that is
-/// older, the event itself is read, and one that has gone is of no type.
+/// Whether a delivery's event has the type `wanted`. `told` is the type stored with an attempt or dead letter. Older
+/// rows lack it, so the event is read instead, and a deleted event matches no type.
 pub(crate) fn is_of_type<T>(
     read: &dyn Read,
     of: &DeliveryKey,
@@ -163,7 +164,7 @@ pub(crate) fn is_of_type<T>(
     Ok(event.is_some_and(|event| event.new.event_type == *wanted))
 }
 
-/// Where an event's deliveries stand, by their places.
+/// Returns the keys of an event's deliveries, in the order of its destinations.
 pub(crate) fn delivery_keys(event: &Event) -> impl Iterator<Item = DeliveryKey> + '_ {
     event.new.destinations.iter().map(|&destination| DeliveryKey {
         partition: event.id.partition,

@@ -1,5 +1,5 @@
-//! A tenant's events in the order in which they were accepted. Ids are positions in the log, so an event that is applied
-//! later never stands before one that was there. What has an index is found by it.
+//! Lists a tenant's events in order of acceptance, using the search index where it helps. Ids are log positions, so a
+//! new event never sorts before an existing one.
 
 mod search;
 
@@ -19,22 +19,22 @@ use crate::query::page::{Budget, Look, Page, behind, just_after};
 use crate::store::{Direction, KeyRange, Read, StoreError};
 use crate::tables::{self, events, more};
 
-/// Which events; what is absent narrows nothing.
+/// A filter for events. Unset fields match everything.
 #[derive(Clone, Debug)]
 pub struct Filter {
-    /// Of a type that one of these matches; none: of any.
+    /// Only events whose type matches one of these patterns. An empty list matches all types.
     pub patterns: Vec<Pattern>,
-    /// With all of these attributes.
+    /// Only events with all of these attributes.
     pub attributes: BTreeMap<String, String>,
-    /// Published with this idempotency key.
+    /// Only events published with this idempotency key.
     pub idempotency_key: Option<String>,
-    /// Whether only those that no route matched.
+    /// Whether to list only events that no route matched.
     pub unrouted: bool,
-    /// Accepted after this one.
+    /// Only events accepted after this one.
     pub after: Option<EventSeq>,
-    /// Accepted at or after this.
+    /// Only events accepted at or after this time.
     pub since: Timestamp,
-    /// Accepted before this.
+    /// Only events accepted before this time.
     pub until: Timestamp,
 }
 
@@ -69,7 +69,7 @@ impl Filter {
             && (!self.unrouted || new.destinations.is_empty())
     }
 
-    /// What the index has such events under; none: it does not help.
+    /// Returns the hashes of the filter's search terms. If there are none, the index cannot be used.
     fn hashes(&self) -> Vec<u64> {
         let attributes = self.attributes.iter();
         let attributes = attributes.map(|(name, value)| Term::Attribute(name, value));
@@ -79,18 +79,18 @@ impl Filter {
     }
 }
 
-/// What becomes of an event that was looked at.
+/// The result of examining an event.
 enum Candidate<T> {
-    /// It is on the page.
+    /// The event is added to the page.
     Row(T),
-    /// It is none of those that are wanted.
+    /// The event does not match the filter.
     Unwanted,
-    /// It is wanted, and the page has no room for it.
+    /// The event matches, but the page is full.
     NoRoom,
 }
 
-/// The events of a tenant behind `from`: the `next` of the page before, or an [`End::place`]. `show` makes a row of
-/// each; where it makes none, the page ends in front of that event.
+/// Lists a tenant's events. `from` is the previous page's `next`, or an [`End::place`]. `show` converts each event to a
+/// row. If it returns `None`, the page ends before that event.
 pub fn list<T>(
     read: &dyn Read,
     of: (Partition, TenantNo),
@@ -127,7 +127,7 @@ pub fn list<T>(
     Ok(look.page())
 }
 
-/// Looks at every event of the range. Returns whether the page ended within it.
+/// Examines every event in `range`. Returns whether the page ended within the range.
 fn scan<T>(
     read: &dyn Read,
     range: KeyRange,
@@ -157,14 +157,14 @@ fn scan<T>(
     Ok(ended)
 }
 
-/// The events of before the index, which are looked at one by one, and those that it holds.
+/// Splits `range` into the events that predate the index, which must be scanned, and the indexed events.
 fn split(
     read: &dyn Read,
     of: (Partition, TenantNo),
     filter: &Filter,
     range: KeyRange,
 ) -> Result<(KeyRange, KeyRange), StoreError> {
-    // Events have had attributes only for as long as there is the index.
+    // Attributes were introduced together with the index, so every event with attributes is indexed.
     let from = match filter.attributes.is_empty() {
         true => tables::get(read, &IndexReachKey {})?.map_or(u64::MAX, |reach| reach.events_from),
         false => 0,
@@ -186,7 +186,7 @@ fn split(
     Ok((before, indexed))
 }
 
-/// When the event was accepted that stands at `next`, where a page ended: the list has been looked through up to then.
+/// Returns the acceptance time up to which a list has searched, given a page's `next`.
 pub fn reached(
     read: &dyn Read,
     of: (Partition, TenantNo),
@@ -199,7 +199,7 @@ pub fn reached(
     Ok(first_event(read, range)?.map(|(_, accepted)| accepted))
 }
 
-/// Where the events of a tenant end in a state.
+/// The end of a tenant's events in one state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct End {
     of: (Partition, TenantNo),
@@ -207,7 +207,7 @@ pub struct End {
 }
 
 impl End {
-    /// Where they end in the state that `read` shows.
+    /// Returns the end of the tenant's events in `read`.
     pub fn of(read: &dyn Read, of: (Partition, TenantNo)) -> Result<Self, StoreError> {
         let format = tables::get(read, &FormatKey {})?;
         Ok(Self {
@@ -216,8 +216,8 @@ impl End {
         })
     }
 
-    /// Where the next page begins once this state, which has applied up to `applied`, was shown to its end: behind all that
-    /// it holds, and in front of all that follows, since what is added to the index in ids never falls.
+    /// Returns a cursor that is after all events of this state, which has applied up to `applied`. It is before all
+    /// future events, because the id offset never decreases.
     pub fn place(self, applied: LogIndex) -> Vec<u8> {
         let last = EventSeq {
             index: applied.0.saturating_add(self.id_offset),
@@ -227,8 +227,8 @@ impl End {
     }
 }
 
-/// The ends of the span of time, as places. A page that goes on from another knows the end that it comes from: there only
-/// the events themselves are asked for their time.
+/// Converts the filter's time range to a key range. With a cursor, the search for the starting end is skipped, and only
+/// the events' own times are checked.
 fn range<T>(
     read: &dyn Read,
     of: (Partition, TenantNo),
@@ -257,9 +257,10 @@ fn range<T>(
     })
 }
 
-/// The place of the tenant's first event that was accepted at `time` or after it. Acceptance never goes back along
-/// the log, so it is found by halving: some twenty rows for a million events. They count, their bytes do not: a page that
-/// has found its ends must have something left to read its rows with.
+/// Returns the position of the tenant's first event that was accepted at or after `time`.
+///
+/// Acceptance times never decrease along the log, so this is a binary search: about twenty reads for a million events.
+/// The reads count towards the budget but their bytes do not, so that some budget is left for the page's rows.
 pub(crate) fn first_since<T>(
     read: &dyn Read,
     (partition, tenant): (Partition, TenantNo),
@@ -280,7 +281,7 @@ pub(crate) fn first_since<T>(
     ) else {
         return Ok(EventSeq::ZERO);
     };
-    // Invariant: all events below `low` were accepted before; all from `high` on were not.
+    // Invariant: all events below `low` were accepted before `time`, and no event from `high` on was.
     let (mut low, mut high) = (first.index, last.index.saturating_add(1));
     while low < high {
         let middle = low + (high - low) / 2;

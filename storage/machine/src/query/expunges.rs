@@ -1,4 +1,4 @@
-//! Erasures of tenants' payloads.
+//! Queries for the erasure of tenants' payloads.
 
 use pushrail_model::ids::TenantId;
 use pushrail_model::shard::Partition;
@@ -9,7 +9,7 @@ use crate::store::{KeyRange, Read, StoreError};
 use crate::tables;
 pub use crate::tables::expunges::Expunge;
 
-/// The latest erasure of each tenant that has or had this id.
+/// Returns the latest erasure of each tenant that has or had this id.
 pub fn of_tenant(read: &dyn Read, id: &TenantId) -> Result<Vec<Expunge>, StoreError> {
     let mut found = Vec::new();
     for key in keys(read, id)? {
@@ -18,7 +18,7 @@ pub fn of_tenant(read: &dyn Read, id: &TenantId) -> Result<Vec<Expunge>, StoreEr
     Ok(found)
 }
 
-/// The next step of an erasure that is not through.
+/// Returns the next step of an unfinished erasure, if there is one.
 pub fn next_step(read: &dyn Read) -> Result<Option<AdvanceExpunge>, StoreError> {
     let mut tag = ExpungeKey {
         partition: Partition::default(),
@@ -41,7 +41,7 @@ pub fn next_step(read: &dyn Read) -> Result<Option<AdvanceExpunge>, StoreError> 
     Ok(step)
 }
 
-/// A key for each tenant that has or had this id: what a removed one published stays until its retention ends.
+/// Returns the erasure key of each tenant that has or had this id. A removed tenant's events remain until they expire.
 pub(crate) fn keys(read: &dyn Read, id: &TenantId) -> Result<Vec<ExpungeKey>, StoreError> {
     let mut keys = Vec::new();
     let range = KeyRange::prefix(&prefix(&[&Partition::of(id)]));

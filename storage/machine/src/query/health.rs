@@ -1,4 +1,4 @@
-//! What a destination's health is judged by: some rows, whatever lies in its queue.
+//! Reads the inputs for a destination's health. This takes a few rows, regardless of the size of its backlog.
 
 use std::collections::BTreeMap;
 
@@ -17,10 +17,10 @@ use crate::tables;
 
 const MINUTE: Span = Span::from_secs(60);
 
-/// Where a destination's counters lie.
+/// Identifies a destination's counters.
 type Place = (Partition, TenantNo, DestinationNo);
 
-/// The signs of a destination at `now`.
+/// Returns the inputs for a destination's health at `now`.
 pub fn signs(
     read: &dyn Read,
     partition: Partition,
@@ -32,20 +32,20 @@ pub fn signs(
     Ok(signs[0])
 }
 
-/// The health of each destination at `now`, in their order. This is much faster than asking for the signs of each.
+/// Returns the health of each destination at `now`, in order. This is much faster than calling `signs` for each.
 pub fn of_all(
     read: &dyn Read,
     destinations: &[(Partition, TenantNo, &Destination)],
     now: Timestamp,
 ) -> Result<Vec<Health>, StoreError> {
-    // Minutes without a failure change no judgement. The oldest minute counts whole.
+    // The recent counters affect health only if there was a failure. Their oldest minute counts in full.
     let since = now.minus(LOOKS_BACK.plus(MINUTE));
     let failed_lately = |latest: &Latest| latest.last_failed().is_some_and(|at| at >= since);
     let signs = signs_of_all(read, destinations, now, failed_lately)?;
     Ok(signs.iter().map(|signs| signs.judge().0).collect())
 }
 
-/// Leaves the recent attempts of a destination uncounted unless `needs_recent` says so.
+/// Returns the health inputs of each destination. It reads the recent counters only if `needs_recent` returns true.
 fn signs_of_all(
     read: &dyn Read,
     destinations: &[(Partition, TenantNo, &Destination)],
@@ -74,7 +74,7 @@ fn signs_of_all(
                 latest: counts.latest,
                 recent: recent.get(&place).copied().unwrap_or_default(),
                 overdue: match destination.state {
-                    // A scan of an empty queue would walk over all that was deleted from it.
+                    // Skip an empty queue, because a scan would iterate over all its tombstones.
                     DestinationState::Active if counts.scheduled > 0 => overdue(read, queue, now)?,
                     DestinationState::Active
                     | DestinationState::Paused
@@ -88,7 +88,7 @@ fn signs_of_all(
     signs.collect()
 }
 
-/// What came of a destination's attempts in the last quarter of an hour.
+/// Returns a destination's attempt counters for the last 15 minutes.
 pub fn recent(
     read: &dyn Read,
     (partition, tenant): (Partition, TenantNo),
@@ -112,7 +112,7 @@ fn counts_of_all(
     Ok(found)
 }
 
-/// Reads only the minutes that count: the hour's earlier rows would be most of the work.
+/// Sums each destination's recent counters. It seeks past the hour's earlier minutes, which would be most of the work.
 fn recent_of_all(
     read: &dyn Read,
     places: impl Iterator<Item = Place>,
@@ -147,7 +147,7 @@ fn in_order(ranges: impl Iterator<Item = KeyRange>) -> Vec<KeyRange> {
     ranges
 }
 
-/// How long the first row of a queue has been due.
+/// Returns how long the first delivery in a queue has been due.
 fn overdue(read: &dyn Read, queue: QueueKey, now: Timestamp) -> Result<Span, StoreError> {
     let mut first = None;
     let of_queue = prefix(&[&queue.shard, &queue.tenant, &queue.destination]);
@@ -158,7 +158,7 @@ fn overdue(read: &dyn Read, queue: QueueKey, now: Timestamp) -> Result<Span, Sto
     Ok(first.map_or(Span::ZERO, |due| now.since(due)))
 }
 
-/// Whether any delivery waits for others with its ordering key: these are due after all others.
+/// Whether any delivery waits behind others with its ordering key. Such deliveries sort last in the queue.
 fn any_waits(read: &dyn Read, queue: QueueKey) -> Result<bool, StoreError> {
     let mut last = None;
     let of_queue = prefix(&[&queue.shard, &queue.tenant, &queue.destination]);

@@ -1,4 +1,4 @@
-//! Jobs over dead letters: of a tenant, and those that the leader moves on.
+//! Queries for a tenant's jobs, and for the running jobs that the leader advances.
 
 use pushrail_model::ids::{JobNo, TenantNo};
 use pushrail_model::job::Job;
@@ -10,7 +10,7 @@ use crate::query::page::just_after;
 use crate::store::{KeyRange, Read, StoreError};
 use crate::tables::{self, more};
 
-/// A tenant's job.
+/// Returns a tenant's job.
 pub fn job(
     read: &dyn Read,
     partition: Partition,
@@ -25,17 +25,17 @@ pub fn job(
     tables::get(read, &key)
 }
 
-/// All jobs of a tenant, newest first: some hundred at most.
+/// Returns all jobs of a tenant, newest first. There are at most about a hundred.
 pub fn list(read: &dyn Read, partition: Partition, tenant: TenantNo) -> Result<Vec<Job>, StoreError> {
     let all = jobs::of_tenant(read, partition, tenant)?;
     Ok(all.into_iter().rev().map(|(_, job)| job).collect())
 }
 
-/// Which job of which tenant.
+/// Identifies a job across tenants.
 pub type JobPlace = (Partition, TenantNo, JobNo);
 
-/// Jobs that run, over all tenants: the next ones `behind` a job, and after the last one the first. Whoever asks behind
-/// the last one that it was told gives each its turn, however many there are.
+/// Returns up to `limit` running jobs of all tenants, starting after `behind` and wrapping around. Passing the last
+/// returned job as `behind` visits all jobs round-robin.
 pub fn running(
     read: &dyn Read,
     behind: Option<JobPlace>,

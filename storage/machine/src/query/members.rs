@@ -1,4 +1,4 @@
-//! Who was asked to join, to move or to leave.
+//! Queries for the requested cluster membership.
 
 use std::collections::BTreeMap;
 
@@ -9,10 +9,10 @@ use crate::keys::MemberKey;
 use crate::store::{KeyRange, Read, StoreError};
 use crate::tables;
 
-/// The first byte of their keys.
+/// The tag byte that the keys of member rows start with.
 const TAG: u8 = 5;
 
-/// What was last asked for of each member that was ever changed.
+/// Returns the last requested state of each member that was ever changed.
 pub fn wishes(read: &dyn Read) -> Result<BTreeMap<NodeId, MemberWish>, StoreError> {
     let rows = tables::rows::<MemberKey>(read, KeyRange::prefix(&[TAG]), usize::MAX)?;
     Ok(rows.into_iter().map(|(key, wish)| (key.node, wish)).collect())

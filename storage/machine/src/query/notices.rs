@@ -1,4 +1,4 @@
-//! What there is to tell tenants about their destinations.
+//! Finds the notices about destinations that are published to tenants.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
@@ -18,74 +18,75 @@ use crate::query::{changes, config, counts};
 use crate::store::{Direction, KeyRange, Read, StoreError};
 use crate::tables;
 
-/// Dead letters of a minute that are counted for a notice.
+/// Maximum dead letters per destination and minute that are counted for notices.
 const LETTERS_MAX: u64 = 10_000;
 const MINUTE: Span = Span::from_secs(60);
 
 /// What happened to a destination.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Happened {
-    /// Hardly anything arrives any more.
+    /// The destination started failing.
     Failing {
-        /// Attempts that failed in a row.
+        /// The number of consecutive failures.
         failures: u64,
-        /// The last of them.
+        /// The last failure.
         last: Option<LastFailure>,
     },
-    /// Something arrived again.
+    /// A delivery succeeded after the destination was failing.
     Recovered,
-    /// Its receiver said that nothing is to be sent.
+    /// The destination was disabled.
     Disabled {
-        /// The change that says so.
+        /// The change log entry that records it.
         change: ChangeId,
     },
     /// Deliveries became dead letters within a minute.
     DeadLetters {
-        /// Why.
+        /// The cause of the failures.
         cause: Cause,
-        /// How many.
+        /// The number of dead letters.
         count: u64,
     },
-    /// A replay has met all that it was started for.
+    /// A replay job finished.
     Replayed {
-        /// The change that says so.
+        /// The change log entry that records it.
         change: ChangeId,
-        /// The replay.
+        /// The job.
         job: Option<JobId>,
-        /// How many deliveries ran again.
+        /// The number of replayed deliveries.
         count: u64,
     },
 }
 
-/// Something to tell a tenant.
+/// A notice for a tenant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Notice {
-    /// Whom.
+    /// The tenant.
     pub tenant: TenantId,
-    /// Of which destination; empty where it is about several.
+    /// The destination's id, or empty if the notice concerns several.
     pub destination: String,
-    /// Its kind; empty where it is about several.
+    /// The destination type. Empty for a finished replay.
     pub kind: String,
     /// When it happened.
     pub at: Timestamp,
-    /// What.
+    /// What happened.
     pub happened: Happened,
 }
 
-/// The span of time that is looked at.
+/// The time range to search for notices.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Lately {
-    /// What happened at or after this.
+    /// Include what happened at or after this time.
     pub since: Timestamp,
-    /// Dead letters of the minutes that ended after this,
+    /// Include dead letters only of minutes that ended after this time.
     pub minutes_after: Timestamp,
-    /// and no later than this: a minute is counted once it is over.
+    /// Include dead letters only of minutes that ended by this time, so that each minute is complete when it is
+    /// counted.
     pub minutes_until: Timestamp,
 }
 
 type Place = (Partition, TenantNo, DestinationNo);
 
-/// What happened lately. What happened at the very beginning of the span may have been found before.
+/// Returns the notices for a time range. Those at its very start may already have been returned by an earlier call.
 pub fn find(read: &dyn Read, lately: Lately) -> Result<Vec<Notice>, StoreError> {
     let mut tried = BTreeSet::new();
     let mut deadly = BTreeSet::new();
@@ -152,7 +153,7 @@ fn of_health(read: &dyn Read, place: Place, since: Timestamp) -> Result<Vec<Noti
     Ok(notices.collect())
 }
 
-/// One notice for each cause. Notices that died are left out: they would bring about others without end.
+/// Returns one notice per cause. Dead letters of notices are not counted, because that would create an endless loop.
 fn of_dead_letters(read: &dyn Read, place: Place, begins: Timestamp) -> Result<Vec<Notice>, StoreError> {
     let of_minute = |at: Timestamp| prefix(&[&place.0, &place.1, &place.2, &at]);
     let range = KeyRange {

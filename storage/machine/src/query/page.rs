@@ -1,4 +1,4 @@
-//! A page of rows, and where the next one begins.
+//! Pagination: pages, cursors and read budgets.
 
 use std::ops::ControlFlow;
 
@@ -9,25 +9,25 @@ use crate::store::{Direction, KeyRange};
 pub struct Page<T> {
     /// The rows.
     pub rows: Vec<T>,
-    /// Where the next page begins, if there may be one: opaque, to be given back with the same question.
+    /// An opaque cursor, if there may be another page. Pass it back with the same query.
     pub next: Option<Vec<u8>>,
 }
 
-/// How much one page may be, and may cost.
+/// Limits the size of a page and the work to produce it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Budget {
-    /// Rows of the page at most.
+    /// The maximum number of rows in the page.
     pub rows: usize,
-    /// Rows that may still be read for it: where few match, the page ends early, and the next one goes on from there.
+    /// The number of rows that may still be read. If few rows match, the page ends early and the next one continues.
     pub reads: usize,
 }
 
-/// Bytes of a value that count as one more row read: long payloads take as long as many small rows.
+/// The bytes of a value that count as one more read, because a large payload costs as much as many small rows.
 const READ_BYTES: usize = 16 * 1024;
-/// Keys of an index that count as one more row read: they lie side by side.
+/// The number of index keys that count as one read. Adjacent keys are cheap to read.
 const READ_KEYS: usize = 16;
 
-/// A page that is being gathered, row by row, within its budget.
+/// Builds a page row by row, within a budget.
 pub(crate) struct Look<'b, T> {
     budget: &'b mut Budget,
     rows: Vec<T>,
@@ -37,7 +37,7 @@ pub(crate) struct Look<'b, T> {
 }
 
 impl<'b, T> Look<'b, T> {
-    /// Nothing looked at yet; what is read is taken off the budget.
+    /// Starts an empty page, whose reads are deducted from `budget`.
     pub(crate) fn new(budget: &'b mut Budget) -> Self {
         Self {
             budget,
@@ -48,45 +48,46 @@ impl<'b, T> Look<'b, T> {
         }
     }
 
-    /// Whether it must end before another row. Never before the first: every page goes on from the one before.
+    /// Whether the page is full or the budget is used up. It is false until a row was examined, so every page
+    /// progresses.
     pub(crate) fn is_over(&self) -> bool {
         self.last.is_some() && (self.rows.len() >= self.budget.rows || self.budget.reads == 0)
     }
 
-    /// Ends it in front of what may be there.
+    /// Ends the page, and notes that more rows may follow.
     pub(crate) fn cut(&mut self) {
         self.more = true;
     }
 
-    /// Ends it in front of a row that is there.
+    /// Ends the page like `cut`, and returns the value that stops a scan.
     pub(crate) fn stop(&mut self) -> ControlFlow<()> {
         self.cut();
         ControlFlow::Break(())
     }
 
-    /// A row has been looked at; it stands at `key`, and belongs to the page if there is something to show.
+    /// Records that the row at `key` was examined, and adds `row` to the page if it is `Some`.
     pub(crate) fn at(&mut self, key: Vec<u8>, row: Option<T>) {
         self.at_value(key, 0, row);
     }
 
-    /// The same, where the row looked at has so many bytes.
+    /// Like `at`, but also charges for the `bytes` of the examined value.
     pub(crate) fn at_value(&mut self, key: Vec<u8>, bytes: usize, row: Option<T>) {
         self.read(bytes);
         self.last = Some(key);
         self.rows.extend(row);
     }
 
-    /// Another row was read for that, of so many bytes.
+    /// Charges the budget for one more read of `bytes` bytes.
     pub(crate) fn read(&mut self, bytes: usize) {
         self.budget.reads = self.budget.reads.saturating_sub(1 + bytes / READ_BYTES);
     }
 
-    /// A key has been looked at that says by itself that its row is none of those that are wanted.
+    /// Records that an index key was skipped without reading its row.
     pub(crate) fn at_key(&mut self, key: &[u8]) {
         self.at_last_key(key, 1);
     }
 
-    /// The same of so many keys, the last of which is `key`.
+    /// Records that `count` index keys were skipped, the last of which is `key`.
     pub(crate) fn at_last_key(&mut self, key: &[u8], count: usize) {
         self.keys += count;
         self.budget.reads = self.budget.reads.saturating_sub(self.keys / READ_KEYS);
@@ -96,13 +97,13 @@ impl<'b, T> Look<'b, T> {
         last.extend_from_slice(key);
     }
 
-    /// Nothing more lies in front of `key`, which no row need bear.
+    /// Moves the cursor to `key`, which need not be the key of a row.
     pub(crate) fn passed(&mut self, key: Vec<u8>) {
         self.read(0);
         self.last = Some(key);
     }
 
-    /// The page.
+    /// Returns the finished page.
     pub(crate) fn page(self) -> Page<T> {
         Page {
             rows: self.rows,
@@ -111,8 +112,8 @@ impl<'b, T> Look<'b, T> {
     }
 }
 
-/// What of `range` lies behind the row at `cursor`. A cursor only narrows a range: one that was given for another
-/// question shows nothing of anybody else.
+/// Returns the part of `range` after `cursor`. A cursor can only narrow the range, so one from a different query cannot
+/// expose another tenant's rows.
 pub(crate) fn behind(mut range: KeyRange, cursor: Option<&[u8]>) -> KeyRange {
     let Some(cursor) = cursor else {
         return range;
@@ -133,7 +134,7 @@ pub(crate) fn behind(mut range: KeyRange, cursor: Option<&[u8]>) -> KeyRange {
     range
 }
 
-/// The range of the same places under `other`, where all keys of `range` begin with `prefix`.
+/// Translates a range whose keys start with `prefix` to the corresponding range under the prefix `other`.
 pub(crate) fn under(range: &KeyRange, prefix: &[u8], other: &[u8]) -> KeyRange {
     let all = KeyRange::prefix(other);
     let moved = |key: &[u8]| {
@@ -147,7 +148,7 @@ pub(crate) fn under(range: &KeyRange, prefix: &[u8], other: &[u8]) -> KeyRange {
     }
 }
 
-/// The smallest key above `key`.
+/// Returns the smallest key that is greater than `key`.
 pub(crate) fn just_after(key: &[u8]) -> Vec<u8> {
     let mut after = Vec::with_capacity(key.len() + 1);
     after.extend_from_slice(key);

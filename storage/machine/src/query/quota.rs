@@ -1,4 +1,4 @@
-//! How much of its quota a tenant uses.
+//! Queries for a tenant's use of its quota.
 
 use pushrail_model::destination::DestinationState;
 use pushrail_model::quota::QuotaUse;
@@ -10,7 +10,7 @@ use crate::query::config;
 use crate::store::{KeyRange, Read, StoreError};
 use crate::tables;
 
-/// What it published lately.
+/// Returns the tenant's recent use of its publishing rates.
 pub fn used(read: &dyn Read, tenant: &Tenant) -> Result<QuotaUse, StoreError> {
     let key = QuotaUseKey {
         partition: Partition::of(&tenant.id),
@@ -19,7 +19,7 @@ pub fn used(read: &dyn Read, tenant: &Tenant) -> Result<QuotaUse, StoreError> {
     Ok(tables::get(read, &key)?.unwrap_or_default())
 }
 
-/// Deliveries that wait, but for those of disabled destinations: reads a row or two for each of its destinations.
+/// Counts the tenant's scheduled deliveries, except at disabled destinations. It reads up to two rows per destination.
 pub fn waiting(read: &dyn Read, tenant: &Tenant) -> Result<u64, StoreError> {
     let range = KeyRange::prefix(&prefix(&[&Partition::of(&tenant.id), &tenant.number]));
     let rows = tables::rows::<DestinationCountsKey>(read, range, usize::MAX)?;

@@ -1,8 +1,9 @@
-//! A tenant's attempts in the order in which they were recorded, for whoever follows or exports them. An attempt is recorded
-//! when it ends, or later where its node was cut off: by its start it would come to a place that was shown already.
+//! Lists a tenant's attempts in recording order, for tailing and exports. Start order would not work: an attempt is
+//! recorded when it ends, or later if its node was disconnected, so it could sort before a cursor that was already
+//! returned.
 //!
-//! Invariant: what is recorded later stands behind all that is there. Rows are written by `apply` under the state's time and the
-//! place in the log, and neither ever falls. So a place that one node gave leads on at any other that has applied as much.
+//! Invariant: new records sort after all existing ones. Their keys contain the cluster time and the log index, which
+//! never decrease. A cursor from one node is therefore valid on any node that has applied as much.
 
 use pushrail_model::attempt::AttemptRecord;
 use pushrail_model::ids::{LogIndex, TenantNo};
@@ -17,17 +18,17 @@ use crate::tables::cluster::clock;
 use crate::tables::recorded::RecordOrderBegun;
 use crate::tables::{self, more};
 
-/// Begins a place among the attempts from before this order was kept, which are shown by their start.
+/// The first byte of a cursor among attempts that predate the recording-order index. They are listed by start time.
 const BEFORE: u8 = 0;
-/// Begins a place among all others.
+/// The first byte of a cursor in the recording-order index.
 const IN_ORDER: u8 = 1;
-/// How much earlier an attempt from before this order may have begun than it was recorded.
+/// How long before its recording an attempt that predates the index may have started.
 const LATEST: Span = Span::DAY;
-/// How much the clock of its node may have been ahead.
+/// How far the clock of the attempt's node may have been ahead.
 const AHEAD: Span = Span::from_secs(60);
 
-/// The attempts behind `from`: the `next` of the page before, or an [`End::place`]. The filter's times are those of the
-/// records.
+/// Lists attempts in recording order. `from` is the previous page's `next`, or an [`End::place`]. The filter's time
+/// range applies to the recording time.
 pub fn list(
     read: &dyn Read,
     of: (Partition, TenantNo),
@@ -45,7 +46,7 @@ pub fn list(
     }
 }
 
-/// Where the attempts of a tenant end in a state.
+/// The end of a tenant's attempts in one state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct End {
     of: (Partition, TenantNo),
@@ -54,7 +55,7 @@ pub struct End {
 }
 
 impl End {
-    /// Where they end in the state that `read` shows.
+    /// Returns the end of the tenant's attempts in `read`.
     pub fn of(read: &dyn Read, of: (Partition, TenantNo)) -> Result<Self, StoreError> {
         let format = tables::get(read, &FormatKey {})?;
         Ok(Self {
@@ -64,7 +65,8 @@ impl End {
         })
     }
 
-    /// Behind all that this state holds, which has applied up to `applied`, and in front of all that follows.
+    /// Returns a cursor after all attempts of this state, which has applied up to `applied`, and before all future
+    /// ones.
     pub fn place(self, applied: LogIndex) -> Vec<u8> {
         let key = AttemptsByRecordKey {
             day: self.now.day(),
@@ -77,12 +79,12 @@ impl End {
     }
 }
 
-/// The place of the attempt with this number in a row.
+/// Returns the position of the attempt at index `number` in `row`.
 fn place(row: &AttemptsByRecordKey, number: u32) -> Vec<u8> {
     [row.encode().as_slice(), &number.to_be_bytes()].concat()
 }
 
-/// Attempts that were recorded before this order was kept: no more of them come.
+/// Lists the attempts that predate the recording-order index. No more of them are ever added.
 fn before(
     read: &dyn Read,
     of: (Partition, TenantNo),
@@ -115,7 +117,7 @@ fn in_order(
     budget: &mut Budget,
 ) -> Result<Page<AttemptRecord>, StoreError> {
     let mut look = Look::new(budget);
-    // The rows say when they were written; of an attempt itself it is its start that would be asked for.
+    // The key range already limits the recording time. The filter would wrongly apply it to the start time.
     let at_any_time = Filter {
         since: Timestamp::ZERO,
         until: Timestamp::MAX,
@@ -129,7 +131,7 @@ fn in_order(
         }
         let of_day = prefix(&[&present, &partition, &tenant]);
         let at = |time: Timestamp| [of_day.as_slice(), &time.0.to_be_bytes()].concat();
-        // The row that the last attempt stood in may have more of them.
+        // Start at the cursor's own row, which may contain more attempts.
         let row = from.get(..from.len().saturating_sub(4)).unwrap_or_default();
         let range = KeyRange {
             start: at(filter.since).max(row.to_vec()),
@@ -148,7 +150,7 @@ fn in_order(
                     return Ok(look.stop());
                 }
                 let record = key.attempt(attempt);
-                // The record may have gone before this row: their retention ends in bounded steps.
+                // The record may have been deleted before this row, because retention works in steps.
                 let record = match at_any_time.may_match(record.seq, record.destination) {
                     true => tables::get(read, &record)?.filter(|record| at_any_time.matches(record)),
                     false => None,
@@ -174,13 +176,13 @@ fn in_order(
     Ok(look.page())
 }
 
-/// The first day with attempts that may be wanted: that of the place to go on from, or of the filter.
+/// Returns the first day with attempts, starting at the cursor's day or the filter's, whichever is later.
 fn first_day(read: &dyn Read, from: &[u8], filter: &Filter) -> Result<Option<u32>, StoreError> {
     let begun = from.first_chunk().map(|day| u32::from_be_bytes(*day));
     next_day(read, begun.unwrap_or_default().max(filter.since.day()), filter)
 }
 
-/// The first day from `day` on for which anybody has attempts.
+/// Returns the first day from `day` on for which any tenant has attempts.
 fn next_day(read: &dyn Read, day: u32, filter: &Filter) -> Result<Option<u32>, StoreError> {
     let range = KeyRange {
         start: prefix(&[&day]),

@@ -1,11 +1,11 @@
-//! Removed destinations that still have open deliveries: what the leader goes on with.
+//! Finds removed destinations that still have open deliveries, which the leader then cancels.
 
 use crate::command::CancelDeliveries;
 use crate::keys::RemovalKey;
 use crate::store::{KeyRange, Read, StoreError};
 use crate::tables;
 
-/// The next step of each of the first `limit`.
+/// Returns the next step for each of the first `limit` unfinished removals.
 pub fn steps(read: &dyn Read, limit: usize) -> Result<Vec<CancelDeliveries>, StoreError> {
     let rows = tables::rows::<RemovalKey>(read, KeyRange::prefix(&[]), limit)?;
     let steps = rows.into_iter().map(|(key, _)| CancelDeliveries {

@@ -1,4 +1,4 @@
-//! A replay, by the request that made it.
+//! Looks up the results of a replay by its request id.
 
 use pushrail_model::replay::Replay;
 use pushrail_model::shard::Partition;
@@ -8,7 +8,7 @@ use crate::keys::ReplayKey;
 use crate::store::{Read, StoreError};
 use crate::tables;
 
-/// The tenant's replay that this request made.
+/// Returns the tenant's replay with this request id.
 pub fn replay(read: &dyn Read, tenant: &Tenant, request_id: &str) -> Result<Option<Replay>, StoreError> {
     let key = ReplayKey {
         partition: Partition::of(&tenant.id),

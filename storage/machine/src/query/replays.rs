@@ -1,5 +1,4 @@
-//! What a replay of a span of time would send, before anybody begins it: its ends as places in the log, and how many
-//! deliveries there are, in equal parts of that time.
+//! Previews and plans replays: converts a time range to log positions, and counts its deliveries in equal intervals.
 
 use std::ops::ControlFlow;
 
@@ -19,33 +18,33 @@ use crate::query::page::{Budget, Look, just_after};
 use crate::store::{KeyRange, Read, StoreError};
 use crate::tables::{self, more};
 
-/// Whose deliveries, and those of which time.
+/// Selects the deliveries of a time-range replay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Wanted {
-    /// Of events accepted at or after this.
+    /// Only deliveries of events accepted at or after this time.
     pub since: Timestamp,
-    /// Of events accepted before this; [`Timestamp::MAX`]: up to now.
+    /// Only deliveries of events accepted before this time. [`Timestamp::MAX`] means up to now.
     pub until: Timestamp,
-    /// Only what was given up, not what was delivered.
+    /// Whether to skip deliveries that succeeded.
     pub failed_only: bool,
-    /// Also what a transform cancelled.
+    /// Whether to include deliveries that a transform cancelled.
     pub cancelled_too: bool,
 }
 
-/// What has become of deliveries.
+/// The number of deliveries in each state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
-    /// Their next attempt is due, or will be.
+    /// Deliveries that are waiting for their next attempt.
     pub scheduled: u64,
-    /// The receivers took them.
+    /// Deliveries that succeeded.
     pub delivered: u64,
-    /// They are dead letters.
+    /// Dead letters.
     pub dead: u64,
-    /// They were dead letters until their retention ended.
+    /// Dead letters whose retention has ended.
     pub expired: u64,
-    /// Somebody gave them up.
+    /// Deliveries that were discarded.
     pub discarded: u64,
-    /// How many of them a replay takes.
+    /// Deliveries that the replay would send.
     pub to_replay: u64,
 }
 
@@ -63,25 +62,25 @@ impl Counts {
     }
 }
 
-/// A part of the time, and what is in it.
+/// One interval of the time range, with its counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Part {
-    /// When it begins; it ends where the next one does, or with the whole.
+    /// The start of the interval. It ends at the start of the next one, or at the end of the range.
     pub start: Timestamp,
-    /// What has become of its deliveries.
+    /// The interval's deliveries by state.
     pub counts: Counts,
 }
 
-/// What was counted.
+/// The result of counting deliveries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Counted {
-    /// Part by part.
+    /// The intervals, in order.
     pub parts: Vec<Part>,
-    /// Where to go on, if that was not all: opaque, to be given back with the same question.
+    /// An opaque cursor, if the count is incomplete. Pass it back with the same query to continue.
     pub next: Option<Vec<u8>>,
 }
 
-/// The window of a job that replays them.
+/// Returns the window for a job that replays the selected deliveries.
 pub fn window(read: &dyn Read, of: (Partition, TenantNo), wanted: Wanted) -> Result<JobWindow, StoreError> {
     Ok(JobWindow {
         since: wanted.since,
@@ -93,14 +92,14 @@ pub fn window(read: &dyn Read, of: (Partition, TenantNo), wanted: Wanted) -> Res
     })
 }
 
-/// The first event of that time, or behind all that there are.
+/// Returns the position of the first event at or after `time`, or a position after all events.
 fn place(read: &dyn Read, of: (Partition, TenantNo), time: Timestamp) -> Result<EventSeq, StoreError> {
     let mut budget = Budget { rows: 1, reads: 0 };
     first_since::<()>(read, of, time, &mut Look::new(&mut budget))
 }
 
-/// Counts deliveries of a tenant, or of one of its destinations, in so many parts of the time; reads `reads` of them at
-/// most. For a whole tenant it leaves out what a replay of it does: destinations that are paused or disabled.
+/// Counts the deliveries of a tenant or destination in `parts` intervals, and reads at most `reads` of them. Like a
+/// tenant-wide replay, a tenant-wide count skips paused and disabled destinations.
 pub fn count(
     read: &dyn Read,
     of: (Partition, TenantNo),
@@ -158,11 +157,11 @@ pub fn count(
     })
 }
 
-/// The beginnings of so many parts of equal length.
+/// Splits a time range into `parts` equal intervals, and returns their starts.
 pub(crate) fn starts(since: Timestamp, until: Timestamp, parts: u32) -> impl Iterator<Item = Timestamp> {
     let length = until.since(since).0;
     let parts = u64::from(parts.max(1)).min(length.max(1));
-    // Multiplied in two steps: a long span has no room for a factor.
+    // Multiply in two steps, because `length * part` could overflow.
     (0..parts).map(move |part| since.plus(Span(length / parts * part + length % parts * part / parts)))
 }
 
@@ -170,7 +169,7 @@ struct Counter<'r> {
     read: &'r dyn Read,
     window: JobWindow,
     parts: Vec<Part>,
-    /// The first event of each part.
+    /// The first event of each interval.
     starts: Vec<EventSeq>,
     from: Option<DeliveryKey>,
     last: Option<DeliveryKey>,
@@ -201,8 +200,8 @@ impl Counter<'_> {
     }
 }
 
-/// What a replay has nothing to do with from where it is: the leader looks ahead, so that a few failures among millions
-/// of deliveries need few steps. `None` where there is too little to be worth it.
+/// Returns the deliveries after a replay's cursor that it can skip, or `None` if there are too few to matter. The
+/// leader scans ahead like this so that a few failures among millions of deliveries take only a few steps.
 pub fn passed_by(
     read: &dyn Read,
     (partition, tenant): (Partition, TenantNo),
@@ -242,7 +241,8 @@ pub fn passed_by(
     Ok((looked > limits::JOB_STEP_READ_MAX).then_some(PassedBy { to, deliveries }))
 }
 
-/// How many deliveries of a destination wait for a retry; `None` where more than `reads` wait.
+/// Counts a destination's deliveries that are waiting for a retry. Returns `None` if that takes more than `reads`
+/// reads.
 pub fn waiting(
     read: &dyn Read,
     queue: QueueKey,

@@ -1,4 +1,5 @@
-//! Requests on settings that are known: for nodes that must read an object before they can ask for its change.
+//! Looks up remembered requests that changed settings. A node uses this to recognise a repeat when it must read an
+//! object before it can propose the change.
 
 use bytes::Bytes;
 use pushrail_model::destination::DestinationSpec;
@@ -10,16 +11,16 @@ use crate::store::{Read, StoreError};
 
 pub use crate::requests::{Act, Asked, Object};
 
-/// A request that was carried out.
+/// A request that was already applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Remembered {
-    /// Of what it said; see [`creation_content`] and [`rotation_content`].
+    /// The hash of the request's content; see [`creation_content`] and [`rotation_content`].
     pub content_hash: u128,
-    /// Whether the object that it led to is still there.
+    /// Whether the request's object still exists.
     pub stands: bool,
 }
 
-/// What is remembered of a request; `None`: nothing.
+/// Returns what is remembered of a request, or `None` if it is unknown.
 pub fn remembered(read: &dyn Read, asked: &Asked<'_>) -> Result<Option<Remembered>, StoreError> {
     let Some(known) = requests::known(read, asked)? else {
         return Ok(None);
@@ -30,7 +31,8 @@ pub fn remembered(read: &dyn Read, asked: &Asked<'_>) -> Result<Option<Remembere
     }))
 }
 
-/// What makes a creation of a destination the one it is. Credentials are left out: a node may have made each.
+/// Returns the content hash of a destination's creation. It excludes the credential, which a node may generate anew for
+/// each repeat.
 pub fn creation_content(command: &PutDestination) -> u128 {
     requests::content_hash(&PutDestination {
         spec: DestinationSpec {
@@ -43,7 +45,7 @@ pub fn creation_content(command: &PutDestination) -> u128 {
     })
 }
 
-/// What makes a rotation the one it is. The credential is no part of it: a node may have made each.
+/// Returns the content hash of a rotation. It excludes the credential, which a node may generate anew for each repeat.
 pub fn rotation_content(overlap: Span) -> u128 {
     u128::from(overlap.0)
 }

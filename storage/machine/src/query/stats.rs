@@ -1,4 +1,4 @@
-//! What came of attempts, minute by minute: of a destination, a tenant, or all.
+//! Reads the per-minute attempt counters of a destination, a tenant or the cluster.
 
 use std::ops::ControlFlow;
 
@@ -11,31 +11,31 @@ use crate::keys::{MinuteCountsKey, prefix};
 use crate::store::{Direction, KeyRange, Read, StoreError, prefix_end};
 use crate::tables;
 
-/// Whose attempts.
+/// Selects whose counters are read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Scope {
-    /// Of this tenant; `None`: of all.
+    /// The tenant, or `None` for all tenants.
     pub tenant: Option<(Partition, TenantNo)>,
-    /// At this destination of it; `None`: at all.
+    /// The tenant's destination, or `None` for all of them.
     pub destination: Option<DestinationNo>,
 }
 
-/// A minute of a destination.
+/// A destination's counters for one minute.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Minute {
-    /// Its tenant's partition.
+    /// The tenant's partition.
     pub partition: Partition,
-    /// Whose.
+    /// The tenant.
     pub tenant: TenantNo,
-    /// Which.
+    /// The destination.
     pub destination: DestinationNo,
-    /// When it begins.
+    /// The start of the minute.
     pub begins: Timestamp,
-    /// What came of its attempts.
+    /// The counters.
     pub counted: Counted,
 }
 
-/// Shows the minutes that begin from `since` (its own included) to `until`, hour by hour.
+/// Calls `show` for each minute from the one that contains `since` up to `until`, one hour after another.
 pub fn minutes(
     read: &dyn Read,
     scope: Scope,
@@ -74,7 +74,7 @@ pub fn minutes(
             },
         )?;
         if let Some(start) = prefix_end(&prefix(&[&hour])).filter(|_| !ended && hour < until.hour()) {
-            // An hour without attempts has no rows: one seek finds the next one that has.
+            // Hours without attempts have no rows, so one seek finds the next hour that has some.
             let later = KeyRange {
                 start,
                 end: None,

@@ -1,5 +1,5 @@
-//! What is over: the leader asks, and proposes what it finds in commands of bounded work. Nothing here decides; `apply`
-//! looks again at each, where the state stands still.
+//! Finds expired data and other maintenance work, which the leader then proposes as bounded commands. These queries
+//! only suggest work: `apply` checks each item again.
 
 pub mod buckets;
 pub mod events;
@@ -18,18 +18,18 @@ use crate::keys::TenantKey;
 use crate::store::{KeyRange, Read, StoreError};
 use crate::tables;
 
-/// How long the rows of a tenant are kept.
+/// A tenant with its retention settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Keeper {
-    /// Its partition.
+    /// The tenant's partition.
     pub partition: Partition,
-    /// Its number there.
+    /// The tenant's number.
     pub tenant: TenantNo,
-    /// What it says.
+    /// The tenant's retention settings.
     pub retention: Retention,
 }
 
-/// All tenants, in the order of their keys.
+/// Returns all tenants, in key order.
 pub fn keepers(read: &dyn Read) -> Result<Vec<Keeper>, StoreError> {
     let rows = tables::rows::<TenantKey>(read, KeyRange::prefix(&[]), usize::MAX)?;
     let keepers = rows.into_iter().map(|(key, tenant)| Keeper {

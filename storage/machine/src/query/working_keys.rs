@@ -1,4 +1,4 @@
-//! The keys to private events that the cluster holds.
+//! Lists the keys to private events that the cluster holds.
 
 use pushrail_model::ids::EventId;
 
@@ -8,7 +8,7 @@ use crate::query::page::just_after;
 use crate::store::{KeyRange, Read, StoreError};
 use crate::tables;
 
-/// The next keys of all tenants behind `after`, at most `limit`.
+/// Returns up to `limit` keys of all tenants, starting after `after`.
 pub fn list(read: &dyn Read, after: Option<&SealedKey>, limit: usize) -> Result<Vec<SealedKey>, StoreError> {
     let mut range = KeyRange::prefix(&[]);
     if let Some(SealedKey { tenant, event, .. }) = after {

@@ -1,4 +1,4 @@
-//! Keys for the API, and requests that were refused.
+//! The rows of API keys and denied requests.
 
 use pushrail_model::api_key::{ApiKey, Denied, Role};
 

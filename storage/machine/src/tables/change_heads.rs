@@ -1,4 +1,4 @@
-//! The last change of each tenant's chain.
+//! The head of each tenant's change log hash chain.
 
 use bytes::Bytes;
 use pushrail_model::change::ChangeLink;
@@ -7,12 +7,12 @@ use crate::codec::wire::message;
 use crate::keys::ChangeHeadKey;
 use crate::tables::Row;
 
-/// Where the next change of a tenant is chained to.
+/// The head of a hash chain, which the tenant's next entry links to.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ChangeHead {
-    /// How many changes the chain has had.
+    /// The number of entries in the chain.
     pub(crate) number: u64,
-    /// The hash of the last one; empty where there was none.
+    /// The hash of the last entry, or empty if there is none.
     pub(crate) hash: Bytes,
 }
 

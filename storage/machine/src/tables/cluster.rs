@@ -1,4 +1,4 @@
-//! The cluster's own rows: the state's clock, its identity, the numbers that tenants get.
+//! The cluster-wide rows, such as the clock, the cluster's identity and the next tenant numbers.
 
 use pushrail_model::ids::{LogIndex, TenantNo};
 use pushrail_model::member::MemberWish;
@@ -13,53 +13,53 @@ use crate::tables::{Row, get};
 /// The cluster's identity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClusterRow {
-    /// Random: nodes of different clusters never mix.
+    /// The cluster's random id, which keeps nodes of different clusters from mixing.
     pub cluster: u128,
-    /// Seed of the hashes that nodes make of idempotency keys and contents.
+    /// The seed that nodes use to hash idempotency keys and event contents.
     pub hash_key: u64,
-    /// When it was initialised, in the state's time.
+    /// When the cluster was initialised, in cluster time.
     pub created: Timestamp,
 }
 
-/// Says that the cluster was restored, and is not resumed yet.
+/// Marks a cluster that was restored and has not been resumed yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Restored {
-    /// The cluster that the data come from.
+    /// The id of the cluster that the data came from.
     pub source: u128,
-    /// The time of their last entry. Everything that the restored cluster does is later.
+    /// The time of the last entry in the restored data. Everything that the restored cluster does is later.
     pub data_time: Timestamp,
 }
 
 /// An entry at which the nodes compare their states.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Verification {
-    /// Its place in the log.
+    /// The entry's index.
     pub index: LogIndex,
-    /// Its time.
+    /// The entry's time.
     pub at: Timestamp,
 }
 
-/// The state's time.
+/// The cluster time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Clock(pub(crate) Timestamp);
 
-/// The format of the data, and how ids stand to places in the log. Absent: the first format.
+/// The data format, and the mapping from log indexes to ids. Without this row, the data format is 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Format {
     pub(crate) format: u32,
-    /// Of the leader that the last entry came from.
+    /// The term of the last applied entry.
     pub(crate) term: u64,
-    /// What is added to an entry's index in the ids of its events and changes.
+    /// The offset that is added to an entry's index in the ids of its events and changes.
     pub(crate) id_offset: u64,
 }
 
-/// What a partition's next tenant gets.
+/// The initial values for a partition's next tenant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct NextTenant {
-    /// Its number.
+    /// The tenant's number.
     pub(crate) number: TenantNo,
-    /// The highest version that a removed tenant of the partition has had, or anything that was removed from one: the
-    /// next one begins above.
+    /// The highest version of any removed tenant of the partition, or of its removed objects. New tenants start above
+    /// it.
     pub(crate) spent_version: u64,
 }
 
@@ -120,7 +120,7 @@ impl Row for NextTenantKey {
     type Value = NextTenant;
 }
 
-/// What the next tenant of `partition` gets.
+/// Returns the initial values for the next tenant of `partition`.
 pub(crate) fn next_tenant(read: &dyn Read, partition: Partition) -> Result<NextTenant, StoreError> {
     let next = get(read, &NextTenantKey { partition })?;
     Ok(next.unwrap_or(NextTenant {
@@ -129,7 +129,7 @@ pub(crate) fn next_tenant(read: &dyn Read, partition: Partition) -> Result<NextT
     }))
 }
 
-/// The state's time; zero before the first entry.
+/// Returns the cluster time, which is zero before the first entry.
 pub(crate) fn clock(read: &dyn Read) -> Result<Timestamp, StoreError> {
     Ok(get(read, &ClockKey {})?.map_or(Timestamp::ZERO, |Clock(now)| now))
 }

@@ -1,4 +1,4 @@
-//! Counters: of what lies in a destination's queue, dead letters and past; of what is scheduled in a shard.
+//! The rows that count deliveries by destination, by cause and by shard.
 
 use bytes::Bytes;
 
@@ -10,50 +10,50 @@ use crate::codec::{DecodeError, proto};
 use crate::keys::{CauseCountKey, CauseCountingKey, DestinationCountsKey, MinuteCountsKey, ShardCountKey};
 use crate::tables::Row;
 
-/// How many deliveries of a destination are in which state.
+/// The number of a destination's deliveries in each state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DestinationCounts {
-    /// Scheduled.
+    /// Deliveries that are currently scheduled.
     pub scheduled: u64,
-    /// Dead.
+    /// Current dead letters.
     pub dead: u64,
-    /// Delivered, since the destination was made.
+    /// Successful deliveries since the destination was created.
     pub delivered: u64,
-    /// Expired as dead letters, since the destination was made.
+    /// Expired dead letters since the destination was created.
     pub expired: u64,
-    /// Those of the delivered whose row is gone.
+    /// How many of `delivered` have had their row deleted.
     pub delivered_dropped: u64,
-    /// Those of the expired whose row is gone.
+    /// How many of `expired` have had their row deleted.
     pub expired_dropped: u64,
-    /// Discarded.
+    /// Discarded deliveries since the destination was created.
     pub discarded: u64,
-    /// Those of the discarded whose row is gone.
+    /// How many of `discarded` have had their row deleted.
     pub discarded_dropped: u64,
-    /// What came of its latest attempts.
+    /// The summary of the destination's latest attempts.
     pub latest: Latest,
 }
 
-/// How many dead letters of a destination failed of one cause; never zero.
+/// The number of a destination's dead letters with one cause. A count of zero is not stored.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct CauseCount(pub(crate) u64);
 
-/// How far the dead letters have been counted by their causes: the counters hold exactly those up to here.
+/// The progress of counting dead letters by cause. The counters include exactly the dead letters up to this position.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct CauseCounting {
-    /// The last key counted; empty: none yet.
+    /// The last key that was counted, or empty at the start.
     pub(crate) counted_to: Bytes,
-    /// All of them.
+    /// Whether all dead letters have been counted.
     pub(crate) done: bool,
 }
 
 impl CauseCounting {
-    /// Whether the counters hold the dead letter of this key.
+    /// Whether the counters include the dead letter at `key`.
     pub(crate) fn holds(&self, key: &[u8]) -> bool {
         self.done || key <= self.counted_to.as_ref()
     }
 }
 
-/// How many deliveries of a shard are scheduled.
+/// The number of scheduled deliveries in a shard.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ShardCount(pub(crate) u64);
 
@@ -81,7 +81,7 @@ message!(
     }
 );
 
-/// Absent where nothing is known.
+/// Omitted if no attempt has been counted.
 impl Field<Option<proto::Latest>> for Latest {
     fn to_field(&self) -> Option<proto::Latest> {
         (*self != Self::default()).then(|| proto::Latest {

@@ -1,4 +1,4 @@
-//! Events. The key holds the event's place, so the value does not repeat it.
+//! The events table. An event's log position is in its key, so the value does not repeat it.
 
 use bytes::Bytes;
 
@@ -13,13 +13,13 @@ use crate::store::{Read, StoreError};
 use crate::tables::{transformed, unreadable};
 use crate::txn::Txn;
 
-/// Keeps an event.
+/// Stores an event.
 pub(crate) fn put(txn: &mut Txn<'_>, id: EventId, new: &NewEvent, accepted: Timestamp) {
     let key = EventKey::of(new.tenant, id);
     txn.put(EventKey::TABLE, key.encode(), encode_event(new, accepted, None));
 }
 
-/// A tenant's event.
+/// Returns a tenant's event.
 pub(crate) fn get(read: &dyn Read, tenant: TenantNo, id: EventId) -> Result<Option<Event>, StoreError> {
     let key = EventKey::of(tenant, id).encode();
     let Some(value) = read.get(EventKey::TABLE, &key)? else {
@@ -30,7 +30,7 @@ pub(crate) fn get(read: &dyn Read, tenant: TenantNo, id: EventId) -> Result<Opti
         .map_err(|error| unreadable(EventKey::TABLE, &key, &error))
 }
 
-/// Takes an event's payload away, with all that scripts made of it, and says when; the rest stays on record.
+/// Deletes an event's payload, transform results and filter errors, and records the time. The metadata is kept.
 pub(crate) fn strip(
     txn: &mut Txn<'_>,
     tenant: TenantNo,
@@ -49,7 +49,7 @@ pub(crate) fn strip(
     Ok(())
 }
 
-/// An event by its row.
+/// Decodes an event from its row.
 pub(crate) fn of_row(key: &EventKey, value: &[u8]) -> Result<Event, StoreError> {
     let id = EventId {
         partition: key.partition,

@@ -8,22 +8,23 @@ use crate::codec::wire::message;
 use crate::keys::ExpungeKey;
 use crate::tables::Row;
 
-/// An erasure of a tenant's payloads. It goes through the events, then through the attempts, which outlive them.
+/// The progress of erasing a tenant's payloads. It processes the events first, and then the attempts, which outlive
+/// them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Expunge {
-    /// The request that began it.
+    /// The id of the request that started the erasure.
     pub(crate) request_id: String,
-    /// Who asked.
+    /// The caller.
     pub(crate) actor: Actor,
-    /// It is about events that were accepted up to this time.
+    /// When the erasure started. It covers the events that were accepted up to this time.
     pub started: Timestamp,
-    /// Events whose payloads it has erased.
+    /// The number of events whose payloads have been erased.
     pub events: u64,
-    /// Whether it is through with the events.
+    /// Whether the events are finished, so that the erasure is processing attempts.
     pub(crate) at_attempts: bool,
     /// The key at which the next step begins.
     pub(crate) from: Bytes,
-    /// When it was through.
+    /// When the erasure finished.
     pub ended: Option<Timestamp>,
 }
 

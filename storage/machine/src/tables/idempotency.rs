@@ -1,4 +1,4 @@
-//! Idempotency keys that are taken, found by their hash.
+//! The stored idempotency keys, which are looked up by hash.
 
 use pushrail_model::ids::EventId;
 use pushrail_model::time::Timestamp;
@@ -7,18 +7,18 @@ use crate::codec::wire::message;
 use crate::keys::KeptKeyKey;
 use crate::tables::Row;
 
-/// An idempotency key that is taken.
+/// An idempotency key that is in use.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct KeptKey {
     /// The caller's key.
     pub(crate) key: String,
-    /// What *same content* means.
+    /// The hash of the event's content, which a repeated request must match.
     pub(crate) content_hash: u128,
     /// The event that holds the key.
     pub(crate) event: EventId,
-    /// How many deliveries it made.
+    /// The number of deliveries that the event created.
     pub(crate) deliveries: u32,
-    /// When, in the state's time.
+    /// When the event was accepted, in cluster time.
     pub(crate) accepted: Timestamp,
 }
 

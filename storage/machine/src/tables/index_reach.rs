@@ -1,4 +1,4 @@
-//! How far the indexes reach back.
+//! Tracks how much of the existing data the search indexes cover.
 
 use bytes::Bytes;
 
@@ -6,19 +6,19 @@ use crate::codec::wire::message;
 use crate::keys::IndexReachKey;
 use crate::tables::Row;
 
-/// How far the indexes reach back. Without this row they hold nothing that counts.
+/// How far back the search indexes are complete. Without this row, they must not be assumed to cover anything.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct IndexReach {
-    /// Events whose numbers begin with this one or a higher one are in the index.
+    /// Events whose `EventSeq::index` is at least this are indexed.
     pub(crate) events_from: u64,
-    /// Attempts from this key on are in the index, if they failed.
+    /// Failed attempts from this key on are indexed.
     pub(crate) attempts_from: Bytes,
-    /// All attempts are.
+    /// Whether all failed attempts are indexed.
     pub(crate) attempts_done: bool,
 }
 
 impl IndexReach {
-    /// Whether the index holds all failed attempts whose keys begin so.
+    /// Whether the index contains all failed attempts whose keys start with `prefix`.
     pub(crate) fn holds_attempts(&self, prefix: &[u8]) -> bool {
         self.attempts_done || (!self.attempts_from.is_empty() && prefix >= self.attempts_from.as_ref())
     }

@@ -1,4 +1,4 @@
-//! Where public names lead.
+//! Maps the public ids of tenants and destinations to their numbers, and back.
 
 use pushrail_model::ids::{DestinationId, DestinationNo, TenantId, TenantNo};
 use pushrail_model::shard::Partition;
@@ -11,16 +11,16 @@ use crate::keys::{DestinationKey, DestinationNameKey, FormerDestinationKey, Key,
 use crate::store::{Read, StoreError};
 use crate::tables::{Row, damaged, get};
 
-/// Where a tenant's name leads.
+/// The partition and number that a tenant's id maps to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct TenantPlace {
-    /// Its partition.
+    /// The tenant's partition.
     pub(crate) partition: Partition,
-    /// Its number there.
+    /// The tenant's number within the partition.
     pub(crate) number: TenantNo,
 }
 
-/// Where a destination's name leads, within its tenant.
+/// The number that a destination's id maps to, within its tenant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct DestinationPlace(pub(crate) DestinationNo);
 
@@ -39,7 +39,7 @@ impl Row for FormerDestinationKey {
     type Value = DestinationPlace;
 }
 
-/// The tenant of this name.
+/// Returns the tenant with this id.
 pub(crate) fn tenant(read: &dyn Read, id: &TenantId) -> Result<Option<Tenant>, StoreError> {
     let Some(place) = get(read, &TenantNameKey { id: id.clone() })? else {
         return Ok(None);
@@ -58,7 +58,7 @@ pub(crate) fn tenant(read: &dyn Read, id: &TenantId) -> Result<Option<Tenant>, S
     })
 }
 
-/// The name that the tenant of this number bears, or bore.
+/// Returns the id of the tenant with this number, even if it has been removed.
 pub(crate) fn of_tenant(
     read: &dyn Read,
     partition: Partition,
@@ -70,7 +70,7 @@ pub(crate) fn of_tenant(
         .ok_or_else(|| damaged(TenantKey::TABLE, &key.encode(), "a row stands without its tenant"))
 }
 
-/// The name that the destination of this number bears, or bore.
+/// Returns the id of the destination with this number, even if it has been removed.
 pub(crate) fn of_destination(
     read: &dyn Read,
     partition: Partition,
@@ -81,7 +81,7 @@ pub(crate) fn of_destination(
     Ok(named.id)
 }
 
-/// The tenant's destination of this name.
+/// Returns the tenant's destination with this id.
 pub(crate) fn destination(
     read: &dyn Read,
     partition: Partition,
@@ -99,7 +99,7 @@ pub(crate) fn destination(
     }
 }
 
-/// The last destination that bore this name and was removed.
+/// Returns the last removed destination that had this id.
 pub(crate) fn former_destination(
     read: &dyn Read,
     partition: Partition,

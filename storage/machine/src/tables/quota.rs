@@ -1,4 +1,4 @@
-//! What tenants with a quota published lately.
+//! Tracks each tenant's recent use of its quota.
 
 use pushrail_model::quota::{Quota, QuotaUse};
 
@@ -19,7 +19,7 @@ impl Row for QuotaUseKey {
     type Value = QuotaUse;
 }
 
-/// Counts an accepted event. Nothing is refused here: nodes decide by this before they propose an event.
+/// Charges an accepted event to the quota. This never rejects it: nodes enforce the quota before they propose an event.
 pub(crate) fn spend(
     context: &mut Context<'_, '_>,
     key: &QuotaUseKey,

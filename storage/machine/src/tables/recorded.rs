@@ -1,4 +1,4 @@
-//! Attempts in the order in which they were recorded.
+//! The rows of the index of attempts in recording order.
 
 use pushrail_model::ids::{AttemptNumber, DestinationNo, Epoch, EventSeq, Run};
 use pushrail_model::time::Timestamp;
@@ -7,11 +7,11 @@ use crate::codec::wire::message;
 use crate::keys::{AttemptKey, AttemptsByRecordKey, RecordOrderKey};
 use crate::tables::Row;
 
-/// Since when attempts stand in this order.
+/// The time since which attempts are indexed in recording order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RecordOrderBegun(pub(crate) Timestamp);
 
-/// What tells an attempt apart from all others of its tenant.
+/// Identifies an attempt within its tenant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RecordedAttempt {
     pub(crate) destination: DestinationNo,
@@ -48,7 +48,7 @@ impl Row for AttemptsByRecordKey {
 }
 
 impl AttemptsByRecordKey {
-    /// The record of an attempt that stands in this row.
+    /// Returns the record key of an attempt that this row lists.
     pub(crate) fn attempt(&self, attempt: &RecordedAttempt) -> AttemptKey {
         AttemptKey {
             day: attempt.start.day(),

@@ -1,4 +1,4 @@
-//! Which removed destinations still have deliveries to end.
+//! Tracks removed destinations whose open deliveries are still being cancelled.
 
 use pushrail_model::change::Actor;
 use pushrail_model::ids::{DestinationId, EventSeq, TenantId};
@@ -12,23 +12,23 @@ use crate::tables::Row;
 /// A removed destination that still has open deliveries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Removal {
-    /// Whose it was.
+    /// The tenant's id.
     pub(crate) tenant: TenantId,
-    /// Its name.
+    /// The destination's id.
     pub(crate) destination: DestinationId,
-    /// The request that removed it.
+    /// The id of the request that removed the destination.
     pub(crate) request_id: String,
-    /// Who did.
+    /// The caller who removed the destination.
     pub(crate) actor: Option<Actor>,
-    /// How many deliveries have been ended so far.
+    /// The number of deliveries that have been cancelled so far.
     pub(crate) cancelled: u64,
-    /// Where the next step begins in its queue: nothing waits in front of it.
+    /// Where the next step starts in the queue. No scheduled delivery is before this position.
     pub(crate) waiting: Reached,
-    /// Where the next step begins among its dead letters: none lies in front of it.
+    /// Where the next step starts among the dead letters. No dead letter is before this position.
     pub(crate) dead: Reached,
 }
 
-/// A row's place in the order of time: when it is due or died, and its event.
+/// A position in a queue or among dead letters: the due time or failure time, and the event.
 pub(crate) type Reached = (Timestamp, EventSeq);
 
 message!(
@@ -47,7 +47,7 @@ impl Row for RemovalKey {
     type Value = Removal;
 }
 
-/// Absent at the front.
+/// Omitted for the initial position.
 impl Field<Option<proto::RemovalPlace>> for Reached {
     fn to_field(&self) -> Option<proto::RemovalPlace> {
         let (at, seq) = *self;

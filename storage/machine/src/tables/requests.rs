@@ -1,4 +1,4 @@
-//! Requests on settings that are retained out, for as long as they may be repeated.
+//! The results of requests that changed settings, which are kept for as long as the requests may be repeated.
 
 use pushrail_model::ids::TenantNo;
 use pushrail_model::time::Timestamp;
@@ -8,25 +8,25 @@ use crate::codec::{DecodeError, proto};
 use crate::keys::RequestKey;
 use crate::tables::Row;
 
-/// What a request led to.
+/// The stored result of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct KnownRequest {
-    /// Of what it asked for, credentials left out: the same request with another is refused.
+    /// The hash of the request's content, without credentials. A request with the same id and another hash is rejected.
     pub(crate) content_hash: u128,
-    /// Where its object stands, or stood.
+    /// The object and version that resulted from the request.
     pub(crate) led: Led,
-    /// When, in the state's time.
+    /// When the request was applied, in cluster time.
     pub(crate) at: Timestamp,
 }
 
-/// Which object a request led to, and to which version of it.
+/// The object and version that resulted from a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Led {
     /// The tenant's number.
     pub(crate) tenant: TenantNo,
-    /// The number of the destination, or the first number of the route; 0 where it was the tenant itself.
+    /// The destination's number or the route's original number, or 0 if the object is the tenant.
     pub(crate) object: u32,
-    /// The version that the object had by then.
+    /// The object's version after the request.
     pub(crate) version: u64,
 }
 

@@ -1,5 +1,4 @@
-//! Events past their retention: up to where a tenant's are gone, and those that were retained because a
-//! delivery still needed them.
+//! Tracks expired events: how far each tenant's have been deleted, and which were kept because a delivery needs them.
 
 use pushrail_model::ids::{DestinationNo, EventSeq};
 
@@ -7,16 +6,16 @@ use crate::codec::wire::message;
 use crate::keys::{EventCursorKey, RetainedKey};
 use crate::tables::Row;
 
-/// The place below which all events of a tenant are gone, but for those that are carried.
+/// The position before which all of a tenant's events have been deleted, except the retained ones.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct EventCursor(pub(crate) EventSeq);
 
-/// An event that outlives its retention.
+/// An event that is kept past its retention.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Retained {
-    /// All its destinations, so that its deliveries are found without reading its payload.
+    /// The event's destinations, so that its deliveries can be found without reading its payload.
     pub(crate) destinations: Vec<DestinationNo>,
-    /// Whether its payload is gone: it stands for the record alone.
+    /// Whether the payload has been deleted, so that only the metadata remains.
     pub(crate) stripped: bool,
 }
 

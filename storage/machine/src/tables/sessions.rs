@@ -1,4 +1,4 @@
-//! What the nodes' batches were answered, while their senders may still repeat them.
+//! The nodes' sessions, and the responses to batches that their senders may still repeat.
 
 use pushrail_model::ids::{BatchNumber, BootId};
 
@@ -7,12 +7,12 @@ use crate::codec::wire::message;
 use crate::keys::{SessionBatchKey, SessionKey};
 use crate::tables::Row;
 
-/// A node's present boot, and its lowest batch without an answer.
+/// A node's current boot, and its lowest batch that has no response yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Session {
-    /// Batches of an earlier one are retired.
+    /// The current boot. Batches of earlier boots are ignored.
     pub(crate) boot: BootId,
-    /// Batches below it are retired.
+    /// The lowest open batch. Batches with lower numbers are ignored.
     pub(crate) lowest_open: BatchNumber,
 }
 

@@ -1,4 +1,4 @@
-//! What transforms returned. These rows go with their event's payload.
+//! The results of transforms. They are deleted together with their event's payload.
 
 use std::ops::RangeInclusive;
 
@@ -17,7 +17,7 @@ impl Row for TransformedKey {
 }
 
 impl TransformedKey {
-    /// Where the result of the transform stands that this attempt ran.
+    /// Returns the key of the result of the transform that `attempt` ran.
     pub(crate) fn of(delivery: &DeliveryKey, attempt: &AttemptMark) -> Self {
         Self {
             partition: delivery.partition,
@@ -31,7 +31,7 @@ impl TransformedKey {
     }
 }
 
-/// Deletes those of the events in this range that go.
+/// Deletes the transform results of the events in `events` that satisfy `goes`.
 pub(crate) fn delete(
     txn: &mut Txn<'_>,
     (partition, tenant): (Partition, TenantNo),

@@ -1,4 +1,4 @@
-//! A transaction shows what its base would after the commit, in both directions.
+//! Tests that a transaction reads the same rows as its store does after the commit, in both directions.
 
 use std::ops::ControlFlow;
 

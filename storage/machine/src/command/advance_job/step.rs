@@ -1,18 +1,18 @@
-//! One step of a job: what it met, and where it stands.
+//! The result of scanning deliveries for one step of a job.
 
 use std::ops::ControlFlow;
 
 use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::job::JobCursor;
 
-/// How much one step may take and read.
+/// The maximum numbers of deliveries that one step may change and read.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Bounds {
     pub(super) taken: usize,
     pub(super) read: usize,
 }
 
-/// What one step meets.
+/// The deliveries that one step selected and skipped, and the position that it reached.
 pub(super) struct Step {
     pub(super) taken: Vec<DeliveryKey>,
     pub(super) passed: usize,
@@ -21,7 +21,7 @@ pub(super) struct Step {
 }
 
 impl Step {
-    /// Nothing met yet.
+    /// Creates an empty step that starts at `cursor`.
     pub(super) fn from(cursor: JobCursor) -> Self {
         Self {
             taken: Vec::new(),
@@ -31,12 +31,12 @@ impl Step {
         }
     }
 
-    /// Whether it must end before another row.
+    /// Whether the step has reached one of its limits.
     pub(super) fn is_full(&self, bounds: Bounds) -> bool {
         self.taken.len() >= bounds.taken || self.taken.len() + self.passed >= bounds.read
     }
 
-    /// Ends it in front of a row that is there.
+    /// Stops the scan and notes that more rows remain.
     pub(super) fn stop(&mut self) -> ControlFlow<()> {
         self.last = false;
         ControlFlow::Break(())

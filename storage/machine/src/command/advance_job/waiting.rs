@@ -1,5 +1,5 @@
-//! A job's next deliveries that wait for a retry, by their due times. What the job has sent and what failed again waits
-//! for its own next retry: it is not sent twice.
+//! Scans a retry job's next waiting deliveries in order of due time. A delivery that the job has already retried and
+//! that failed again is skipped, so the job never sends it twice.
 
 use pushrail_model::delivery::{Delivery, DeliveryKey};
 use pushrail_model::job::{Job, JobCursor};
@@ -25,7 +25,7 @@ pub(super) fn look(
     let queue = target.queue;
     let of_queue = KeyRange::prefix(&prefix(&[&queue.shard, &queue.tenant, &queue.destination]));
     let met = just_after(&DueKey::of(queue, job.cursor.died, job.cursor.seq).encode());
-    // All up to now is due already.
+    // Skip deliveries that are already due.
     let ahead = prefix(&[
         &queue.shard,
         &queue.tenant,
@@ -65,7 +65,7 @@ pub(super) fn look(
     Ok(step)
 }
 
-/// Whether a delivery waits for a retry, and has done so since before `started`.
+/// Whether a delivery is waiting for a retry, and its last attempt began before `started`.
 pub(crate) fn waits_since_before(delivery: &Delivery, started: Timestamp) -> bool {
     let last = delivery.marks.last();
     delivery.attempts_made > 0 && last.is_none_or(|last| last.start < started)

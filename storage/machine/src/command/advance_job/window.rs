@@ -1,6 +1,5 @@
-//! A job's next deliveries of events that were accepted in a span of time: those of one destination in the order of
-//! their events, and for a whole tenant one destination after the other. There, destinations that are paused or disabled
-//! are left out: a job must not wait for one while others could go on.
+//! Scans the next deliveries of a time-range replay, in event order for each destination. A tenant-wide replay handles
+//! one destination after another. It skips paused and disabled destinations, so that they do not block the others.
 
 use pushrail_model::delivery::{Content, Delivery, DeliveryKey, DeliveryState};
 use pushrail_model::destination::{Destination, DestinationState};
@@ -40,12 +39,13 @@ pub(super) fn look(
     Ok(step)
 }
 
-/// Whether a replay of a whole tenant goes to this destination.
+/// Whether a tenant-wide replay includes this destination.
 pub(crate) fn is_served(destination: &Destination) -> bool {
     destination.state == DestinationState::Active
 }
 
-/// Whether a replay takes this delivery, if it can still be sent. What has ended of a private event needs its owner's key.
+/// Whether a replay selects this delivery, provided that it can still be sent. Finished deliveries of a private event
+/// are skipped, because they need a recipient's key.
 pub(crate) fn takes(window: &JobWindow, delivery: &Delivery) -> bool {
     let readable = delivery.content == Content::Plain;
     match delivery.state {
@@ -94,8 +94,8 @@ fn of_destination(
     })
 }
 
-/// Goes on to the next destination that has deliveries of that time. The step ends in front of them: the leader looks
-/// first whether that destination keeps up.
+/// Moves the cursor to the next destination that has deliveries in the time range. The step ends there, so that the
+/// leader can first check that destination's backlog.
 fn next_destination(
     read: &dyn Read,
     behind: &DestinationKey,
@@ -132,7 +132,7 @@ fn has_any(read: &dyn Read, place: &DestinationKey, window: &JobWindow) -> Resul
     Ok(found)
 }
 
-/// The deliveries to a destination of events of that time.
+/// Returns the key range of a destination's deliveries in the job's time range.
 pub(crate) fn range(place: &DestinationKey, window: &JobWindow) -> KeyRange {
     let at = |seq: EventSeq| prefix(&[&place.partition, &place.tenant, &place.destination, &seq]);
     KeyRange {

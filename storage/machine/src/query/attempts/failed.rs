@@ -1,5 +1,5 @@
-//! Finds failed attempts by their index, where those that failed alike stand together. A list merges the groups that it
-//! asks for, so that few failures among many others are found as quickly as many. Only records that match are read.
+//! Finds failed attempts through their index, which groups them by cause and status. A list merges the matching groups
+//! and reads only matching records, so rare failures are found as quickly as frequent ones.
 
 use pushrail_model::attempt::AttemptRecord;
 
@@ -9,14 +9,14 @@ use crate::query::page::{Look, behind, under};
 use crate::store::{Direction, KeyRange, Read, StoreError, prefix_end};
 use crate::tables;
 
-/// Keys that the first round reads of each group at most. Each further round reads twice as many: its filter lets few
-/// through.
+/// Maximum keys that the first round reads per group. Each further round reads twice as many, because the filter has
+/// proved selective.
 const KEYS_MIN: usize = 64;
-/// Keys that any round reads of each group at most.
+/// Maximum keys that any round reads per group.
 const KEYS_MAX: usize = 4096;
 
-/// Gathers the failed attempts of a tenant on a day, whose keys begin with `of_day`. `range` has keys of the tenant's order,
-/// and so have pages. Returns whether the page ended within it.
+/// Collects a tenant's failed attempts of the day whose keys start with `of_day`. Both `range` and the page's cursor
+/// use keys of the per-tenant index. Returns whether the page ended within the range.
 pub(super) fn of_day(
     read: &dyn Read,
     of_day: &[u8],
@@ -50,7 +50,7 @@ pub(super) fn of_day(
     }
 }
 
-/// The groups of a day that hold what is asked for: a seek for each that there is.
+/// Returns the prefixes of the day's groups that match the filter. This costs one seek per existing group.
 fn groups(
     read: &dyn Read,
     of_day: &[u8],
@@ -86,10 +86,10 @@ fn holds_wanted(filter: &Filter, group: FailureGroup) -> bool {
         && filter.status.is_none_or(|wanted| wanted == group.status)
 }
 
-/// The next attempts of all groups together that may be wanted, as keys of the tenant's order.
+/// The next candidates from all groups, as keys of the per-tenant index.
 struct Round {
     keys: Vec<Vec<u8>>,
-    /// Up to here all are among them; `None`: there are no more in the range.
+    /// The key up to which `keys` is complete, or `None` if the range is exhausted.
     horizon: Option<Vec<u8>>,
     looked_at: usize,
 }
@@ -122,7 +122,7 @@ fn round(
             if filter.may_match(failed.seq, failed.destination) {
                 keys.push(by_tenant());
             }
-            // Behind the last key that was read of a group, others of it may follow.
+            // The group may have more keys after the last one that was read.
             if left == 0 {
                 let last = by_tenant();
                 if horizon.as_ref().is_none_or(|horizon| is_behind(horizon, &last)) {

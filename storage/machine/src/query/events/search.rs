@@ -1,5 +1,5 @@
-//! Finds events by their index: those that stand under all of some hashes, in the order of their places. It leaps from
-//! one to the next, so that few matches among many events are found as quickly as many.
+//! Finds the events that are indexed under all of several hashes, in log order. The search seeks from one candidate to
+//! the next, so rare matches are found as quickly as frequent ones.
 
 use pushrail_model::event::Event;
 use pushrail_model::ids::{EventId, EventSeq, TenantNo};
@@ -11,8 +11,8 @@ use crate::query::page::{Look, behind, just_after, under};
 use crate::store::{Direction, KeyRange, Read, StoreError};
 use crate::tables::{self, events, more};
 
-/// Gathers those events of `range`, which has keys of events, that stand under all `hashes`. Returns whether the page
-/// ended within it.
+/// Collects the events in `range`, a range of event keys, that are indexed under all `hashes`. Returns whether the page
+/// ended within the range.
 pub(super) fn search<T>(
     read: &dyn Read,
     of: (Partition, TenantNo),
@@ -61,7 +61,7 @@ pub(super) fn search<T>(
     Ok(false)
 }
 
-/// What of `range` is left from the row at `key` on, which is in it.
+/// Returns the rest of `range` from `key` on, including `key`.
 fn from(range: KeyRange, key: Vec<u8>) -> KeyRange {
     match range.direction {
         Direction::Ascending => KeyRange { start: key, ..range },
@@ -72,8 +72,8 @@ fn from(range: KeyRange, key: Vec<u8>) -> KeyRange {
     }
 }
 
-/// The first event under each hash: the nearest and the farthest of them. Nothing in front of the farthest stands under
-/// all; where both are one, that does. `None`: there is none any more.
+/// Finds the first event under each hash, and returns the nearest and the farthest of them. No event before the
+/// farthest can match all hashes, and if both are equal, that event matches. Returns `None` if no match is left.
 fn next<T>(
     read: &dyn Read,
     of: (Partition, TenantNo),
@@ -96,7 +96,7 @@ fn next<T>(
     }))
 }
 
-/// The first event of the range that stands under `hash`.
+/// Returns the first event in `range` that is indexed under `hash`.
 fn first(
     read: &dyn Read,
     (partition, tenant): (Partition, TenantNo),

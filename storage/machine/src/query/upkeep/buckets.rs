@@ -1,4 +1,4 @@
-//! Buckets of time that are over: attempts by day, idempotency keys and requests by hour.
+//! Finds expired time buckets: attempts by day, and idempotency keys, requests and per-minute counters by hour.
 
 use pushrail_model::ids::TenantNo;
 use pushrail_model::limits;
@@ -15,8 +15,8 @@ use crate::retention;
 use crate::store::{KeyRange, Read, StoreError, prefix_end};
 use crate::tables;
 
-/// The buckets of `rows` that are over for any of `keepers`, the oldest first: one command for each bucket and
-/// partition, or several where it has many tenants. At most `limit` commands; there may be more.
+/// Returns up to `limit` commands that delete the expired buckets of `rows` for `keepers`, oldest first. There is one
+/// command per bucket and partition, or several if the partition has many tenants.
 pub fn over(
     read: &dyn Read,
     rows: Bucketed,
@@ -63,7 +63,7 @@ pub fn over(
     Ok(found)
 }
 
-/// Of what is kept for all tenants alike, those too that are gone: one command for each bucket and partition.
+/// Handles rows with the same retention for all tenants, including removed ones: one command per bucket and partition.
 fn of_all_over(
     read: &dyn Read,
     rows: Bucketed,
@@ -92,7 +92,7 @@ fn of_all_over(
             bucket,
             tenants: Vec::new(),
         });
-        // Over all else of it, to the next one that has some.
+        // Skip to the next bucket and partition that has rows.
         start = prefix_end(&prefix(&[&bucket, &partition]));
     }
     Ok(found)
@@ -120,8 +120,8 @@ fn first_of_all(
 
 type Holder = (Partition, TenantNo);
 
-/// Which of `over`, in the order of keys, have rows in a bucket. The two orders leap over each other's gaps: it costs
-/// as many seeks as the shorter of them is long.
+/// Returns the tenants in `over`, which is in key order, that have rows in `bucket`. It alternately skips ahead in the
+/// list and in the table, so the number of seeks is that of the shorter one.
 fn holders(read: &dyn Read, rows: Bucketed, bucket: u32, over: &[Holder]) -> Result<Vec<Holder>, StoreError> {
     let mut found = Vec::new();
     let mut rest = over;
@@ -138,7 +138,7 @@ fn holders(read: &dyn Read, rows: Bucketed, bucket: u32, over: &[Holder]) -> Res
     Ok(found)
 }
 
-/// The bucket that the first row at or behind `bucket` lies in.
+/// Returns the first non-empty bucket at or after `bucket`.
 fn first_bucket(read: &dyn Read, rows: Bucketed, bucket: u32) -> Result<Option<u32>, StoreError> {
     let range = KeyRange {
         start: prefix(&[&bucket]),
@@ -162,7 +162,8 @@ fn holder_from(
 
 fn first(read: &dyn Read, rows: Bucketed, range: KeyRange) -> Result<Option<(u32, Holder)>, StoreError> {
     Ok(match rows {
-        // By start without values, and by record: an attempt of the evening before may be all that was recorded on a day.
+        // Check both the key-only index by start time and the recording-order index, because a day's only record may be
+        // of an attempt that started the evening before.
         Bucketed::Attempts => {
             let begun = first_key(read, range.clone(), |key: AttemptByTenantKey| {
                 (key.day, (key.partition, key.tenant))
@@ -175,7 +176,7 @@ fn first(read: &dyn Read, rows: Bucketed, range: KeyRange) -> Result<Option<(u32
         Bucketed::IdempotencyKeys => first_key(read, range, |key: KeptKeyExpiryKey| {
             (key.hour, (key.partition, key.tenant))
         })?,
-        // Of no tenant that could be asked: see `of_all_over`.
+        // These are not deleted per tenant; see `of_all_over`.
         Bucketed::Requests | Bucketed::Minutes => None,
     })
 }

@@ -1,4 +1,4 @@
-//! Events that are over: of each tenant the next in line behind those that have gone.
+//! Finds each tenant's oldest expired events.
 
 use std::collections::BTreeSet;
 
@@ -17,8 +17,8 @@ use crate::store::{KeyRange, Read, StoreError};
 use crate::tables::retained::EventCursor;
 use crate::tables::{self, unreadable};
 
-/// The next events of a tenant that are over, as many as one command may drop; `None` where there are none. Events
-/// stand in the order in which they were accepted, so that the first one that is not over ends the look.
+/// Returns a command that deletes as many of a tenant's oldest expired events as fit, or `None` if there are none.
+/// Events are sorted by acceptance, so the scan stops at the first one that has not expired.
 pub fn over(read: &dyn Read, keeper: &Keeper, now: Timestamp) -> Result<Option<DropEvents>, StoreError> {
     let cursor = EventCursorKey {
         partition: keeper.partition,

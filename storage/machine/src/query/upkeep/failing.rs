@@ -1,4 +1,4 @@
-//! Destinations at which nothing has arrived for so long that they are to be disabled.
+//! Finds destinations that have been failing for so long that they should be disabled.
 
 use std::ops::ControlFlow;
 
@@ -14,27 +14,27 @@ use crate::query::stats::{self, Scope};
 use crate::store::{KeyRange, Read, StoreError};
 use crate::tables;
 
-/// An outage has to show in each of these parts of the time: two events that failed a month apart are none.
+/// The period is split into this many intervals, and each must have a failure. Two isolated failures are not an outage.
 const PARTS: u64 = 5;
 
 /// A destination to disable.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failing {
-    /// Where it stands.
+    /// The tenant's partition.
     pub partition: Partition,
-    /// Whose it is.
+    /// The tenant.
     pub tenant: TenantNo,
-    /// Which.
+    /// The destination.
     pub destination: DestinationNo,
-    /// Since when nothing has arrived.
+    /// When the consecutive failures began.
     pub since: Timestamp,
-    /// After how long it is disabled.
+    /// How long the destination may fail before it is disabled.
     pub after: Span,
-    /// What came of the last attempt.
+    /// The last failure.
     pub last: Option<LastFailure>,
 }
 
-/// All of them at `now`.
+/// Returns all destinations that should be disabled at `now`.
 pub fn too_long(read: &dyn Read, now: Timestamp) -> Result<Vec<Failing>, StoreError> {
     let mut candidates = Vec::new();
     let latest_start = now.minus(limits::DISABLE_AFTER_MIN);
@@ -82,7 +82,7 @@ pub fn too_long(read: &dyn Read, now: Timestamp) -> Result<Vec<Failing>, StoreEr
     Ok(found)
 }
 
-/// Whether attempts failed in each part of that time.
+/// Whether each interval of the period has a failed attempt.
 fn failed_throughout(
     read: &dyn Read,
     place: &DestinationKey,

@@ -1,4 +1,4 @@
-//! Deliveries that a disabled destination has held for as long as dead letters are kept.
+//! Finds deliveries that have waited at a disabled destination for as long as dead letters are kept.
 
 use pushrail_model::attempt::Attempt;
 use pushrail_model::destination::{Destination, DestinationState};
@@ -18,8 +18,8 @@ use crate::tables;
 
 const WHY: &str = "its destination stayed disabled for as long as dead letters are kept";
 
-/// Gives up what has been held for too long, in commands of one destination each; at most
-/// [`limits::COMMAND_ATTEMPTS_MAX`] deliveries in all: there may be more. `node` says so.
+/// Returns commands that turn these deliveries into dead letters, one command per destination, with attempts in the
+/// name of `node`. They cover at most [`limits::COMMAND_ATTEMPTS_MAX`] deliveries in total, so more may remain.
 pub fn over(
     read: &dyn Read,
     keepers: &[Keeper],

@@ -1,4 +1,4 @@
-//! Failed attempts of before their index, which are put into it.
+//! Plans the backfill of the index of failed attempts.
 
 use pushrail_model::format::SECOND;
 use pushrail_model::limits;
@@ -9,18 +9,18 @@ use crate::keys::IndexReachKey;
 use crate::store::{Read, StoreError};
 use crate::tables;
 
-/// How the index stands.
+/// The state of the backfill.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Indexing {
-    /// The format of the data has no index yet.
+    /// The current data format has no index yet.
     NotYet,
-    /// The next step.
+    /// The backfill is incomplete, and this is its next step.
     Step(IndexAttempts),
-    /// It holds all.
+    /// The index is complete.
     Done,
 }
 
-/// What is to be done for the index.
+/// Returns the state of the backfill, with its next step if there is one.
 pub fn next_step(read: &dyn Read) -> Result<Indexing, StoreError> {
     if format::present(read)? < SECOND {
         return Ok(Indexing::NotYet);

@@ -1,4 +1,4 @@
-//! Dead letters whose retention has ended.
+//! Finds dead letters whose retention has ended.
 
 use std::collections::BTreeMap;
 
@@ -14,12 +14,12 @@ use crate::retention;
 use crate::store::{KeyRange, Read, StoreError, prefix_end};
 use crate::tables;
 
-/// The letters that are over, by their expiry rows, in commands of one partition each; at most
-/// [`limits::UPKEEP_LETTERS_MAX`] letters in all: there may be more.
+/// Scans the expiry rows and returns commands that expire dead letters, one per partition. They cover at most
+/// [`limits::UPKEEP_LETTERS_MAX`] dead letters in total, so more may remain.
 ///
-/// Expiry rows stand on the day on which the default retention would end. So those of a tenant that keeps letters for
-/// longer are met on each look until they go: as many seeks as such a tenant has days with letters. And on the day that
-/// is just ending, as many as a tenant has destinations with letters that are not over yet.
+/// Expiry rows are keyed by the day on which the default retention would end. For a tenant with a longer retention,
+/// every call therefore costs one seek per day that has dead letters. A partly expired day costs one seek per
+/// destination that has unexpired dead letters.
 pub fn over(
     read: &dyn Read,
     keepers: &[Keeper],
@@ -43,7 +43,8 @@ pub fn over(
                 let end = part.end.clone();
                 tables::scan_keys(read, part, |key: DeadLetterExpiryKey| {
                     if !retention::letter_over(key.died, &retention, now) {
-                        // Those behind it at its destination died later still; the next destination's may be over.
+                        // This destination's remaining dead letters are newer, but the next destination's may have
+                        // expired.
                         range = behind_destination(&key, end.clone());
                         return Ok(tables::more(false));
                     }
@@ -71,7 +72,7 @@ pub fn over(
         .collect())
 }
 
-/// The last day on which the expiry row of a letter that is over can stand.
+/// Returns the last day that can hold the expiry row of an expired dead letter.
 fn last_day(retention: Span, now: Timestamp) -> u32 {
     now.minus(retention).plus(limits::DEAD_LETTER_RETENTION).day()
 }
@@ -89,7 +90,7 @@ fn first_from(read: &dyn Read, start: Vec<u8>) -> Result<Option<DeadLetterExpiry
     Ok(found)
 }
 
-/// The rest of a tenant's day, which ends at `end`, behind the destination of `key`.
+/// Returns the range from after the destination of `key` to `end`, the end of the tenant's day.
 fn behind_destination(key: &DeadLetterExpiryKey, end: Option<Vec<u8>>) -> Option<KeyRange> {
     let start = prefix_end(&prefix(&[
         &key.day,
@@ -127,7 +128,7 @@ mod tests {
     use crate::memory::MemoryStore;
     use crate::store::{Change, Changes, Table, Visit};
 
-    /// Counts the rows that are looked at.
+    /// A store that counts the scanned rows.
     struct Counting {
         store: MemoryStore,
         seen: Cell<usize>,
@@ -148,7 +149,7 @@ mod tests {
 
     #[test]
     fn letters_that_are_not_over_are_leapt_over_with_all_behind_them() {
-        // On the day that is just ending each of ten destinations has three letters that are over and 500 that are not.
+        // On the partly expired day, each of ten destinations has 3 expired dead letters and 500 unexpired ones.
         let now = Timestamp(20_000 * Span::DAY.0 + Span::HOUR.0).plus(limits::DEAD_LETTER_RETENTION);
         let over_at = now.minus(limits::DEAD_LETTER_RETENTION);
         let letters = (0..10).flat_map(|destination| {

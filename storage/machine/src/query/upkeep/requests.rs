@@ -1,4 +1,4 @@
-//! What is left of requests that nobody repeats any more. Such rows are few: a look reads all of them, piece by piece.
+//! Finds expired replay results and finished jobs. There are few such rows, so the search reads all of them in steps.
 
 use pushrail_model::job::JobState;
 use pushrail_model::limits;
@@ -13,23 +13,23 @@ use crate::retention;
 use crate::store::{KeyRange, Read, StoreError};
 use crate::tables::{self, Row};
 
-/// Where a look stands; the default is its beginning.
+/// The position of the search. The default is its start.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Place {
     table: u8,
     after: Option<Vec<u8>>,
 }
 
-/// A look at some of them.
+/// The result of one step of the search.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Looked {
-    /// What can be done.
+    /// The command that deletes the expired rows, if there are any.
     pub command: Option<DropRequests>,
-    /// Where to go on; `None`: that was all.
+    /// Where the search continues, or `None` if it is complete.
     pub next: Option<Place>,
 }
 
-/// Looks at up to `limit` rows, those behind `place`.
+/// Examines up to `limit` rows after `place`.
 pub fn look(read: &dyn Read, place: &Place, limit: usize, now: Timestamp) -> Result<Looked, StoreError> {
     let over = |at| retention::request_over(at, now);
     let piece = match place.table {
@@ -69,9 +69,9 @@ pub fn look(read: &dyn Read, place: &Place, limit: usize, now: Timestamp) -> Res
 }
 
 struct Piece {
-    /// Rows of one partition.
+    /// The expired rows, which all belong to one partition.
     found: Option<(Partition, Vec<RequestRow>)>,
-    /// The last key looked at, if the piece ended before the table did.
+    /// The last examined key, if the step ended before the end of the table.
     next: Option<Vec<u8>>,
 }
 
@@ -87,7 +87,7 @@ fn piece<K: Row>(
     tables::scan(read, range, |key: K, value| {
         if let Some((partition, row)) = over(&key, &value)? {
             let (of, rows) = found.get_or_insert_with(|| (partition, Vec::new()));
-            // One command speaks of one partition; the rest is met again from the last one that was taken.
+            // A command covers one partition and has a size limit. The next step starts again at this row.
             if *of != partition || rows.len() >= limits::UPKEEP_REQUESTS_MAX {
                 cut = true;
                 return Ok(tables::more(false));

@@ -1,4 +1,4 @@
-//! Events that were retained, and of which less is needed by now.
+//! Finds events that were kept past their retention and can now be deleted, entirely or only their payload.
 
 use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::format::SECOND;
@@ -17,17 +17,17 @@ use crate::store::{KeyRange, Read, StoreError};
 use crate::tables;
 use crate::tables::retained::Retained;
 
-/// A look at some of a tenant's carried events.
+/// The result of examining some of a tenant's retained events.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Looked {
-    /// What can be done.
+    /// The command that deletes what is no longer needed, if there is anything.
     pub command: Option<DropRetained>,
-    /// The last one looked at; `None`: that was all.
+    /// The last examined event, or `None` if the search is complete.
     pub next: Option<EventSeq>,
 }
 
-/// Looks at up to `limit` carried events of a tenant, those behind `after`. Reads the event's deliveries, one row
-/// each, and the event itself only where its payload can go.
+/// Examines up to `limit` of a tenant's retained events after `after`. It reads one row per delivery, and reads an
+/// event only if it or its payload can be deleted.
 pub fn look(
     read: &dyn Read,
     keeper: &Keeper,
@@ -57,7 +57,7 @@ pub fn look(
                     && deliveries <= limits::UPKEEP_ROWS_MAX
                     && bytes <= limits::UPKEEP_BYTES_MAX);
             if !fits {
-                // It is the first that the next look meets.
+                // The next call starts with this event.
                 return Ok(Looked {
                     command: command(read, keeper, events)?,
                     next: last,
@@ -83,7 +83,7 @@ fn event_bytes(read: &dyn Read, key: &RetainedKey) -> Result<usize, StoreError> 
     Ok(row.map_or(0, |row| row.len()))
 }
 
-/// How many events of a tenant are carried: reads a row for each.
+/// Counts a tenant's retained events. It reads one row for each.
 pub fn count(read: &dyn Read, keeper: &Keeper) -> Result<usize, StoreError> {
     let of_tenant = KeyRange::prefix(&prefix(&[&keeper.partition, &keeper.tenant]));
     Ok(tables::rows::<RetainedKey>(read, of_tenant, usize::MAX)?.len())
@@ -100,7 +100,7 @@ fn command(
     }
 }
 
-/// The command that looks at these events again. It names what they are found by, in case they go.
+/// Builds the command that checks these events again. It lists their index rows, in case the events are deleted.
 pub fn again(
     read: &dyn Read,
     partition: Partition,
