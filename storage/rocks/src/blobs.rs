@@ -1,7 +1,7 @@
-//! Finds the damage in blob files that RocksDB reports without a name: walks their records as it wrote them.
+//! Locates corruption in blob files by checking their records, because RocksDB does not name the file.
 //!
-//! The form is RocksDB's own (`blob_log_format.h`): a head of 30 bytes; for each value a header of 32 with the lengths,
-//! its own checksum and that of key and value; a foot of 32.
+//! The format is RocksDB's (`blob_log_format.h`): a 30-byte file header, the records, and a 32-byte footer. Each record
+//! has a 32-byte header with the lengths, the header's checksum and the checksum of the key and value.
 
 use std::fs::{self, File};
 use std::io::{self, BufReader, Read};
@@ -9,21 +9,21 @@ use std::path::{Path, PathBuf};
 
 const HEAD: usize = 30;
 const RECORD: usize = 32;
-/// Magic number and version.
+/// The magic number and version at the start of a blob file.
 const BEGINS: [u8; 8] = [0x37, 0x8f, 0x24, 0, 1, 0, 0, 0];
-/// Files named where it is not known which.
+/// Maximum files that an error lists when it is unknown which one is corrupt.
 const NAMED: usize = 16;
-/// Bytes read at once.
+/// The size of the read buffer.
 const BUFFER: usize = 256 * 1024;
 
-/// The blob file in `dir` that is damaged, and the place of the first record in it that cannot be read.
+/// Returns the corrupt blob file in `dir`, and the offset of its first unreadable record.
 pub(crate) fn first_damage(dir: &Path) -> Option<(PathBuf, u64)> {
     let mut short = None;
     for path in files(dir) {
         match walk(&path) {
             Ok(None) => {}
             Ok(Some(Damage::Changed(offset))) => return Some((path, offset)),
-            // One that is being written ends early as well: it is named only where no other is damaged.
+            // A file that is still being written is also short, so report it only if no other file is corrupt.
             Ok(Some(Damage::Short(offset))) => {
                 short.get_or_insert((path, offset));
             }
@@ -35,7 +35,7 @@ pub(crate) fn first_damage(dir: &Path) -> Option<(PathBuf, u64)> {
     short
 }
 
-/// The blob files in `dir`, for people; `None`: there are none.
+/// Lists the blob files in `dir` for an error message, or returns `None` if there are none.
 pub(crate) fn names(dir: &Path) -> Option<String> {
     let files = files(dir);
     if files.is_empty() {
@@ -52,7 +52,7 @@ pub(crate) fn names(dir: &Path) -> Option<String> {
     })
 }
 
-/// The blob files in `dir`, oldest first.
+/// Returns the blob files in `dir`, oldest first.
 pub(crate) fn files(dir: &Path) -> Vec<PathBuf> {
     let mut files: Vec<PathBuf> = fs::read_dir(dir)
         .into_iter()
@@ -78,7 +78,8 @@ fn walk(path: &Path) -> io::Result<Option<Damage>> {
     }
     let mut head = [0; HEAD];
     file.read_exact(&mut head)?;
-    // Behind them the family's number, below 256, a flag, how it is compressed, and two times. Ours never expire.
+    // The header continues with the column family id (below 256 here), a TTL flag, the compression type and two expiry
+    // times. Our blobs never expire, so all bytes but the id's first and the compression type are zero.
     let rest = [&head[9..13], &head[14..]].concat();
     if !head.starts_with(&BEGINS) || rest.iter().any(|byte| *byte != 0) {
         return Ok(Some(Damage::Changed(0)));
@@ -89,7 +90,7 @@ fn walk(path: &Path) -> io::Result<Option<Damage>> {
         }
         let mut header = [0; RECORD];
         file.read_exact(&mut header)?;
-        // A foot is as long as a header, begins as the file does, and ends it.
+        // The footer is as long as a record header, starts with the magic number, and ends the file.
         if at + RECORD as u64 == length && header.starts_with(&BEGINS[..4]) {
             let whole = masked(crc32c::crc32c(&header[..28])) == word(&header[28..]);
             return Ok((!whole).then_some(Damage::Changed(at)));
@@ -106,7 +107,7 @@ fn walk(path: &Path) -> io::Result<Option<Damage>> {
         }
         at += RECORD as u64 + body;
     }
-    // Without a foot it was not finished.
+    // A file without a footer is unfinished.
     Ok(Some(Damage::Short(at)))
 }
 
@@ -122,7 +123,7 @@ fn sum(file: &mut impl Read, length: u64) -> io::Result<u32> {
     }
 }
 
-/// RocksDB keeps checksums so, lest one over bytes that hold one be a weak one.
+/// Masks a checksum as RocksDB does, because a CRC over data that contains CRCs is weak.
 fn masked(sum: u32) -> u32 {
     sum.rotate_right(15).wrapping_add(0xa282_ead8)
 }
@@ -175,7 +176,7 @@ mod tests {
             flipped[at] ^= 4;
             fs::write(&file, &flipped).unwrap();
             let found = first_damage(dir.path());
-            // Whose family it is and how it is compressed, only the database knows.
+            // Only the database can verify the column family id and the compression type.
             if at != 8 && at != 13 {
                 let (path, offset) = found.unwrap_or_else(|| panic!("byte {at} is not found"));
                 assert_eq!(path, file);

@@ -1,7 +1,8 @@
-//! A copy of the database's files as they stood at one point: hard links, so nearly free until compaction moves on.
+//! Checkpoints: point-in-time copies of the database. They consist of hard links, so they take almost no space until
+//! compaction replaces the files.
 //!
-//! What it says of itself (its applied index) is read from the checkpoint, never from the live state, which may
-//! have moved while the files were linked.
+//! A checkpoint's metadata, such as its applied index, must be read from the checkpoint. The live state may have
+//! advanced while the files were linked.
 
 use std::path::{Path, PathBuf};
 
@@ -18,19 +19,19 @@ pub struct Checkpoint {
 }
 
 impl Checkpoint {
-    /// The checkpoint that lies in `path`.
+    /// Refers to the checkpoint in `path`.
     pub fn new(path: &Path) -> Self {
         Self {
             path: path.to_path_buf(),
         }
     }
 
-    /// Where it lies.
+    /// Returns the checkpoint's directory.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Opens it for reading.
+    /// Opens the checkpoint read-only.
     pub fn open(&self) -> Result<RocksStore, StoreError> {
         let small = RocksOptions {
             cache_bytes: 1024 * 1024,
@@ -39,7 +40,7 @@ impl Checkpoint {
         RocksStore::open_read_only(&self.path, &small)
     }
 
-    /// One of the store's own rows, as the checkpoint holds it.
+    /// Reads a metadata row from the checkpoint.
     pub fn meta(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
         self.open()?.meta(key)
     }

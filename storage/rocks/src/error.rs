@@ -1,4 +1,4 @@
-//! RocksDB's errors as [`StoreError`]s: whatever they are, the node stops and comes back from its log.
+//! Converts RocksDB's errors to [`StoreError`]s. After any of them, the node stops and recovers from its Raft log.
 
 use std::io;
 use std::path::Path;
@@ -7,8 +7,8 @@ use pushrail_machine::store::StoreError;
 
 use crate::blobs;
 
-/// As [`store_error`], for a read of the database in `dir`. Of damage in a blob file RocksDB does not say which: that
-/// is looked for.
+/// Like [`store_error`], for a read of the database in `dir`. RocksDB does not name a corrupt blob file, so this
+/// function searches for it.
 pub(crate) fn read_error(dir: &Path, what: impl Into<String>) -> impl FnOnce(rocksdb::Error) -> StoreError {
     let what = what.into();
     move |error| {
@@ -19,7 +19,7 @@ pub(crate) fn read_error(dir: &Path, what: impl Into<String>) -> impl FnOnce(roc
             (true, Some((path, offset))) => {
                 format!("{what} ({} is damaged at byte {offset})", path.display())
             }
-            // Each is whole in itself: one is not the file that it was.
+            // Every file is internally consistent, so one must have been replaced by a different file.
             (true, None) => match blobs::names(dir) {
                 Some(names) => format!("{what} (one of {names} is another file)"),
                 None => what,
@@ -30,12 +30,12 @@ pub(crate) fn read_error(dir: &Path, what: impl Into<String>) -> impl FnOnce(roc
     }
 }
 
-/// Gives RocksDB's error the words for what was tried.
+/// Returns a function that converts a RocksDB error, with `what` as the operation that failed.
 pub(crate) fn store_error(what: impl Into<String>) -> impl FnOnce(rocksdb::Error) -> StoreError {
     let what = what.into();
     move |error| {
         let text = error.as_ref();
-        // All families are made with the database: where one is unknown, the end of the MANIFEST is missing.
+        // All column families are created with the database, so a missing one means a truncated MANIFEST.
         let cut = text.contains("Column family not found");
         let gone = cut || text.contains("No such file") || text.contains("does not exist");
         let what = match cut {
@@ -43,7 +43,7 @@ pub(crate) fn store_error(what: impl Into<String>) -> impl FnOnce(rocksdb::Error
             false => what,
         };
         let kind = match error.kind() {
-            // A file that was there once and is gone was not removed by this program.
+            // The store never removes a file that it still needs, so a missing file counts as corruption.
             _ if gone => io::ErrorKind::InvalidData,
             rocksdb::ErrorKind::Corruption => io::ErrorKind::InvalidData,
             rocksdb::ErrorKind::NotFound

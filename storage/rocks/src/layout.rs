@@ -1,7 +1,7 @@
-//! Which table lies in which column family, and how each family is tuned.
+//! Maps tables to column families, and tunes each family.
 //!
-//! Families are cut by the life of their rows, not by table; inside one, a table is a byte in front of its keys.
-//! Those bytes are on disk: they are fixed for good.
+//! Tables are grouped into families by the lifetime of their rows. Within a family, a one-byte key prefix identifies
+//! the table. The prefixes are stored on disk, so they must never change.
 
 use pushrail_machine::store::Table;
 use rocksdb::{
@@ -10,21 +10,22 @@ use rocksdb::{
 };
 
 const MIB: usize = 1024 * 1024;
-/// What one part of the block cache holds at least.
+/// The minimum size of one shard of the block cache.
 const CACHE_PART_BYTES: usize = 16 * MIB;
-/// The oldest share of the blob files, whose live values a compaction moves to new files.
+/// The fraction of the oldest blob files whose live values a compaction moves to new files.
 pub(crate) const BLOB_GC_AGE_CUTOFF: f64 = 0.25;
-/// The smallest value that goes into a blob file. A compressed payload of 1 KiB is larger, so compactions do not copy it.
+/// The smallest value that is stored in a blob file. A compressed 1 KiB payload is larger, so compactions do not copy
+/// it.
 pub(crate) const BLOB_BYTES_MIN: u64 = 512;
 
-/// How much memory and how many threads RocksDB may have.
+/// RocksDB's limits on memory and threads.
 #[derive(Clone, Copy, Debug)]
 pub struct RocksOptions {
-    /// Bytes of all memtables together; writers wait where flushing cannot keep up.
+    /// The total size of all memtables, in bytes. Writers stall if flushing cannot keep up.
     pub memtable_bytes: usize,
-    /// Bytes of the cache of uncompressed blocks, indexes and filters.
+    /// The size of the cache for uncompressed blocks, indexes and filters, in bytes.
     pub cache_bytes: usize,
-    /// Threads that flush and compact.
+    /// The number of threads for flushes and compactions.
     pub background_jobs: i32,
 }
 
@@ -33,22 +34,23 @@ impl Default for RocksOptions {
         Self {
             memtable_bytes: 48 * MIB,
             cache_bytes: 24 * MIB,
-            // One flushes and one compacts. RocksDB uses the third when compaction falls behind, as during a long rewrite.
+            // One thread flushes and one compacts. RocksDB uses the third when compaction falls behind, as during a
+            // long rewrite.
             background_jobs: 3,
         }
     }
 }
 
-/// Rows that live alike.
+/// A column family, which groups tables whose rows have a similar lifetime.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Family {
-    /// Few rows, rarely written.
+    /// Configuration: few rows, which are rarely written.
     Config,
-    /// What comes and goes with every delivery: here tombstones are born.
+    /// Rows that are written and deleted with every delivery. Most tombstones are created here.
     Queue,
-    /// Written once, read a few times, dropped by ranges; large rows lie in blob files.
+    /// Events, which are written once, read a few times and deleted in ranges. Large values are stored in blob files.
     Events,
-    /// The attempt log: only appended, dropped by days.
+    /// The attempt log, which is appended to and deleted by day.
     Attempts,
 }
 
@@ -65,10 +67,10 @@ impl Family {
     }
 }
 
-/// The byte in front of the store's own rows, in [`Family::Config`]: applied index, membership.
+/// The key prefix of the store's metadata rows in [`Family::Config`], such as the applied index and the membership.
 pub(crate) const META: u8 = 0;
 
-/// Where a table lies: its family, and the byte in front of its keys.
+/// Returns a table's column family and key prefix.
 pub(crate) fn place(table: Table) -> (Family, u8) {
     match table {
         Table::Meta => (Family::Config, 1),
@@ -98,12 +100,12 @@ pub(crate) fn place(table: Table) -> (Family, u8) {
         Table::Jobs => (Family::Config, 31),
         Table::RunningJobs => (Family::Config, 32),
         Table::FormerRoutes => (Family::Config, 22),
-        // 23 were the tombstones of removed objects.
+        // Prefix 23 is reserved: it was used for markers of removed objects.
         Table::Removals => (Family::Config, 24),
         Table::Changes => (Family::Config, 25),
         Table::ChangesByTime => (Family::Config, 26),
         Table::FormerDestinations => (Family::Config, 33),
-        // They come and go with time, as keys do.
+        // Requests expire over time, as idempotency keys do.
         Table::Requests => (Family::Queue, 27),
         Table::RequestExpiry => (Family::Queue, 28),
         Table::MinuteCounts => (Family::Queue, 42),
@@ -118,13 +120,13 @@ pub(crate) fn place(table: Table) -> (Family, u8) {
 
 /// Options that RocksDB's C interface can only set on an open database.
 pub(crate) const QUEUE_DYNAMIC: [(&str, &str); 1] = [
-    // A scan that walks this many tombstones in a row leaves one range tombstone for the next: an owner that takes
-    // a shard over starts in front of all that was delivered since the last compaction. Measured by the test
-    // `a_second_scan_does_not_walk_what_was_consumed_again`.
+    // A scan that skips this many consecutive tombstones replaces them with one range tombstone for later scans. This
+    // matters because a shard's new owner starts scanning before everything that was delivered since the last
+    // compaction. The test `a_second_scan_does_not_walk_what_was_consumed_again` measures it.
     ("min_tombstones_for_range_conversion", "64"),
 ];
 
-/// What one open database shares between its families.
+/// The resources that a database's column families share.
 pub(crate) struct Shared {
     pub(crate) cache: Cache,
     pub(crate) memtables: WriteBufferManager,
@@ -134,14 +136,14 @@ impl Shared {
     pub(crate) fn new(options: &RocksOptions) -> Self {
         Self {
             cache: Cache::new_lru_cache_opts(&cache(options.cache_bytes)),
-            // Without the stall memory overshoots twofold while flushes are behind.
+            // Without stalling writers, memory use doubles while flushes lag behind.
             memtables: WriteBufferManager::new_write_buffer_manager(options.memtable_bytes, true),
         }
     }
 }
 
-/// A cache in few parts. RocksDB's own choice is 64 of them, of a megabyte each: whatever comes near that size pushes
-/// out all else in its part, and is read again at every use if it is larger.
+/// Configures a block cache with few shards. By default RocksDB uses up to 64 shards of about a megabyte each. A block
+/// near that size evicts everything else in its shard, and a larger one is read again on every use.
 fn cache(bytes: usize) -> LruCacheOptions {
     let parts = (bytes / CACHE_PART_BYTES).clamp(1, 64);
     let mut cache = LruCacheOptions::default();
@@ -150,18 +152,18 @@ fn cache(bytes: usize) -> LruCacheOptions {
     cache
 }
 
-/// Options of the database as a whole.
+/// Returns the database-wide options.
 pub(crate) fn database(options: &RocksOptions, shared: &Shared) -> Options {
     let mut db = Options::default();
     db.create_if_missing(true);
     db.create_missing_column_families(true);
-    // Invariant: all families are flushed at one point. Without a write-ahead log a crash would otherwise leave
-    // the applied index and the rows it speaks of at different entries.
+    // Invariant: all column families are flushed atomically. There is no write-ahead log, so a crash could otherwise
+    // leave the applied index and the rows at different entries.
     db.set_atomic_flush(true);
     db.set_write_buffer_manager(&shared.memtables);
     db.set_paranoid_checks(true);
     db.set_max_background_jobs(options.background_jobs);
-    // Spreads the writing of large files, so that the log's fsync does not wait behind them.
+    // Sync large files incrementally, so that the Raft log's fsync does not wait behind them.
     db.set_bytes_per_sync(MIB as u64);
     db.set_max_open_files(1024);
     db.set_keep_log_file_num(4);
@@ -171,7 +173,7 @@ pub(crate) fn database(options: &RocksOptions, shared: &Shared) -> Options {
     db
 }
 
-/// All column families with their options; RocksDB's own `default` stays empty.
+/// Returns all column families with their options. RocksDB's `default` family stays empty.
 pub(crate) fn families(options: &RocksOptions, shared: &Shared) -> Vec<ColumnFamilyDescriptor> {
     let default = ColumnFamilyDescriptor::new("default", base(options, shared, 4 * 1024));
     let ours = Family::ALL
@@ -183,19 +185,19 @@ pub(crate) fn families(options: &RocksOptions, shared: &Shared) -> Vec<ColumnFam
 fn tuned(family: Family, options: &RocksOptions, shared: &Shared) -> Options {
     match family {
         Family::Config => base(options, shared, 4 * 1024),
-        // Its tombstones go with the compactions that writing brings about. None is made for a file's age: that would
-        // rewrite a month of deliveries to save a takeover some milliseconds (decision 0054).
+        // The compactions that writes trigger remove this family's tombstones. Periodic compaction stays off: it would
+        // rewrite a month of deliveries to save a few milliseconds when a shard moves.
         Family::Queue => base(options, shared, 8 * 1024),
         Family::Events => {
             let mut events = base(options, shared, 16 * 1024);
             events.set_enable_blob_files(true);
             events.set_min_blob_size(BLOB_BYTES_MIN);
             events.set_blob_file_size(64 * MIB as u64);
-            // Payloads were compressed by the node that took it; trying again only costs.
+            // The receiving node has already compressed the payloads, so compressing again would waste CPU.
             events.set_blob_compression_type(DBCompressionType::None);
             events.set_enable_blob_gc(true);
             events.set_blob_gc_age_cutoff(BLOB_GC_AGE_CUTOFF);
-            // No forced collection: it ignores the free space. `reclaim.rs` does that work.
+            // Forced blob garbage collection stays off, because it ignores free space. `reclaim.rs` does that work.
             events
         }
         // Larger blocks compress better, but `explain` reads one for each delivery.
@@ -213,28 +215,28 @@ fn base(options: &RocksOptions, shared: &Shared, block_bytes: usize) -> Options 
     blocks.set_cache_index_and_filter_blocks(true);
     blocks.set_cache_index_and_filter_blocks_with_high_priority(true);
     blocks.set_pin_l0_filter_and_index_blocks_in_cache(true);
-    // Indexes and filters in parts: a key costs the few kilobytes of them that speak of it. Whole ones are megabytes
-    // for each file, which leave the cache where there are more of them than it holds, and come back one by one.
+    // Partition indexes and filters, so that a lookup loads only a few kilobytes of them. Unpartitioned ones take
+    // megabytes per file, and are evicted and reloaded constantly once they exceed the cache.
     blocks.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
     blocks.set_partition_filters(true);
     blocks.set_metadata_block_size(4 * 1024);
 
     let mut family = Options::default();
     family.set_block_based_table_factory(&blocks);
-    // All alike: under atomic flush the first family to fill flushes all, and that should be the one with the
-    // payloads. A third of the whole, so that one set fills while another is written.
+    // All families have the same size, because with atomic flush the first to fill flushes all, and that should be the
+    // one with the payloads. A third of the total lets one set fill while another is flushed.
     family.set_write_buffer_size(options.memtable_bytes / 3);
     family.set_max_write_buffer_number(4);
-    // Most rows that `apply` looks for are in no memtable: a filter spares it the search.
+    // Most rows that `apply` looks up are not in a memtable, and a Bloom filter avoids searching it.
     family.set_memtable_prefix_bloom_ratio(0.01);
     family.set_memtable_whole_key_filtering(true);
-    // Compaction is most of a loaded node's work: wait for more files before starting it.
+    // Compaction is most of a busy node's work, so wait for more files before starting it.
     family.set_level_zero_file_num_compaction_trigger(8);
     family.set_level_zero_slowdown_writes_trigger(24);
     family.set_level_zero_stop_writes_trigger(40);
     family.set_compression_type(DBCompressionType::Lz4);
     family.set_bottommost_compression_type(DBCompressionType::Zstd);
-    // Window and strategy are zstd's own; level 1, since with few levels the bottom one is written often.
+    // Use zstd's default window and strategy. Use level 1, because with few levels the bottom one is rewritten often.
     family.set_bottommost_compression_options(-14, 1, 0, 0, true);
     family
 }
@@ -253,7 +255,7 @@ mod tests {
 
         assert_eq!(bytes.len(), Table::ALL.len());
         assert!(bytes.insert(META));
-        // The scan of a last table ends at the next byte.
+        // A scan uses the prefix plus one as its upper bound, which must not overflow.
         assert!(!bytes.contains(&u8::MAX));
     }
 
@@ -262,7 +264,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let store = RocksStore::open(dir.path(), &RocksOptions::default()).unwrap();
 
-        // RocksDB writes down how each family was opened.
+        // RocksDB records each column family's options in these files.
         let files = fs::read_dir(store.path()).unwrap().map(|file| file.unwrap());
         let options = files.filter(|file| file.file_name().to_string_lossy().starts_with("OPTIONS-"));
         let text: String = options

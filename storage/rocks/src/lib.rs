@@ -1,4 +1,4 @@
-//! Where the state lies: RocksDB, seen as tables of bytes. It does not know what a delivery is.
+//! Stores the state in RocksDB, as tables of bytes. This crate does not interpret the rows.
 
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test may fail loudly"))]
 

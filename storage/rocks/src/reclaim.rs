@@ -1,8 +1,9 @@
 //! Returns the space of deleted rows to the file system. RocksDB compacts only when it receives writes, and a cluster
 //! with a full disk accepts none.
 //!
-//! Compacting a family drops its deleted rows and the blob files that hold nothing else. Collecting blobs then moves the
-//! live values out of partly deleted blob files. Both write before they free anything, so the caller limits their room.
+//! Compacting a family drops its deleted rows and the blob files that hold nothing else. Collecting blobs then moves
+//! the live values out of partly deleted blob files. Both write before they free anything, so the caller limits the
+//! disk space that they may use.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{MutexGuard, TryLockError};
@@ -20,7 +21,8 @@ const MIB: u64 = 1024 * 1024;
 /// RocksDB's default for the input of one compaction, and the lower limit that applies while space is reclaimed.
 const PIECE_BYTES_DEFAULT: u64 = 25 * 64 * MIB;
 const PIECE_BYTES: u64 = 256 * MIB;
-/// What one such piece may write all the same: a file and the ten that it overlaps, or level 0 and the level below.
+/// How much one compaction may write despite that limit: a file and the ten that it overlaps, or level 0 and the next
+/// level.
 const PIECE_OUTPUT_BYTES: u64 = 768 * MIB;
 /// Bytes of the reference to a blob in a table file.
 const BLOB_REFERENCE_BYTES: usize = 32;
@@ -32,7 +34,7 @@ pub enum Reclaimed {
     Done,
     /// Nothing is worth rewriting, or an erasure is rewriting the same files.
     Skipped,
-    /// The step does not fit into the given room.
+    /// The step needs more free space than the caller allowed.
     NoRoom,
 }
 
@@ -78,7 +80,7 @@ impl RocksStore {
         })
     }
 
-    /// Rewrites the oldest blob files, if that leads to one freed byte for every `cost_max` bytes written. The caller
+    /// Rewrites the oldest blob files, if that frees at least one byte for every `cost_max` bytes written. The caller
     /// repeats this while it returns [`Reclaimed::Done`].
     pub fn collect_blobs(&self, cost_max: u64, room_bytes: u64) -> Result<Reclaimed, StoreError> {
         self.cancellable(|| {
@@ -102,7 +104,7 @@ impl RocksStore {
         })
     }
 
-    /// Notes the deletions of a commit.
+    /// Records which column families a commit deleted rows from.
     pub(crate) fn note_deletions(&self, changes: &[Change]) {
         let mut deleted = [false; Family::ALL.len()];
         for of in changes.iter().filter_map(frees_space_in) {
@@ -125,7 +127,7 @@ impl RocksStore {
         }
     }
 
-    /// Compacts a whole family, and moves the live values of this share of the blob files.
+    /// Compacts a whole family, and moves the live values out of the oldest `blob_share` of the blob files.
     fn compact_in_pieces(&self, of: Family, blob_share: f64) -> Result<(), StoreError> {
         let tune = |piece_bytes: u64, blob_share| {
             if of == Family::Events {
@@ -169,7 +171,7 @@ impl RocksStore {
         Ok(bytes)
     }
 
-    /// Lists the blob files, oldest first. RocksDB's C interface has their garbage only in this text.
+    /// Lists the blob files, oldest first. RocksDB's C interface reports their garbage only in this text property.
     fn blob_files(&self) -> Result<Vec<BlobFile>, StoreError> {
         let text = self
             .db()
@@ -189,8 +191,8 @@ impl RocksStore {
     }
 }
 
-/// Returns the family in which a change frees space that is worth a compaction. Rows that come and go with every
-/// delivery or batch are not: they are small, and the same traffic triggers their compaction.
+/// Returns the family in which a change frees enough space to justify a compaction. Rows that are written and deleted
+/// with every delivery or batch do not: they are small, and the same traffic triggers their compaction.
 fn frees_space_in(change: &Change) -> Option<Family> {
     match change {
         // This row is written when an event loses its payload, which overwrites the event and deletes nothing.
@@ -210,8 +212,8 @@ struct BlobFile {
     garbage_bytes: u64,
 }
 
-/// Returns the most files that are worth rewriting together with the table files. RocksDB selects blob files by age
-/// alone, so rewriting one means rewriting all older ones.
+/// Returns the longest prefix of `files` that is worth rewriting together with the table files. RocksDB selects blob
+/// files by age alone, so rewriting one means rewriting all older ones.
 fn worthwhile(files: &[BlobFile], table_bytes: u64, cost_max: u64) -> &[BlobFile] {
     let (mut written, mut freed, mut count) = (table_bytes, 0, 0);
     for (index, file) in files.iter().enumerate() {
@@ -224,8 +226,8 @@ fn worthwhile(files: &[BlobFile], table_bytes: u64, cost_max: u64) -> &[BlobFile
     &files[..count]
 }
 
-/// Returns how many of the files one step rewrites. Beyond the first file it uses only half of the room, because the
-/// share that RocksDB rewrites grows with the files that the step adds.
+/// Returns how many of `files` one step rewrites. Beyond the first file it uses only half of `room_bytes`, because
+/// RocksDB rewrites a fraction of all files, and the step itself adds files.
 fn fitting(files: &[BlobFile], room_bytes: u64) -> usize {
     let mut written = 0;
     let fits = |(index, file): &(usize, &BlobFile)| {

@@ -1,4 +1,4 @@
-//! Rewrites the files of some tables, so that overwritten and deleted rows leave the disk.
+//! Rewrites the files of some tables, so that overwritten and deleted rows are removed from disk.
 //!
 //! A compaction keeps the rows that an open view can see, so the caller first waits for older views to end.
 
@@ -20,11 +20,11 @@ use crate::view::family;
 /// Bytes of table files that one compaction writes before it frees any: RocksDB's own limit, rounded up.
 const COMPACTION_BYTES: u64 = 2 << 30;
 
-/// A point in the order of one store's commits.
+/// A RocksDB sequence number, which orders the commits of one store.
 #[derive(Clone, Copy, Debug)]
 pub struct Sequence(pub(crate) u64);
 
-/// The rewrites of one store.
+/// Tracks a store's running rewrites and their cancellation.
 #[derive(Default)]
 pub(crate) struct Rewrites {
     running: AtomicUsize,
@@ -34,14 +34,14 @@ pub(crate) struct Rewrites {
 }
 
 impl RocksStore {
-    /// Returns the point of the last commit.
+    /// Returns the sequence number of the last commit.
     pub fn sequence(&self) -> Sequence {
         Sequence(self.db().latest_sequence_number())
     }
 
-    /// Says whether a view from before `sequence` is still open.
+    /// Whether a view from before `sequence` is still open.
     pub fn has_view_before(&self, sequence: Sequence) -> Result<bool, StoreError> {
-        // Zero stands both for no view and for a view of the empty store.
+        // Zero means either that there is no view, or that there is a view of the empty store.
         let oldest = self.number(None, c"rocksdb.oldest-snapshot-sequence")?;
         Ok(match oldest {
             0 => self.number(None, properties::NUM_SNAPSHOTS)? > 0,
@@ -56,16 +56,18 @@ impl RocksStore {
         Ok(blob_bytes + blob_bytes / 4 + sizes.table_bytes.min(COMPACTION_BYTES))
     }
 
-    /// Compacts `tables`, which may take hours. Their former rows have left the disk once the returned files are gone.
+    /// Compacts `tables`, which may take hours. Their old rows are off the disk once the returned files are deleted.
     ///
-    /// RocksDB removes these files after their last reader. If one stays, the caller repeats the rewrite.
+    /// RocksDB deletes these files after their last reader has finished. If one remains, the caller repeats the
+    /// rewrite.
     pub fn rewrite(&self, tables: &[Table]) -> Result<Vec<PathBuf>, StoreError> {
         let cutoff = &self.rewrites().blob_cutoff;
         let _alone = has_blobs(tables).then(|| cutoff.lock().unwrap_or_else(PoisonError::into_inner));
         self.cancellable(|| self.replace_files(tables))
     }
 
-    /// Makes running and later rewrites fail at once. Only a shutdown calls it: the store may be unable to flush afterwards.
+    /// Makes running and future rewrites fail immediately. Call it only at shutdown, because the store may be unable to
+    /// flush afterwards.
     pub fn cancel_rewrites(&self) {
         self.rewrites().cancelled.store(true, Ordering::SeqCst);
         if self.rewrites().running.load(Ordering::SeqCst) > 0 {
@@ -78,7 +80,7 @@ impl RocksStore {
         &self,
         work: impl FnOnce() -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
-        // Order: counted before `cancelled` is read, so that no rewrite escapes a cancellation.
+        // Order: increment the count before reading `cancelled`, so that no rewrite escapes a cancellation.
         self.rewrites().running.fetch_add(1, Ordering::SeqCst);
         let result = self.check_cancelled().and_then(|()| work());
         self.rewrites().running.fetch_sub(1, Ordering::SeqCst);
@@ -90,7 +92,7 @@ impl RocksStore {
         let before = self.table_files()?;
         let mut replaced = Vec::new();
         if has_blobs(tables) {
-            // Order: no blob moves until the former rows are dropped, or their blobs could move into the new files.
+            // Order: no blob moves until the old rows are dropped, or their blobs could be copied into the new files.
             self.set_blob_cutoff(0.0)?;
         }
         for table in tables {

@@ -1,5 +1,5 @@
-//! Reads the database through, piece by piece, so that damage is found where nobody reads. Everything that comes from
-//! a file is checked on the way: blocks, and values that lie in blob files.
+//! Reads the whole database in steps, to find corruption in data that nothing else reads. The checksums of all blocks
+//! and blob values are verified on the way.
 
 use pushrail_machine::store::StoreError;
 
@@ -8,24 +8,24 @@ use crate::layout::Family;
 use crate::store::RocksStore;
 use crate::view::{family, read_options};
 
-/// How far a round has come; the default is its beginning.
+/// The position of a scrub. The default is the start of the database.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ScrubPlace {
     family: usize,
     next: Vec<u8>,
 }
 
-/// One piece that was read and is whole.
+/// The result of a step that found no corruption.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Scrubbed {
-    /// Bytes of keys and values.
+    /// The bytes of keys and values that were read.
     pub bytes: u64,
-    /// Where it goes on; `None`: the round is at its end.
+    /// Where the scrub continues, or `None` if it is complete.
     pub next: Option<ScrubPlace>,
 }
 
 impl RocksStore {
-    /// Reads on from `place` for about `bytes_max` bytes. What it reads is not kept in the cache.
+    /// Reads about `bytes_max` bytes from `place` on, without filling the block cache.
     pub fn scrub(&self, place: &ScrubPlace, bytes_max: u64) -> Result<Scrubbed, StoreError> {
         let Some(lies) = Family::ALL.get(place.family).copied() else {
             return Ok(Scrubbed { bytes: 0, next: None });

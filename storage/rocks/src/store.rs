@@ -1,7 +1,7 @@
-//! The open database: commits, views, flushes.
+//! The open database, with its commits, views and flushes.
 //!
-//! Its write-ahead log is off: the Raft log is the write-ahead log. A crash loses a tail of commits, whole ones,
-//! and never in one family alone; they are applied again.
+//! RocksDB's write-ahead log is off, because the Raft log serves as one. A crash loses only the latest commits, each of
+//! them completely and in all column families, and their entries are applied again.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, LazyLock};
@@ -18,10 +18,11 @@ use crate::reclaim::Deletions;
 use crate::rewrite::Rewrites;
 use crate::view::{self, View, family, read_options, stored_key};
 
-/// The store's own rows of one commit (applied index, membership): opaque to it, atomic with the changes.
+/// The metadata rows of one commit, such as the applied index and the membership. They are opaque to the store, and are
+/// written atomically with the changes.
 pub type Meta = [(&'static [u8], Vec<u8>)];
 
-/// The state on disk. Cheap to clone; the database closes when the last clone and the last view are gone.
+/// The state on disk. It is cheap to clone, and the database closes when the last clone and the last view are dropped.
 #[derive(Clone)]
 pub struct RocksStore {
     db: Arc<DB>,
@@ -30,47 +31,48 @@ pub struct RocksStore {
     deletions: Arc<Deletions>,
 }
 
-/// Reads what was last committed.
+/// The options for reading the latest committed state.
 static LATEST: LazyLock<ReadOptions> = LazyLock::new(read_options);
 
-/// Levels of a family: RocksDB's own number of them.
+/// The number of levels in a column family, which is RocksDB's default.
 const LEVELS: usize = 7;
 
-/// What fills and what stalls, for metrics.
+/// RocksDB's memory use, file sizes and write stalls, for metrics.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Properties {
-    /// Bytes in memtables, those being flushed included.
+    /// Bytes in memtables, including those being flushed.
     pub memtable_bytes: u64,
     /// Bytes in the block cache.
     pub cache_bytes: u64,
     /// Bytes that compaction still has to rewrite.
     pub compaction_pending_bytes: u64,
-    /// Files of level 0 in the family that has most.
+    /// The highest number of level 0 files in any column family.
     pub level0_files: u64,
-    /// Files of each level, over all families.
+    /// The number of files in each level, summed over all column families.
     pub level_files: [u64; LEVELS],
-    /// Bytes of table files that are alive.
+    /// Bytes in live table files.
     pub table_bytes: u64,
-    /// Bytes of blob files that are alive.
+    /// Bytes in live blob files.
     pub blob_bytes: u64,
-    /// Flushes and compactions under way.
+    /// The number of running flushes and compactions.
     pub background_jobs: u64,
-    /// Bytes a second to which writers are held; 0: not held.
+    /// The rate that writers are throttled to, in bytes per second, or 0 if they are not throttled.
     pub delayed_write_rate: u64,
     /// Whether writers are stopped altogether.
     pub write_stopped: bool,
-    /// Flushes and compactions that failed since the start.
+    /// The number of flushes and compactions that have failed since the database was opened.
     pub background_errors: u64,
 }
 
 impl RocksStore {
-    /// Opens the database in `path`; creates it where there is none.
+    /// Opens the database in `path`, or creates it if there is none.
     pub fn open(path: &Path, options: &RocksOptions) -> Result<Self, StoreError> {
         let shared = Shared::new(options);
         Self::open_as(path, options, shared, |_| {})
     }
 
-    /// Opens the database in `path`, which must be there: one that lost its own `CURRENT` is not begun anew.
+    /// Opens the existing database in `path`. If its `CURRENT` file is missing, this fails instead of creating a new
+    /// one.
     pub fn open_existing(path: &Path, options: &RocksOptions) -> Result<Self, StoreError> {
         let shared = Shared::new(options);
         Self::open_as(path, options, shared, |database| {
@@ -102,7 +104,7 @@ impl RocksStore {
         Ok(store)
     }
 
-    /// Opens an existing database that nobody may change: a checkpoint.
+    /// Opens an existing database read-only, such as a checkpoint.
     pub fn open_read_only(path: &Path, options: &RocksOptions) -> Result<Self, StoreError> {
         let shared = Shared::new(options);
         let db = DB::open_cf_descriptors_read_only(
@@ -135,7 +137,7 @@ impl RocksStore {
         &self.deletions
     }
 
-    /// Where it lies.
+    /// Returns the database's directory.
     pub fn path(&self) -> PathBuf {
         self.db.path().to_path_buf()
     }
@@ -145,7 +147,7 @@ impl RocksStore {
         Arc::strong_count(&self.db) > 1
     }
 
-    /// Commits `changes` and `meta` together or not at all. They are readable on return, and on disk after a flush.
+    /// Commits `changes` and `meta` atomically. They are readable on return, and durable after a flush.
     pub fn commit(&self, changes: &Changes, meta: &Meta) -> Result<(), StoreError> {
         let mut batch = WriteBatch::default();
         for change in &changes.0 {
@@ -159,7 +161,7 @@ impl RocksStore {
                     batch.delete_cf(family(&self.db, lies), stored_key(first, key));
                 }
                 Change::DeleteRange { table, start, end } => {
-                    // RocksDB refuses a range that ends before it starts; it means nothing.
+                    // RocksDB rejects a range that ends before it starts. Such a range is empty, so skip it.
                     if start < end {
                         let (lies, first) = place(*table);
                         batch.delete_range_cf(
@@ -183,19 +185,19 @@ impl RocksStore {
         Ok(())
     }
 
-    /// One of the store's own rows, as last committed.
+    /// Returns the latest committed value of a metadata row.
     pub fn meta(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
         view::get_meta(&self.db, key, &LATEST)
     }
 
-    /// One consistent sight of everything committed so far.
+    /// Returns a consistent view of everything committed so far.
     pub fn view(&self) -> View {
         View::new(Arc::clone(&self.db))
     }
 
-    /// Brings everything committed so far to disk, at one point, and waits for it.
+    /// Atomically flushes everything committed so far to disk, and waits for it.
     ///
-    /// It fails also where [`RocksStore::check`] does.
+    /// It also fails whenever [`RocksStore::check`] does.
     pub fn flush(&self) -> Result<(), StoreError> {
         let families: Vec<_> = Family::ALL
             .into_iter()
@@ -209,8 +211,8 @@ impl RocksStore {
         self.check(self.number(None, names::BACKGROUND_ERRORS)?)
     }
 
-    /// An error where flushes or compactions have failed since the start, so many as [`Properties`] say. RocksDB would try
-    /// them again by itself, but a node does not go on with a disk that has lost a write.
+    /// Fails if `background_errors`, the count from [`Properties`], is not zero. RocksDB would retry a failed flush or
+    /// compaction, but a node must not continue on a disk that has lost a write.
     pub fn check(&self, background_errors: u64) -> Result<(), StoreError> {
         if background_errors == 0 {
             return Ok(());
@@ -218,7 +220,7 @@ impl RocksStore {
         let what = "write the state in the background";
         let mut options = WriteOptions::default();
         options.disable_wal(true);
-        // A write that changes nothing is told why others are refused: damaged files are no failing disk.
+        // An empty write returns RocksDB's stored error, which distinguishes corrupt files from a failing disk.
         self.db
             .write_opt(WriteBatch::default(), &options)
             .map_err(store_error(what))?;
@@ -228,7 +230,7 @@ impl RocksStore {
         })
     }
 
-    /// Makes a checkpoint in `dir`, which must not exist yet: flushes, then links the files.
+    /// Creates a checkpoint in `dir`, which must not exist yet. This flushes, and then hard-links the files.
     pub fn checkpoint(&self, dir: &Path) -> Result<Checkpoint, StoreError> {
         let what = || format!("make a checkpoint in {}", dir.display());
         rocksdb::checkpoint::Checkpoint::new(&self.db)
@@ -237,7 +239,7 @@ impl RocksStore {
         Ok(Checkpoint::new(dir))
     }
 
-    /// Figures for metrics; each is a look into memory.
+    /// Returns values for metrics. They are all read from memory.
     pub fn properties(&self) -> Result<Properties, StoreError> {
         let mut found = Properties {
             cache_bytes: self.shared.cache.get_usage() as u64,
@@ -284,7 +286,7 @@ impl std::fmt::Debug for RocksStore {
     }
 }
 
-/// The state as last committed; consistent over several reads only for the one thread that commits.
+/// Reads the latest committed state. Successive reads are consistent only on the thread that commits.
 impl Read for RocksStore {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
         view::get(&self.db, table, key, &LATEST)

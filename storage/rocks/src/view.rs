@@ -1,6 +1,6 @@
-//! One consistent sight of the state, owned: it may travel to another thread and outlive the call that made it.
+//! A consistent view of the state. It owns its snapshot, so it can move to another thread and outlive its creator.
 //!
-//! A view pins old rows and files: it is for one question, never kept.
+//! A view pins old rows and files, so use it for one query and then drop it.
 
 use std::sync::Arc;
 
@@ -22,9 +22,9 @@ self_cell!(
     }
 );
 
-/// The state as it stood when the view was taken.
+/// The state at the time when the view was created.
 pub struct View {
-    // Order: these point to the snapshot, and are dropped before it.
+    // Order: the options point to the snapshot, so they must be dropped before it.
     options: ReadOptions,
     pinned: Pinned,
 }
@@ -38,7 +38,7 @@ impl View {
         }
     }
 
-    /// One of the store's own rows, as this view sees it.
+    /// Reads a metadata row from this view.
     pub fn meta(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
         get_meta(self.pinned.borrow_owner(), key, &self.options)
     }
@@ -80,7 +80,7 @@ fn pinned_options(snapshot: &Snapshot<'_>) -> ReadOptions {
     options
 }
 
-/// How we read: everything that comes from a file is checked.
+/// Returns the options for all reads, which verify checksums.
 pub(crate) fn read_options() -> ReadOptions {
     let mut options = ReadOptions::default();
     options.set_verify_checksums(true);
@@ -92,7 +92,7 @@ pub(crate) fn family(db: &DB, family: Family) -> &ColumnFamily {
         .expect("every family is created or found when the database is opened")
 }
 
-/// A table's key as it lies in its family.
+/// Returns `key` with its table's prefix, as it is stored in the column family.
 pub(crate) fn stored_key(first: u8, key: &[u8]) -> Vec<u8> {
     let mut stored = Vec::with_capacity(key.len() + 1);
     stored.push(first);
@@ -100,7 +100,7 @@ pub(crate) fn stored_key(first: u8, key: &[u8]) -> Vec<u8> {
     stored
 }
 
-/// A range's first key and the first beyond it, as they lie in their family.
+/// Returns a range's inclusive start and exclusive end, with the table's prefix.
 fn stored_bounds(first: u8, range: &KeyRange) -> (Vec<u8>, Vec<u8>) {
     let end = match &range.end {
         Some(end) => stored_key(first, end),
@@ -141,7 +141,7 @@ pub(crate) fn scan(
     if start >= end {
         return Ok(());
     }
-    // Both bounds always: a scan never walks into tombstones beside its own range.
+    // Always set both bounds, so that a scan never iterates over tombstones outside its range.
     options.set_iterate_lower_bound(start);
     options.set_iterate_upper_bound(end);
     let mut rows = db.raw_iterator_cf_opt(family(db, lies), options);
@@ -165,7 +165,7 @@ pub(crate) fn scan(
         .map_err(|error| read_error(db.path(), format!("scan {table:?}"))(error))
 }
 
-/// Uses one iterator for all ranges, since making one costs more than reading a dozen rows.
+/// Uses one iterator for all ranges, because creating one costs more than reading a dozen rows.
 fn scan_ranges(
     db: &DB,
     table: Table,

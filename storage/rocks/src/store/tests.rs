@@ -1,4 +1,4 @@
-//! The store against a `BTreeMap`, over crashes, and against its own tuning.
+//! Tests the store against the in-memory store, across crashes, and for the effects of its tuning.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -60,7 +60,7 @@ fn all(read: &dyn Read, table: Table) -> Vec<Row> {
     rows(read, table, KeyRange::prefix(&[]))
 }
 
-/// Numbers that look random and are the same in every run.
+/// A deterministic pseudo-random number generator.
 struct Dice(u64);
 
 impl Dice {
@@ -95,7 +95,7 @@ impl Dice {
         }
     }
 
-    /// One behind the other; some are empty, some touch, and the last may have no end.
+    /// Generates sorted, disjoint ranges. Some are empty, some are adjacent, and the last may be unbounded.
     fn ranges(&mut self) -> Vec<KeyRange> {
         let mut bounds: Vec<_> = (0..self.below(10)).map(|_| self.key()).collect();
         bounds.sort();
@@ -124,8 +124,8 @@ impl Dice {
     }
 }
 
-/// All files of `from`, as a killed process leaves them: of one moment. Where a compaction made or removed some while
-/// they were copied, they are copied again.
+/// Copies all files of `from` as of one moment, as a killed process would leave them. The copy is repeated if a
+/// compaction created or removed files in the meantime.
 fn object(from: &Path, to: &Path) {
     let listed = || -> BTreeMap<PathBuf, u64> {
         let files = fs::read_dir(from).unwrap().map(|entry| entry.unwrap().path());
@@ -214,7 +214,7 @@ fn a_queue_that_is_consumed_and_refilled_shows_what_a_map_shows() {
     let key = |n: usize| u32::try_from(n).unwrap().to_be_bytes();
 
     for round in 0..300 {
-        // A stretch is consumed row by row, as deliveries are; a few rows come back into it.
+        // Delete a range of rows one by one, as deliveries do, and then insert a few rows again.
         let from = dice.below(3000);
         let deleted = (from..from + dice.below(400)).map(|n| Change::Delete {
             table: Table::Due,
@@ -232,7 +232,7 @@ fn a_queue_that_is_consumed_and_refilled_shows_what_a_map_shows() {
         if dice.below(10) == 0 {
             store.flush().unwrap();
         }
-        // Older views scan after newer ones, since scans leave range tombstones behind.
+        // Scan the older view after the newer one, because scans leave range tombstones behind.
         for (read, expected) in [(store.view(), &map), (before, &earlier)] {
             for _ in 0..3 {
                 let start = dice.below(3400);
@@ -300,7 +300,7 @@ fn a_killed_process_leaves_whole_commits_in_order_and_all_that_was_flushed() {
     let mut flushed = 0;
 
     for n in 1..=300u32 {
-        // One row in each family, and the index with them.
+        // Write one row to each column family, together with the applied index.
         let tables = [Table::Tenants, Table::Due, Table::Events, Table::Attempts];
         let changes = tables.map(|table| put(table, n.to_be_bytes(), vec![7; 2000]));
         store

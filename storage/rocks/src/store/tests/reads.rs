@@ -1,4 +1,4 @@
-//! What a read costs in a table that is much larger than the cache.
+//! Tests the cost of a read in a table that is much larger than the cache.
 
 use super::*;
 
@@ -24,7 +24,7 @@ fn a_key_costs_a_few_kilobytes_of_index_and_filter_however_many_there_are() {
         store.commit(&Changes(rows.collect()), &[]).unwrap();
     }
     store.flush().unwrap();
-    // Below level 0, where indexes and filters are not pinned.
+    // Move the files out of level 0, because indexes and filters are pinned only there.
     let queue = family(store.db(), Family::Queue);
     store.db().compact_range_cf(queue, None::<&[u8]>, None::<&[u8]>);
 

@@ -1,4 +1,4 @@
-//! Deleted rows leave the disk without further writes, and within the room that the caller allows.
+//! Tests that the space of deleted rows is freed without further writes, and within the space that the caller allows.
 
 use super::*;
 use crate::reclaim::Reclaimed;

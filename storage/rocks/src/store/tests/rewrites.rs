@@ -1,4 +1,4 @@
-//! A rewrite removes former rows from the files, and keeps all others.
+//! Tests that a rewrite removes old rows from the files, and keeps all others.
 
 use std::hash::{DefaultHasher, Hasher};
 
