@@ -13,25 +13,25 @@ use crate::log::record::LogTypes;
 use crate::log::seal::{Sealed, SealsError, sum_up};
 use crate::log::watermark::{Mark, WatermarkError};
 
-/// A file of the log is not what it was.
+/// Damage found in a log file.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LogDamage {
-    /// It is not there.
+    /// The file is missing.
     #[error("the log file {path} is missing: what was acknowledged is gone")]
     Missing { path: PathBuf },
-    /// It ends too early.
+    /// The file is truncated.
     #[error(
         "the log file {path} ends at byte {length}, and had {wanted} on disk: what was acknowledged is gone"
     )]
     Short { path: PathBuf, length: u64, wanted: u64 },
-    /// Its bytes are others.
+    /// The file's contents are corrupt.
     #[error("the log file {path} is damaged at byte {offset}: {what}")]
     Damaged {
         path: PathBuf,
         offset: u64,
         what: String,
     },
-    /// It could not be read.
+    /// The file could not be read.
     #[error("read the log file {path}")]
     Io {
         path: PathBuf,
@@ -43,7 +43,7 @@ pub(crate) enum LogDamage {
 /// The log cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LogError {
-    /// It could not be opened or read.
+    /// The log could not be opened or read.
     #[error("open the log in {dir}")]
     Io {
         dir: PathBuf,
@@ -54,16 +54,16 @@ pub(crate) enum LogError {
     Watermark(#[from] WatermarkError),
     #[error(transparent)]
     Seals(#[from] SealsError),
-    /// A file of it is not what it was.
+    /// A log file is damaged.
     #[error(transparent)]
     Damage(#[from] LogDamage),
-    /// It does not hold what was once on disk.
+    /// The log has lost data that was synced.
     #[error("the log in {dir} {lost}: what was acknowledged is gone")]
     Lost { dir: PathBuf, lost: String },
 }
 
-/// Holds the files against the seals of the full ones and against what the watermark keeps of the newest. Where the
-/// oldest ones are not there, perhaps because they were purged, answers the last of these.
+/// Verifies the full files against their seals, and the newest file against the watermark. If the oldest files are
+/// missing, possibly because they were purged, returns the path of the last missing one.
 pub(crate) fn check(
     config: &Arc<raft_log::Config>,
     seals: &[Sealed],
@@ -73,7 +73,7 @@ pub(crate) fn check(
     let mut found = false;
     for seal in seals {
         let path = chunk_path(&config.wal, seal.chunk);
-        // The oldest ones go when the log is purged; whether it was is seen when the log is open.
+        // Purging removes the oldest files. Whether they were really purged is checked once the log is open.
         if !found && !path.exists() {
             missing = Some(path);
             continue;
@@ -115,7 +115,7 @@ fn hold(config: &Arc<raft_log::Config>, path: &Path, seal: &Sealed) -> Result<()
     }
 }
 
-/// Where the first record is that cannot be read; where all can, they are another log's.
+/// Locates the first unreadable record in a file. If all records are readable, the file belongs to another log.
 fn first_damage(config: &Arc<raft_log::Config>, path: &Path, seal: &Sealed) -> LogDamage {
     let (offset, what) = match unreadable(config, Some(seal.chunk)) {
         Some((_, offset, what)) if offset < seal.upto - seal.chunk => (offset, what),
@@ -128,7 +128,7 @@ fn first_damage(config: &Arc<raft_log::Config>, path: &Path, seal: &Sealed) -> L
     }
 }
 
-/// Of a log that could not be opened: the file and the place of the first record that cannot be read.
+/// Returns the file and offset of the first unreadable record in a log that could not be opened.
 pub(crate) fn locate(config: &Arc<raft_log::Config>) -> Option<LogDamage> {
     let (chunk, offset, what) = unreadable(config, None)?;
     Some(LogDamage::Damaged {
@@ -138,7 +138,7 @@ pub(crate) fn locate(config: &Arc<raft_log::Config>) -> Option<LogDamage> {
     })
 }
 
-/// The first record that cannot be read: its file, where it begins there, and why.
+/// Returns the file, offset and error of the first unreadable record.
 fn unreadable(config: &Arc<raft_log::Config>, only: Option<u64>) -> Option<(u64, u64, String)> {
     let mut found = None;
     let mut at = (None, 0);
@@ -156,12 +156,12 @@ fn unreadable(config: &Arc<raft_log::Config>, only: Option<u64>) -> Option<(u64,
         }
         Ok(())
     });
-    // What ends the look early is what is looked for.
+    // Ignore the result: an error that ends the scan early is the one being searched for.
     seen.ok();
     found
 }
 
-/// What of the watermark the log does not hold, in words.
+/// Describes any data that the watermark records but the log lacks.
 pub(crate) fn lost(log: &RaftLog<LogTypes>, mark: &Mark) -> io::Result<Option<String>> {
     let state = log.log_state();
     let vote = state.vote().map(|vote| vote.0);
@@ -195,7 +195,7 @@ pub(crate) fn lost(log: &RaftLog<LogTypes>, mark: &Mark) -> io::Result<Option<St
     Ok(Some(format!("ends at {last}, and once had {marked} on disk")))
 }
 
-/// The oldest file can be missing because it was purged; then the log says so.
+/// Describes any gap at the start of the log. Old entries may be missing only if the log records them as purged.
 fn begins_late(log: &RaftLog<LogTypes>) -> io::Result<Option<String>> {
     let state = log.log_state();
     let wanted = state.purged().map_or(0, |purged| purged.0.index + 1);
@@ -214,7 +214,8 @@ fn begins_late(log: &RaftLog<LogTypes>) -> io::Result<Option<String>> {
     })
 }
 
-/// Bytes that these files have lost. Opening a log begins a new file, which makes up for none of them.
+/// Returns how many bytes were truncated from the files in `before`. The new file that is created when the log opens
+/// does not offset the loss.
 pub(crate) fn cut_since(before: &[(u64, u64)], dir: &Path) -> io::Result<u64> {
     let now: BTreeMap<u64, u64> = files_in(dir)?.into_iter().collect();
     let cut = before
@@ -223,7 +224,7 @@ pub(crate) fn cut_since(before: &[(u64, u64)], dir: &Path) -> io::Result<u64> {
     Ok(cut.sum())
 }
 
-/// Has the disk keep the files from `newest` on, the last that a flush has reached.
+/// Syncs all log files starting with `newest`, the last file that a flush has reached.
 pub(crate) fn sync_from(wal: &chunked_wal::Config, dir: &Path, newest: u64) -> io::Result<()> {
     for (chunk, _) in files_in(dir)? {
         if chunk >= newest {
@@ -233,13 +234,13 @@ pub(crate) fn sync_from(wal: &chunked_wal::Config, dir: &Path, newest: u64) -> i
     File::open(dir)?.sync_all()
 }
 
-/// Where the newest file ends, counted from the beginning of the whole log.
+/// Returns the end offset of the newest file, measured from the start of the whole log.
 pub(crate) fn end_in(dir: &Path) -> io::Result<u64> {
     let ends = files_in(dir)?.into_iter().map(|(chunk, length)| chunk + length);
     Ok(ends.max().unwrap_or(0))
 }
 
-/// The log's files: where each begins, and how long it is.
+/// Returns the start offset and length of each log file.
 pub(crate) fn files_in(dir: &Path) -> io::Result<Vec<(u64, u64)>> {
     let mut files = Vec::new();
     for entry in std::fs::read_dir(dir)? {
@@ -252,7 +253,7 @@ pub(crate) fn files_in(dir: &Path) -> io::Result<Vec<(u64, u64)>> {
     Ok(files)
 }
 
-/// What it is, or that there is none.
+/// Formats an optional value, using "nothing" for `None`.
 pub(crate) fn words(what: Option<impl std::fmt::Display>) -> String {
     what.map_or_else(|| "nothing".to_owned(), |what| what.to_string())
 }

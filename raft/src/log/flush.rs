@@ -25,38 +25,38 @@ use crate::metrics::RAFT_FSYNC_DURATION_SECONDS;
 use crate::supervisor::tell_first;
 use crate::types::{LogId, TypeConfig, Vote};
 
-/// Called after each flush, before anybody is told of it; tests make flushes slow with it, or fail.
+/// A hook that runs after each flush, before waiters are notified. Tests use it to delay or fail flushes.
 pub(crate) type FlushHook = Arc<dyn Fn() -> io::Result<()> + Send + Sync>;
 
-/// Who waits for a flush.
+/// A caller that is waiting for a flush.
 pub(crate) enum Waiter {
-    /// Entries of the core.
+    /// The Raft core, waiting for appended entries.
     Append(IOFlushed<TypeConfig>),
-    /// A vote; it also goes into the watermark.
+    /// A caller waiting for a vote, which is also written to the watermark.
     Vote(Vote, oneshot::Sender<io::Result<()>>),
-    /// Somebody who wants all on disk that there is.
+    /// A caller waiting for everything written so far to be synced.
     All(oneshot::Sender<io::Result<()>>),
-    /// Nobody, but the log's crate has files to remove afterwards.
+    /// No caller is waiting, but `raft-log` needs a flush to remove purged files.
     Nobody,
 }
 
-/// What the thread beside the log is to do.
+/// A task for the log's background thread.
 pub(crate) enum Task {
-    /// The next flush: some gathered while the last was under way.
+    /// Start the next flush, for writes that arrived during the previous one.
     Flush,
-    /// Bring the watermark to disk: a chunk's worth has been flushed.
+    /// Sync the watermark, because a chunk's worth of data has been flushed.
     SyncMark,
-    /// Nothing more.
+    /// Stop the thread.
     Stop,
 }
 
-/// Those who wait, and what stands between them and the disk.
+/// The group commit state: the waiting callers and the metadata that each flush updates.
 pub(crate) struct Group {
     gathered: Mutex<Gathered>,
     sealer: Mutex<Sealer>,
-    // Where the log ends, in memory or in its files.
+    // The end offset of the log, including data that is still in memory.
     end: AtomicU64,
-    // Where its oldest file began when the watermark was last synced for that.
+    // The start offset of the oldest file when the watermark was last synced for a purge.
     begins: AtomicU64,
     watermark: Watermark,
     failure: watch::Sender<Option<Failure>>,
@@ -69,9 +69,9 @@ pub(crate) struct Group {
 struct Gathered {
     under_way: bool,
     waiting: Vec<Waiter>,
-    /// Something lies in memory that should reach the file, but for which nobody waits.
+    /// Whether there is buffered data to write that no caller is waiting for.
     unwritten: bool,
-    /// Where the log ended when the watermark was last brought to disk.
+    /// The end offset of the log when the watermark was last synced.
     marked_end: u64,
     failed: Option<String>,
 }
@@ -102,17 +102,18 @@ impl Group {
         &self.watermark
     }
 
-    /// The log ends here now. Order: said before the flush that brings it to disk begins, under the log's lock.
+    /// Records the log's new end offset. Order: call this under the log's lock, before the flush that covers it begins.
     pub(crate) fn ends_at(&self, end: u64) {
         self.end.fetch_max(end, Ordering::AcqRel);
     }
 
-    /// Why the log can no longer be used; the process must end.
+    /// Returns a receiver for the log's fatal error. After such an error the process must exit.
     pub(crate) fn failure(&self) -> watch::Receiver<Option<Failure>> {
         self.failure.subscribe()
     }
 
-    /// The first reason stays. Whoever listens ends the process at once, whatever the core makes of it.
+    /// Reports a fatal error, unless one was already reported. The listener exits the process immediately, regardless
+    /// of how the Raft core reacts.
     pub(crate) fn tell_failure(&self, failure: Failure) {
         tell_first(&self.failure, failure);
     }
@@ -121,7 +122,7 @@ impl Group {
         self.sealer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// An error once a flush has failed: nothing is tried again in place.
+    /// Returns an error if any flush has failed. A failed flush is never retried.
     pub(crate) fn check(&self) -> io::Result<()> {
         match &self.lock().failed {
             Some(why) => Err(io::Error::other(why.clone())),
@@ -129,7 +130,7 @@ impl Group {
         }
     }
 
-    /// Has all that was appended to `log` brought to disk, now or with the next flush, and `waiter` told of it.
+    /// Syncs everything appended to `log`, now or with the next flush, and then notifies `waiter`.
     pub(crate) fn flush(self: &Arc<Self>, log: &mut RaftLog<LogTypes>, waiter: Waiter) -> io::Result<()> {
         let waiters = {
             let mut gathered = self.lock();
@@ -144,7 +145,7 @@ impl Group {
         self.begin(log, waiters)
     }
 
-    /// Hands all that was appended to `log` to the file system, now or with the next flush; nobody waits.
+    /// Writes everything appended to `log` to the file system, now or with the next flush, without waiting for a sync.
     pub(crate) fn write(self: &Arc<Self>, log: &mut RaftLog<LogTypes>) -> io::Result<()> {
         {
             let mut gathered = self.lock();
@@ -156,7 +157,7 @@ impl Group {
         log.flush(false, None)
     }
 
-    /// The flush after one that has ended, for those who gathered meanwhile.
+    /// Starts the next flush for the waiters that arrived during the previous one.
     pub(crate) fn flush_next(self: &Arc<Self>, log: &mut RaftLog<LogTypes>) -> io::Result<()> {
         let waiters = {
             let mut gathered = self.lock();
@@ -174,8 +175,8 @@ impl Group {
         }
     }
 
-    /// The last flush, when the log is closed; those before it may be under way. It is sealed like any other: files that
-    /// were purged go after it.
+    /// Performs the final flush when the log is closed. Earlier flushes may still be in progress. It updates the seals
+    /// like any other flush, because purged files are removed after it.
     pub(crate) fn flush_last(self: &Arc<Self>, log: &mut RaftLog<LogTypes>) -> io::Result<()> {
         let waiters = std::mem::take(&mut self.lock().waiting);
         self.begin(log, waiters)?;
@@ -183,14 +184,14 @@ impl Group {
         self.check()
     }
 
-    /// Brings the watermark to disk; a failure is one of the log.
+    /// Syncs the watermark. A failure is fatal to the log.
     pub(crate) fn sync_mark(&self) {
         if let Err(error) = self.watermark.sync() {
             self.refused(&io::Error::other(error));
         }
     }
 
-    /// The log refused something at once, before anybody could wait for it.
+    /// Fails the log after an operation returned an error immediately, before any caller was waiting for it.
     pub(crate) fn refused(&self, error: &io::Error) {
         self.fail(error, Vec::new());
     }
@@ -222,13 +223,13 @@ impl Group {
         let mut gathered = self.lock();
         if batch.end >= gathered.marked_end + self.chunk_bytes {
             gathered.marked_end = batch.end;
-            // The thread is gone only where the log is being closed, and then it has synced.
+            // The thread has exited only if the log is closing, and it syncs the watermark before it does.
             self.tasks.send(Task::SyncMark).ok();
         }
         if gathered.waiting.is_empty() && !gathered.unwritten {
             gathered.under_way = false;
         } else {
-            // Not from here: this is the log's own thread, and a flush waits for it where its queue is full.
+            // Do not flush here: this is the log's writer thread, and a flush blocks on it if its queue is full.
             self.tasks.send(Task::Flush).ok();
         }
     }
@@ -243,7 +244,8 @@ impl Group {
                 self.watermark.raise_vote(*vote).map_err(io::Error::other)?;
             }
         }
-        // Order: files that were purged go when this returns, and an older watermark would want them.
+        // Order: sync the watermark now. Purged files are removed when this returns, and an older watermark expects
+        // them.
         if self.begins.fetch_max(batch.begins, Ordering::AcqRel) < batch.begins {
             self.watermark.sync().map_err(io::Error::other)?;
         }
@@ -252,7 +254,7 @@ impl Group {
 
     fn fail(&self, error: &io::Error, mut waiters: Vec<Waiter>) {
         let why = format!("the log could not be brought to disk: {}", in_full(error));
-        // Where the log's crate was asked for what cannot be, no disk is at fault.
+        // An invalid request to `raft-log` is not a disk failure.
         let cause = if error.kind() == io::ErrorKind::InvalidInput {
             Cause::Other
         } else {
@@ -284,14 +286,14 @@ fn tell(waiters: Vec<Waiter>, failure: Option<&str>) {
     for waiter in waiters {
         match waiter {
             Waiter::Append(flushed) => flushed.io_completed(result()),
-            // Whoever asked may have gone away.
+            // The caller may have stopped waiting.
             Waiter::Vote(_, asked) | Waiter::All(asked) => asked.send(result()).unwrap_or_default(),
             Waiter::Nobody => {}
         }
     }
 }
 
-/// One flush under way, held by the log's crate until it ends.
+/// A flush in progress. `raft-log` holds it until the flush completes.
 pub(crate) struct Flushing {
     group: Arc<Group>,
     batch: Option<FlushBatch>,
@@ -300,7 +302,7 @@ pub(crate) struct Flushing {
 struct FlushBatch {
     waiters: Vec<Waiter>,
     last: Option<LogId>,
-    /// Where the oldest file begins that stays.
+    /// The start offset of the oldest file that is kept.
     begins: u64,
     end: u64,
     era: u64,
@@ -316,7 +318,7 @@ impl raft_log::Callback for Flushing {
 }
 
 impl Drop for Flushing {
-    /// The log's thread has died, or refused: whoever waits must not wait for ever.
+    /// Fails the waiters if the writer thread died or rejected the flush, so that they do not wait forever.
     fn drop(&mut self) {
         if let Some(batch) = self.batch.take() {
             self.group

@@ -12,7 +12,7 @@ use crate::log::store::LogStore;
 use crate::state::own::OwnState;
 use crate::types::{LogId, TypeConfig};
 
-/// What this node holds.
+/// This node's log and state, for comparison with append requests.
 #[derive(Clone)]
 pub(crate) struct History {
     log: LogStore,
@@ -24,16 +24,16 @@ impl History {
         Self { log, state }
     }
 
-    /// Whether `request` goes on with the history of this node, where the entry before it has the checksum
-    /// `previous_sum` at the leader. Where not, the node stops.
+    /// Whether `request` is consistent with this node's log. If it is not, the node stops. `previous_sum` is the
+    /// leader's checksum of the entry that precedes the request.
     pub(crate) fn admits(
         &self,
         request: &AppendEntriesRequest<TypeConfig>,
         previous_sum: Option<u32>,
     ) -> bool {
         let last = self.log.last().map_or(0, |id| id.index);
-        // What is committed is in the log of each leader since. One that was superseded may hold other entries there,
-        // which the core refuses.
+        // Committed entries are in the log of every later leader. A deposed leader may have different entries at those
+        // indexes, but the Raft core rejects its requests.
         let applied = self.state.applied().0;
         let of_leader = self.log.vote().is_none_or(|vote| request.vote >= vote);
         let settled = of_leader.then_some(applied);
@@ -52,7 +52,7 @@ impl History {
         false
     }
 
-    /// Whether the entry `theirs` is ours, too, or may still become it: ours are for good up to `settled`.
+    /// Whether the entry `theirs` matches the local entry or may still replace it. Entries up to `settled` are final.
     fn holds(&self, theirs: LogId, sum: Option<u32>, settled: Option<u64>) -> bool {
         match self.log.entry_at(theirs.index) {
             Some((ours, payload)) if ours == theirs => sum.is_none_or(|sum| sum == payload.sum()),
@@ -61,7 +61,8 @@ impl History {
         }
     }
 
-    /// Of what was purged only the last id is left: none before it is of a later term.
+    /// Whether `theirs` could have been among the purged entries. Only the last purged ID is known, and no earlier
+    /// entry can have a later term.
     fn may_have_held(&self, theirs: LogId) -> bool {
         match self.log.purged() {
             Some(purged) if theirs.index == purged.index => theirs == purged,
@@ -71,7 +72,7 @@ impl History {
     }
 }
 
-/// The leader holds another entry at `index` than this node, whose own is for good.
+/// Returns the failure for a leader whose entry at `index` differs from this node's committed entry.
 pub(crate) fn failure(index: u64) -> Failure {
     Failure {
         cause: Cause::Parted,
@@ -82,7 +83,7 @@ pub(crate) fn failure(index: u64) -> Failure {
     }
 }
 
-/// The checksum of what `entry` holds in this node's log.
+/// Returns the checksum of `entry`'s payload in this node's log.
 pub(crate) fn sum_at(log: &LogStore, entry: Option<LogId>) -> Option<u32> {
     let (_, payload) = log.entry_at(entry?.index)?;
     Some(payload.sum())

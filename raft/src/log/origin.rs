@@ -2,31 +2,31 @@
 //! this, files from another cluster with matching indexes and terms, or an older copy, would be accepted as this
 //! node's.
 
-/// A data directory in its present start. Starts are numbered.
+/// A data directory's ID and boot numbers. Each start of the node has a new boot number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Origin {
-    /// Drawn when the directory was made.
+    /// A random ID generated when the directory was created.
     pub(crate) directory: u64,
-    /// The last start that opened log and state.
+    /// The boot number of the last start that opened the log and the state.
     pub(crate) completed: u64,
-    /// The last one that began.
+    /// The boot number of the last start that began before this one.
     pub(crate) begun: u64,
-    /// This one.
+    /// The boot number of this start.
     pub(crate) now: u64,
 }
 
-/// A file is not this directory's, as it was left.
+/// The reason that a file does not match this directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Stranger {
-    /// It lay in another one.
+    /// The file belongs to another directory.
     #[error(
         "belongs to another data directory than the file `identity` beside it: put back what belongs here, if it is there still"
     )]
     Foreign,
-    /// The directory went on without it.
+    /// The file is an outdated copy.
     #[error("is an older copy, from before the last start: what was acknowledged since is gone")]
     Older,
-    /// It went on without the directory's own record.
+    /// The file is newer than the directory's identity record.
     #[error(
         "is newer than the file `identity` beside it, which is an older copy: put back the newest, if it is there still"
     )]
@@ -34,13 +34,13 @@ pub(crate) enum Stranger {
 }
 
 impl Origin {
-    /// What a file bears that is written from now on.
+    /// Returns the mark for files that are written during this start.
     pub(crate) fn mark(&self) -> u64 {
         self.directory.wrapping_add(self.now)
     }
 
-    /// Whether a file that bears `found` was written in the last start that opened the log, or in one that began since
-    /// and came no further.
+    /// Checks that a file marked `found` was written during the last start that opened the log, or during a later start
+    /// that did not get that far.
     pub(crate) fn check(&self, found: u64) -> Result<(), Stranger> {
         let start = found.wrapping_sub(self.directory);
         if (self.completed..=self.begun).contains(&start) {
@@ -57,7 +57,7 @@ impl Origin {
 
 #[cfg(test)]
 impl Origin {
-    /// One that was never started again.
+    /// Returns the origin of a directory that has never been restarted.
     pub(crate) fn fixed(directory: u64) -> Self {
         Self {
             directory,

@@ -11,7 +11,7 @@ use openraft::storage::RaftLogReader;
 use crate::log::store::LogStore;
 use crate::types::{LogEntry, TypeConfig, Vote};
 
-/// Bytes of entries read at once: a backlog is never loaded whole.
+/// The number of bytes of entries to read at once, so that a backlog is never loaded in full.
 const READ_BYTES: usize = 1024 * 1024;
 
 fn bounds(range: &impl RangeBounds<u64>) -> (u64, u64) {
@@ -62,7 +62,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
     }
 }
 
-/// What is left of a stream of entries: some in memory, the rest in the log.
+/// The remainder of a stream of entries: those already loaded, and the range still to be read from the log.
 struct Unread {
     log: LogStore,
     loaded: std::vec::IntoIter<LogEntry>,

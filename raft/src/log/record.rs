@@ -19,7 +19,7 @@ use crate::types::{LeaderId, LogEntry, LogId, LogPayload, Payload, Vote};
 
 const MAGIC: [u8; 2] = *b"PL";
 const VERSION: u8 = 1;
-/// Magic, version, kind, length, checksum of the body, checksum of all before.
+/// The header holds the magic, version, kind, length, body checksum, and a checksum of the preceding fields.
 const HEADER_BYTES: usize = 16;
 
 const BLANK: u8 = 0;
@@ -27,7 +27,7 @@ const BATCHES: u8 = 1;
 const MEMBERSHIP: u8 = 2;
 const VOTE: u8 = 3;
 
-/// The log's crate, told what we keep in it.
+/// The record types that `raft-log` stores.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct LogTypes;
 
@@ -47,7 +47,7 @@ impl Types for LogTypes {
     }
 }
 
-/// An entry's place.
+/// The stored form of a log ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct IdRecord(pub(crate) LogId);
 
@@ -79,7 +79,7 @@ impl Decode for IdRecord {
     }
 }
 
-/// What an entry carries.
+/// The stored form of an entry's payload.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct PayloadRecord {
     kind: u8,
@@ -87,7 +87,7 @@ pub(crate) struct PayloadRecord {
 }
 
 impl PayloadRecord {
-    /// As it will lie in the log; batches are shared, not copied.
+    /// Converts a payload to its stored form. The bytes of batches are shared, not copied.
     pub(crate) fn of(payload: LogPayload) -> Self {
         match payload {
             EntryPayload::Blank => Self {
@@ -102,12 +102,13 @@ impl PayloadRecord {
         }
     }
 
-    /// Bytes that it carries, without header.
+    /// Returns the payload's size without the header.
     pub(crate) fn body_bytes(&self) -> usize {
         self.body.len()
     }
 
-    /// Tells commands from others of the same id. Members are encoded anew by each node, perhaps of another version.
+    /// Returns a checksum that distinguishes different commands with the same log ID. Memberships return 0, because
+    /// each node encodes them itself and versions may differ.
     pub(crate) fn sum(&self) -> u32 {
         if self.kind == BATCHES {
             crc32c::crc32c(&self.body)
@@ -116,7 +117,7 @@ impl PayloadRecord {
         }
     }
 
-    /// The entry at `id` that it makes.
+    /// Converts this payload into the entry with log ID `id`.
     pub(crate) fn into_entry(self, id: LogId) -> io::Result<LogEntry> {
         let payload = match self.kind {
             BLANK => EntryPayload::Blank,
@@ -146,7 +147,7 @@ impl Decode for PayloadRecord {
     }
 }
 
-/// For whom this node voted, and whether that was granted by a majority.
+/// The stored form of a vote: the candidate, and whether a majority elected it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct VoteRecord(pub(crate) Vote);
 
@@ -227,7 +228,7 @@ fn unframe<R: Read>(mut from: R) -> io::Result<(u8, Bytes)> {
     Ok((kind, body.into()))
 }
 
-/// Anything but `UnexpectedEof`: that would be read as a tail whose writing was interrupted.
+/// Returns a corruption error. Its kind must not be `UnexpectedEof`, which `raft-log` treats as a torn write.
 fn damaged(what: String) -> io::Error {
     io::Error::new(
         io::ErrorKind::InvalidData,

@@ -15,28 +15,28 @@ use raft_log::chunked_wal;
 
 use crate::log::origin::Origin;
 
-/// Of seals that begin with the log's first file, and of those that begin later.
+/// The magic numbers for seals that start at the log's first file (`WHOLE`) and at a later file (`PURGED`).
 const WHOLE: [u8; 8] = *b"PRSEALS2";
 const PURGED: [u8; 8] = *b"PRSEALS3";
 const SEAL_BYTES: usize = 24;
-/// Bytes read at once.
+/// The size of the read buffer.
 const BUFFER: usize = 256 * 1024;
 
-/// How far the newest file is summed up. Places are counted from the beginning of the whole log.
+/// The checksum of a log file up to an offset. Offsets are measured from the start of the whole log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Sealed {
-    /// Where the file begins, which is also its name.
+    /// The file's start offset, which is also its name.
     pub(crate) chunk: u64,
-    /// Up to where it is on disk.
+    /// The offset up to which the file is synced.
     pub(crate) upto: u64,
-    /// The sum of those bytes.
+    /// The checksum of the bytes from `chunk` to `upto`.
     pub(crate) sum: u32,
 }
 
-/// The file of seals could not be used.
+/// An error in the `seals` file.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SealsError {
-    /// The file could not be used.
+    /// An I/O operation failed.
     #[error("{what} the log's seals {path}")]
     Io {
         what: &'static str,
@@ -44,17 +44,17 @@ pub(crate) enum SealsError {
         #[source]
         source: io::Error,
     },
-    /// It does not hold what was written.
+    /// The file is corrupt.
     #[error("the log's seals {path} are damaged at byte {offset}")]
     Damaged { path: PathBuf, offset: u64 },
-    /// They are not this directory's.
+    /// The file belongs to another data directory.
     #[error(
         "the log's seals {path} belong to another data directory than the file `identity` beside them: put back what belongs here, if it is there still"
     )]
     Foreign { path: PathBuf },
 }
 
-/// The open file of seals.
+/// The open `seals` file.
 #[derive(Debug)]
 pub(crate) struct Seals {
     file: File,
@@ -64,7 +64,7 @@ pub(crate) struct Seals {
 }
 
 impl Seals {
-    /// Makes the file of a log without full files. Syncing the directory is the caller's.
+    /// Creates the file for a log that has no full files yet. The caller must sync the directory.
     pub(crate) fn create(path: &Path, origin: &Origin) -> io::Result<()> {
         let head = Head {
             directory: origin.directory,
@@ -73,8 +73,8 @@ impl Seals {
         write(path, &head, &[]).map(drop)
     }
 
-    /// Opens the file of a log whose newest flushed file begins at `newest`: all before that must be sealed. What
-    /// comes after is of a seal that was under way when the process died, and is made again.
+    /// Opens the file and checks that all log files before offset `newest`, where the newest flushed file starts, are
+    /// sealed. Any further data is from a seal that a crash interrupted, and will be rewritten.
     pub(crate) fn open(path: &Path, origin: &Origin, newest: u64) -> Result<Self, SealsError> {
         let read = || {
             let file = OpenOptions::new().read(true).write(true).open(path)?;
@@ -115,12 +115,12 @@ impl Seals {
         })
     }
 
-    /// The full files, oldest first; perhaps some that were purged since as well.
+    /// Returns the seals of the full files, oldest first. Some of these files may have been purged since.
     pub(crate) fn seals(&self) -> &[Sealed] {
         &self.seals
     }
 
-    /// Seals one more file. The first `gone` are forgotten: they were purged.
+    /// Adds a seal and drops the first `gone` seals, whose files were purged.
     fn add(&mut self, seal: Sealed, gone: usize) -> io::Result<()> {
         let offset = self.head.bytes() + self.seals.len() * SEAL_BYTES;
         self.seals.push(seal);
@@ -134,7 +134,7 @@ impl Seals {
         added.map_err(|error| named("seal the log in", &self.path, &error))
     }
 
-    /// Puts a file without the first `gone` in place, whole or not at all.
+    /// Atomically rewrites the file without the first `gone` seals.
     fn forget(&mut self, gone: usize) -> io::Result<()> {
         for forgotten in self.seals.drain(..gone) {
             self.head.begins = forgotten.upto;
@@ -148,7 +148,7 @@ impl Seals {
     }
 }
 
-/// Makes a file of seals at `path`, in the place of any other.
+/// Writes a `seals` file at `path`, replacing any existing file.
 fn write(path: &Path, head: &Head, seals: &[Sealed]) -> io::Result<File> {
     let file = OpenOptions::new()
         .read(true)
@@ -163,7 +163,7 @@ fn write(path: &Path, head: &Head, seals: &[Sealed]) -> io::Result<File> {
     Ok(file)
 }
 
-/// Sums up what is flushed.
+/// Computes the checksums of flushed data.
 pub(crate) struct Sealer {
     wal: chunked_wal::Config,
     seals: Seals,
@@ -173,7 +173,7 @@ pub(crate) struct Sealer {
 }
 
 impl Sealer {
-    /// Goes on from what the watermark keeps.
+    /// Creates a sealer that continues from the position in the watermark.
     pub(crate) fn new(wal: chunked_wal::Config, seals: Seals, at: Sealed) -> Self {
         Self {
             wal,
@@ -184,7 +184,7 @@ impl Sealer {
         }
     }
 
-    /// The log is on disk up to `end`, and what was before `begins` is purged: sums up what is new.
+    /// Extends the checksums to `end`, up to which the log is synced. Data before `begins` has been purged.
     pub(crate) fn advance(&mut self, begins: u64, end: u64) -> io::Result<Sealed> {
         while self.at.upto < end {
             let path = PathBuf::from(self.wal.chunk_path(ChunkId(self.at.chunk)));
@@ -203,7 +203,7 @@ impl Sealer {
                 self.at.upto += read as u64;
                 self.file = Some(file);
             } else if self.at.upto > self.at.chunk {
-                // It ends here although the log goes on: it is full, and the next one begins.
+                // The file ends before the log does, so it is full. Seal it and continue with the next one.
                 self.seals.add(self.at, self.gone(begins))?;
                 self.at = Sealed {
                     chunk: self.at.upto,
@@ -218,8 +218,8 @@ impl Sealer {
         Ok(self.at)
     }
 
-    /// How many of the oldest sealed files were purged and are gone. A file that is gone without that stays sealed, so
-    /// that the next start misses it.
+    /// Returns how many of the oldest sealed files have been purged and deleted. A file that disappeared without a
+    /// purge keeps its seal, so that the next start reports it as missing.
     fn gone(&self, begins: u64) -> usize {
         let seals = self.seals.seals().iter();
         let gone = seals.take_while(|seal| {
@@ -230,7 +230,7 @@ impl Sealer {
     }
 }
 
-/// The sum of the first `length` bytes of a file, or how many it has if it is shorter.
+/// Returns the checksum of the first `length` bytes of a file, or `Err` with its size if it is shorter.
 pub(crate) fn sum_up(file: &File, length: u64) -> io::Result<Result<u32, u64>> {
     let mut buffer = vec![0; BUFFER];
     let (mut sum, mut at) = (0, 0);
@@ -251,17 +251,17 @@ fn named(what: &str, path: &Path, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{what} {}: {error}", path.display()))
 }
 
-/// What stands before the seals.
+/// The header of the `seals` file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Head {
-    /// Whose they are.
+    /// The ID of the data directory.
     directory: u64,
-    /// Where the first sealed file begins, or will.
+    /// The start offset of the first sealed file, or of the next one if there is none.
     begins: u64,
 }
 
 impl Head {
-    /// Magic, the directory, where the seals begin unless that is the log's beginning, checksum.
+    /// Encodes the magic, the directory ID, the start offset (if not zero) and a checksum.
     fn encode(&self) -> Vec<u8> {
         let mut head = Vec::from(if self.begins == 0 { WHOLE } else { PURGED });
         head.extend(self.directory.to_le_bytes());
@@ -290,7 +290,7 @@ impl Head {
     }
 }
 
-/// Where the file began, where it ended, its sum, checksum.
+/// Encodes the file's start offset, end offset and checksum, followed by a checksum of these fields.
 fn encode(seal: &Sealed) -> [u8; SEAL_BYTES] {
     let mut bytes = [0; SEAL_BYTES];
     bytes[..8].copy_from_slice(&seal.chunk.to_le_bytes());

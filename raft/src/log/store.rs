@@ -25,23 +25,23 @@ use crate::types::{LogEntry, LogId, TypeConfig, Vote};
 
 pub(crate) use crate::log::store::open::LogOptions;
 
-/// Records of padding written under one lock, so that appends wait only briefly.
+/// The number of padding records to write per lock acquisition, so that appends wait only briefly.
 const PADDING_RECORDS: usize = 256;
 
-/// The open log. Cheap to clone; the files close when the last clone is gone.
+/// A handle to the open log. It is cheap to clone, and the files close when the last clone is dropped.
 #[derive(Clone)]
 pub(crate) struct LogStore {
     owner: Arc<Owner>,
 }
 
-/// Which entries the log holds, and how they lie in files.
+/// The range of entries in the log, and the files that store them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct LogExtent {
-    /// The index of the first entry, or where it would be.
+    /// The index of the first entry, or of the next entry if the log is empty.
     pub(crate) first: u64,
-    /// The index after the last one.
+    /// The index after the last entry.
     pub(crate) end: u64,
-    /// Bytes on disk.
+    /// The log's size on disk.
     pub(crate) bytes: u64,
     /// The full files, oldest first.
     pub(crate) files: Vec<LogFile>,
@@ -50,20 +50,20 @@ pub(crate) struct LogExtent {
 /// A full file of the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct LogFile {
-    /// The index of the last entry up to its end; none where the log had none yet.
+    /// The index of the log's last entry at the end of this file, or `None` if there was no entry yet.
     pub(crate) last: Option<u64>,
-    /// Bytes on disk.
+    /// The file's size.
     pub(crate) bytes: u64,
 }
 
 impl LogExtent {
-    /// How many entries there are.
+    /// Returns the number of entries.
     pub(crate) fn entries(&self) -> u64 {
         self.end - self.first
     }
 }
 
-/// Ends the thread beside the log with the last clone.
+/// Stops the log's background thread when the last handle is dropped.
 struct Owner {
     shared: Arc<Shared>,
     tasks: Sender<Task>,
@@ -76,39 +76,39 @@ struct Shared {
 }
 
 impl LogStore {
-    /// Why the log can no longer be used; the process must end.
+    /// Returns a receiver for the log's fatal error. After such an error the process must exit.
     pub(crate) fn failure(&self) -> watch::Receiver<Option<Failure>> {
         self.group().failure()
     }
 
-    /// Bytes of the log on disk.
+    /// Returns the log's size on disk.
     pub(crate) fn bytes(&self) -> u64 {
         self.read().on_disk_size()
     }
 
-    /// How many entries it holds.
+    /// Returns the number of entries.
     pub(crate) fn count(&self) -> u64 {
         let log = self.read();
         let index = |id: Option<&IdRecord>| id.map_or(0, |id| id.0.index + 1);
         index(log.log_state().last()) - index(log.log_state().purged())
     }
 
-    /// The last entry that it holds.
+    /// Returns the ID of the last entry.
     pub(crate) fn last(&self) -> Option<LogId> {
         self.read().log_state().last().map(|id| id.0)
     }
 
-    /// The vote that it holds.
+    /// Returns the stored vote.
     pub(crate) fn vote(&self) -> Option<Vote> {
         self.read().log_state().vote().map(|vote| vote.0)
     }
 
-    /// The last entry that was removed from its beginning.
+    /// Returns the ID of the last purged entry.
     pub(crate) fn purged(&self) -> Option<LogId> {
         self.read().log_state().purged().map(|id| id.0)
     }
 
-    /// Which entries it holds, and in which files.
+    /// Returns the range of entries and the files that store them.
     pub(crate) fn extent(&self) -> LogExtent {
         let log = self.read();
         let after = |id: Option<&IdRecord>| id.map_or(0, |id| id.0.index + 1);
@@ -145,7 +145,8 @@ impl LogStore {
         Ok(newest())
     }
 
-    /// The last entry that keeps a full file before `offset` from being removed; `None`: all these files are purged.
+    /// Returns the index up to which the log must be purged to remove all full files that start before `offset`, or
+    /// `None` if they are already purged.
     pub(crate) fn last_before(&self, offset: u64) -> Option<u64> {
         let files = self.read().stat().closed_chunks.into_iter();
         let before = files.filter(|file| file.global_start < offset);
@@ -154,13 +155,13 @@ impl LogStore {
             .max()
     }
 
-    /// The entry at `index`, unless there is none or it cannot be read.
+    /// Returns the entry at `index`, or `None` if it is absent or unreadable.
     pub(crate) fn entry_at(&self, index: u64) -> Option<(LogId, PayloadRecord)> {
         let found = self.read().read(index, index + 1).next();
         found.and_then(Result::ok).map(|(id, payload)| (id.0, payload))
     }
 
-    /// Waits until all that was written is on disk. Whoever waits for a part of it has been told by then.
+    /// Waits until everything written so far is synced. All earlier waiters have been notified by then.
     pub(crate) async fn flushed(&self) -> io::Result<()> {
         let (asked, flushed) = oneshot::channel();
         self.write(|log| self.group().flush(log, Waiter::All(asked)))?;
@@ -169,7 +170,7 @@ impl LogStore {
             .unwrap_or_else(|_| Err(io::Error::other("the log was closed")))
     }
 
-    /// The log is of no use any more.
+    /// Reports a fatal error of the log.
     pub(crate) fn tell_failure(&self, failure: Failure) {
         self.group().tell_failure(failure);
     }
@@ -182,26 +183,27 @@ impl LogStore {
             .unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Writes to the log. What it refuses at once is its failure as much as a flush that ends badly: the core, which gets
-    /// the error too, could not say that it was the disk.
+    /// Runs a write operation on the log. An immediate error is recorded as fatal, like a failed flush, because the
+    /// Raft core also receives it but cannot attribute it to the disk.
     fn write<T>(&self, write: impl FnOnce(&mut RaftLog<LogTypes>) -> io::Result<T>) -> io::Result<T> {
         self.group().check()?;
         let mut log = self.owner.shared.write();
         write(&mut log).inspect_err(|error| self.group().refused(error))
     }
 
-    /// Has the log begin after `applied`, which it does not hold: whatever it has was applied by then, or never will be.
+    /// Restarts the log after `applied`, an entry that it does not contain. Every existing entry has either been
+    /// applied or never will be.
     pub(crate) fn begin_after(&self, applied: LogId) -> io::Result<()> {
         self.write(|log| {
             let state = log.log_state();
             let settled = state.committed().max(state.purged()).map(|id| id.0);
-            // Order: what was never committed first, or its tail would lie among the entries to come.
+            // Order: truncate uncommitted entries first, or they would remain among future entries.
             self.cut(log, settled)?;
             self.remove(log, applied)
         })
     }
 
-    /// Removes what comes after `last`.
+    /// Truncates the entries after `last`.
     fn cut(&self, log: &mut RaftLog<LogTypes>, last: Option<LogId>) -> io::Result<()> {
         if log.log_state().last().map(|id| id.0) <= last {
             return Ok(());
@@ -211,14 +213,14 @@ impl LogStore {
             self.tell_failure(failure.clone());
             return Err(io::Error::other(failure));
         }
-        // Order: the watermark first, or a crash in between would look like a lost tail.
+        // Order: lower the watermark first, or a crash in between would look like a lost tail.
         self.group().watermark().lower(last).map_err(io::Error::other)?;
         let written = log.truncate(last.map_or(0, |id| id.index + 1))?;
         self.group().ends_at(end_of(&written));
         self.group().write(log)
     }
 
-    /// Removes what comes up to `upto`.
+    /// Purges the entries up to and including `upto`.
     fn remove(&self, log: &mut RaftLog<LogTypes>, upto: LogId) -> io::Result<()> {
         let written = log.purge(IdRecord(upto))?;
         self.group().ends_at(end_of(&written));
@@ -229,9 +231,9 @@ impl LogStore {
         &self.owner.shared.group
     }
 
-    /// Entries from `start` up to before `end`, no more than fill `bytes`, but one if there is one.
+    /// Returns the entries in `start..end` that fit in `bytes`, and always at least one if any exist.
     ///
-    /// What cannot be read is neither applied nor sent to a peer: the node stops.
+    /// A read error stops the node, so that an unreadable entry is never applied or sent to a peer.
     pub(crate) fn entries(&self, start: u64, end: u64, bytes: usize) -> io::Result<Vec<LogEntry>> {
         self.read_entries(start, end, bytes).inspect_err(|error| {
             self.group().tell_failure(Failure {
@@ -252,7 +254,7 @@ impl LogStore {
         let mut entries = Vec::new();
         let mut next = start;
         while next < end {
-            // Let go between records: a cold one is read from the disk, and who writes waits for that one at most.
+            // Release the lock between records, so that a writer waits for at most one disk read.
             let found = self.read().read(next, end).next();
             let Some(found) = found else { break };
             let (IdRecord(id), payload) = found?;
@@ -269,7 +271,7 @@ impl LogStore {
 
 impl Drop for Owner {
     fn drop(&mut self) {
-        // The thread ends by itself only where it panicked, and then there is nothing to stop.
+        // The send fails only if the thread has panicked, in which case there is nothing to stop.
         self.tasks.send(Task::Stop).ok();
         let thread = self
             .thread
@@ -277,7 +279,7 @@ impl Drop for Owner {
             .unwrap_or_else(PoisonError::into_inner)
             .take();
         if let Some(thread) = thread {
-            // A panic was reported where it happened.
+            // Any panic has already been reported.
             thread.join().ok();
         }
     }
@@ -288,7 +290,7 @@ impl Shared {
         self.log.write().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The thread beside the log: flushes what gathered, and brings the watermark to disk.
+    /// Runs the log's background thread, which starts queued flushes and syncs the watermark.
     fn serve(&self, tasks: &Receiver<Task>, sync_every: Duration) {
         let mut next_sync = Instant::now() + sync_every;
         loop {
@@ -302,9 +304,9 @@ impl Shared {
                 Err(RecvTimeoutError::Timeout) => {}
                 Ok(Task::Stop) | Err(RecvTimeoutError::Disconnected) => break,
             }
-            // After every task: under load the next one is there long before a wait could end.
+            // Check after every task, because under load the next task always arrives before the timeout.
             if next_sync <= Instant::now() {
-                // What a disk has refused once is not tried again in place.
+                // Never retry after a disk error.
                 if self.group.check().is_ok() {
                     self.group.sync_mark();
                 }
@@ -312,7 +314,7 @@ impl Shared {
             }
         }
         let mut log = self.write();
-        // What a disk has refused once is not tried again in place.
+        // Never retry after a disk error.
         if self.group.check().is_err() {
             return;
         }
@@ -324,7 +326,7 @@ impl Shared {
     }
 }
 
-/// Where a record that was written ends, counted from the beginning of the whole log.
+/// Returns the end offset of a written record, measured from the start of the whole log.
 fn end_of(written: &Segment) -> u64 {
     written.offset + written.size
 }
@@ -362,7 +364,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         };
         self.write(|log| {
             let state = log.log_state();
-            // While a snapshot is installed the core may know of more than the log holds; then it is not worth keeping.
+            // During a snapshot installation the commit index may be beyond the log's end, and need not be saved.
             if state.committed() >= Some(&committed) || state.last() < Some(&committed) {
                 return Ok(());
             }

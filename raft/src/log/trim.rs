@@ -19,10 +19,10 @@ use crate::log::store::{LogExtent, LogStore};
 use crate::peer::connections::Peers;
 use crate::state::own::OwnState;
 
-/// How often the log is looked at.
+/// The interval between checks of the log's size.
 const LOOK: Duration = Duration::from_secs(1);
 
-/// Looks after the length of the log.
+/// Keeps the log within its size limits.
 #[derive(Clone)]
 pub(crate) struct Trimmer {
     pub(crate) state: OwnState,
@@ -33,19 +33,19 @@ pub(crate) struct Trimmer {
     pub(crate) stop: CancellationToken,
 }
 
-/// What is to be done about the log.
+/// The next step in trimming the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Step {
-    /// Nothing.
+    /// Do nothing.
     Rest,
-    /// The newest snapshot is too old: another one first.
+    /// Take a snapshot first, because the newest one is too old.
     Snapshot,
-    /// Remove all up to this entry.
+    /// Purge all entries up to this index.
     Purge(u64),
 }
 
 impl Trimmer {
-    /// Works until the node stops.
+    /// Trims the log periodically until the node stops.
     pub(crate) async fn run(self) {
         let mut tick = tokio::time::interval(LOOK);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -64,7 +64,7 @@ impl Trimmer {
         }
     }
 
-    /// Takes one step towards a log that begins after `upto`, whatever its size.
+    /// Takes one step toward purging the log up to `upto`, regardless of its size.
     pub(crate) async fn purge(&self, upto: u64) {
         self.take(towards(
             &self.log.extent(),
@@ -87,25 +87,25 @@ impl Trimmer {
                 trigger.purge_log(upto).await
             }
         };
-        // Where the core has ended, its watch says so and why.
+        // This fails only if the Raft core has stopped, which its watcher reports.
         asked.ok();
     }
 
-    /// The last entry of the newest snapshot.
+    /// Returns the last index of the newest snapshot.
     fn snapshot(&self) -> Option<u64> {
         let core = self.state.raft().data_metrics();
         core.borrow_watched().snapshot.map(|id| id.index)
     }
 
-    /// The last entry that may go: it is applied, and nobody waits for it.
+    /// Returns the last index that may be purged: it has been applied, and no snapshot transfer needs it.
     fn goes(&self) -> u64 {
         let applied = self.state.applied().0;
         let needed = self.peers.transfers().needed_after();
         needed.map_or(applied, |needed| applied.min(needed.0))
     }
 
-    /// Whether nobody needs the whole log any more. The first release does: its program can come back until the
-    /// cluster's format is raised. Order: the directory refuses it before anything is missing.
+    /// Whether purging is allowed. The first release needs the whole log, and a node can be downgraded to it until the
+    /// cluster's data format is raised. Order: mark the directory to reject that release before purging anything.
     fn allowed(&self) -> bool {
         let Ok(format) = query::format(&self.state.view()) else {
             return false;
@@ -115,31 +115,32 @@ impl Trimmer {
     }
 }
 
-/// What to do about a log of this `extent`, of which all up to `goes` may go.
+/// Returns the next step for a log of this `extent`, in which entries up to index `goes` may be purged.
 fn next(extent: &LogExtent, limits: &LogLimits, goes: u64, snapshot: Option<u64>) -> Step {
     surplus(extent, limits).map_or(Step::Rest, |upto| towards(extent, upto.min(goes), snapshot))
 }
 
-/// The next step towards a log that begins after `upto`.
+/// Returns the next step toward purging the log up to `upto`.
 fn towards(extent: &LogExtent, upto: u64, snapshot: Option<u64>) -> Step {
     if upto < extent.first {
         return Step::Rest;
     }
-    // What an older one holds goes first: under load the log is always ahead of the newest.
+    // Purge what the existing snapshot covers first, because under load the log is always ahead of the newest snapshot.
     match snapshot.map(|held| held.min(upto)) {
         Some(held) if held >= extent.first => Step::Purge(held),
         Some(_) | None => Step::Snapshot,
     }
 }
 
-/// The last entry that has to go, so that three quarters of the limits are left; `None` while the log is within them.
+/// Returns the last index to purge so that the log shrinks to three quarters of its limits, or `None` if it is within
+/// them.
 fn surplus(extent: &LogExtent, limits: &LogLimits) -> Option<u64> {
     let kept = limits.entries / 4 * 3;
     let too_many = (extent.entries() > limits.entries).then(|| extent.end - 1 - kept);
     let kept = limits.bytes / 4 * 3;
     let mut left = extent.bytes;
     let too_large = (extent.bytes > limits.bytes).then(|| {
-        // Only whole files give room back.
+        // Only removing whole files frees space.
         let go = extent.files.iter().take_while(|file| {
             let goes = left > kept;
             left = left.saturating_sub(file.bytes);
@@ -160,7 +161,7 @@ mod tests {
         entries: 400,
     };
 
-    /// Entries `first..end`, a hundred in each full file of a hundred bytes.
+    /// Returns a log with entries `first..end`, in which each full file has 100 entries and 100 bytes.
     fn extent(first: u64, end: u64) -> LogExtent {
         let files = (first / 100..end / 100).map(|file| LogFile {
             last: Some(file * 100 + 99),
@@ -199,7 +200,7 @@ mod tests {
 
         let step = next(&extent(200, 1250), &limits, 1249, Some(1000));
 
-        // 1050 bytes: three files of 100 go, so that 750 stay.
+        // Of 1050 bytes, three files of 100 are purged, so that 750 remain.
         assert_eq!(step, Step::Purge(499));
     }
 

@@ -19,26 +19,26 @@ use crate::types::{LogId, Vote};
 
 mod slot;
 
-/// The slots lie in different blocks of the file system.
+/// The slots are in different file system blocks.
 const SLOT_OFFSETS: [u64; 2] = [0, 4096];
-/// The second slot, which is the first one written, ends the file.
+/// The file ends with the second slot, which is written first.
 const FILE_BYTES: usize = 4096 + SLOT_BYTES;
 
-/// What was once on disk.
+/// The position up to which the log is known to have been synced.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Mark {
     /// The last entry.
     pub(crate) log: Option<LogId>,
     /// The last vote.
     pub(crate) vote: Option<Vote>,
-    /// The bytes of the newest file.
+    /// The synced range and checksum of the newest file.
     pub(crate) sealed: Sealed,
 }
 
 /// The watermark could not be read or written.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum WatermarkError {
-    /// The file could not be used.
+    /// An I/O operation failed.
     #[error("{what} the log's watermark {path}")]
     Io {
         what: &'static str,
@@ -46,18 +46,18 @@ pub(crate) enum WatermarkError {
         #[source]
         source: io::Error,
     },
-    /// It does not hold what was written.
+    /// The file is corrupt.
     #[error("the log's watermark {path} is damaged at byte {offset}")]
     Damaged { path: PathBuf, offset: u64 },
-    /// Another version of this program wrote it.
+    /// The file was written by an incompatible version of this program.
     #[error("the log's watermark {path} {}", fitting(*.version, slot::VERSION))]
     Version { path: PathBuf, version: u8 },
-    /// It is not this directory's, as it was left.
+    /// The file belongs to another data directory or another start.
     #[error("the log's watermark {path} {stranger}")]
     Foreign { path: PathBuf, stranger: Stranger },
 }
 
-/// The open file.
+/// The open watermark file.
 #[derive(Debug)]
 pub(crate) struct Watermark {
     file: File,
@@ -68,17 +68,17 @@ pub(crate) struct Watermark {
 
 #[derive(Debug)]
 struct Inner {
-    /// Of the slot written last.
+    /// The sequence number of the last written slot.
     sequence: u64,
     mark: Mark,
-    /// Raised by every lowering: a flush that began before it may not raise the mark again.
+    /// Incremented whenever the mark is lowered, so that a flush that began earlier cannot raise it again.
     era: u64,
-    /// The sequence of the slot written last when the file was last synced.
+    /// The sequence number of the last synced slot.
     synced: u64,
 }
 
 impl Watermark {
-    /// Makes the file of an empty log. Syncing the directory is the caller's.
+    /// Creates the file for an empty log. The caller must sync the directory.
     pub(crate) fn create(path: &Path, origin: &Origin) -> Result<(), WatermarkError> {
         let write = || {
             let file = OpenOptions::new()
@@ -101,7 +101,7 @@ impl Watermark {
         })
     }
 
-    /// Opens the file and reads its mark. Every byte of it is checked.
+    /// Opens the file, validates every byte, and reads the mark.
     pub(crate) fn open(path: &Path, origin: &Origin) -> Result<Self, WatermarkError> {
         let read = || {
             let file = OpenOptions::new().read(true).write(true).open(path)?;
@@ -132,7 +132,7 @@ impl Watermark {
         })
     }
 
-    /// From here on the file is of this start. Synced.
+    /// Marks the file as belonging to the current start, and syncs it.
     pub(crate) fn begin(&self) -> Result<(), WatermarkError> {
         let mut inner = self.lock();
         let mark = inner.mark;
@@ -140,20 +140,20 @@ impl Watermark {
         self.sync_locked(&mut inner)
     }
 
-    /// What was once on disk.
+    /// Returns the current mark.
     pub(crate) fn mark(&self) -> Mark {
         self.lock().mark
     }
 
-    /// The present era; a flush asks before it begins.
+    /// Returns the current era. A flush reads it before it begins.
     pub(crate) fn era(&self) -> u64 {
         self.lock().era
     }
 
-    /// The log is on disk up to here, by a flush that began in `era`. Not synced.
+    /// Raises the mark after a flush that began in `era`. Does not sync the file.
     pub(crate) fn raise(&self, era: u64, log: Option<LogId>, sealed: Sealed) -> Result<(), WatermarkError> {
         let mut inner = self.lock();
-        // Files only grow, so that their bytes are there whatever was cut since; an entry may not be.
+        // Files only grow, so their bytes are still present after a truncation. The entry may not be.
         let log = if inner.era == era {
             inner.mark.log.max(log)
         } else {
@@ -170,7 +170,8 @@ impl Watermark {
         self.write(&mut inner, mark)
     }
 
-    /// This vote is in the log on disk. Synced, since votes are few and a forgotten one is a second one.
+    /// Records a vote that is synced in the log, and syncs the file. Votes are rare, and a node that forgot one could
+    /// vote twice.
     pub(crate) fn raise_vote(&self, vote: Vote) -> Result<(), WatermarkError> {
         let mut inner = self.lock();
         let mark = Mark {
@@ -181,7 +182,7 @@ impl Watermark {
         self.sync_locked(&mut inner)
     }
 
-    /// The log is about to end here. Synced.
+    /// Lowers the mark before the log is truncated after `log`, and syncs the file.
     pub(crate) fn lower(&self, log: Option<LogId>) -> Result<(), WatermarkError> {
         let mut inner = self.lock();
         inner.era += 1;
@@ -193,12 +194,12 @@ impl Watermark {
         self.sync_locked(&mut inner)
     }
 
-    /// Brings to disk what was written since the last time, if anything was.
+    /// Syncs the file if it was written since the last sync.
     pub(crate) fn sync(&self) -> Result<(), WatermarkError> {
         self.sync_locked(&mut self.lock())
     }
 
-    /// How many marks it had been given when it was last synced.
+    /// Returns the sequence number of the last synced slot.
     #[cfg(test)]
     pub(crate) fn synced(&self) -> u64 {
         self.lock().synced
@@ -242,12 +243,12 @@ impl Watermark {
     }
 }
 
-/// In which of the two slots a mark of this number lies.
+/// Returns which of the two slots stores the mark with this sequence number.
 fn place_of(sequence: u64) -> usize {
     usize::from(sequence % 2 == 1)
 }
 
-/// The slot that was written last, if all that the file holds is what was written.
+/// Validates the whole file and returns the last written slot.
 fn newest(path: &Path, bytes: &[u8]) -> Result<Slot, WatermarkError> {
     let damaged = |offset: usize| WatermarkError::Damaged {
         path: path.to_path_buf(),

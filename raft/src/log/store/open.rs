@@ -16,21 +16,22 @@ use crate::supervisor::catch_panic;
 
 pub(super) const MIB: usize = 1024 * 1024;
 const CHUNK_RECORDS: usize = 16 * 1024;
-/// How long the watermark may be ahead of its copy on disk.
+/// The maximum time between syncs of the watermark.
 const MARK_SYNC_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Where the log lies and how much memory it may have.
+/// The log's paths, file sizes and memory limit.
 #[derive(Clone)]
 pub(crate) struct LogOptions {
     pub(crate) origin: Origin,
     pub(crate) dir: PathBuf,
     pub(crate) watermark: PathBuf,
     pub(crate) seals: PathBuf,
-    /// Bytes of one file.
+    /// The maximum size of one file.
     pub(crate) chunk_bytes: usize,
-    /// Records of one file: where entries are small, it is full of these first, and goes the sooner when it is purged.
+    /// The maximum number of records in one file. Files of small entries reach this limit first, so that they can be
+    /// purged sooner.
     pub(crate) chunk_records: usize,
-    /// Bytes of entries kept in memory beyond those of the newest file.
+    /// The size of the entry cache, in addition to the entries of the newest file.
     pub(crate) cache_bytes: usize,
     pub(crate) mark_sync_every: Duration,
     pub(crate) after_flush: Option<FlushHook>,
@@ -53,8 +54,8 @@ impl LogOptions {
 }
 
 impl LogStore {
-    /// Opens the log in its directory, which must be there; an empty one is a log without entries. Refuses a log
-    /// that does not hold what was once on disk.
+    /// Opens the log in an existing directory. An empty directory is an empty log. Fails if the log has lost data that
+    /// was synced.
     pub(crate) fn open(options: LogOptions) -> Result<Self, LogError> {
         let watermark = Watermark::open(&options.watermark, &options.origin)?;
         let failed = |source| LogError::Io {
@@ -68,7 +69,7 @@ impl LogStore {
                 chunk_max_records: Some(options.chunk_records),
                 chunk_max_size: Some(options.chunk_bytes),
                 truncate_incomplete_record: Some(true),
-                // Its own wait would delay a lone entry; the grouping is ours.
+                // The delay of `raft-log` would slow down a single entry. `flush.rs` implements group commit instead.
                 flush_batch_wait: Some(Duration::ZERO),
                 ..chunked_wal::Config::default()
             },
@@ -78,11 +79,11 @@ impl LogStore {
         let config = Arc::new(config);
         let sealed = watermark.mark().sealed;
         let seals = Seals::open(&options.seals, &options.origin, sealed.chunk)?;
-        // Order: before the log is opened, which cuts off what cannot be read at its end.
+        // Order: check before opening the log, because opening truncates unreadable data at its end.
         let missing = check::check(&config, seals.seals(), &sealed)?;
         let before = check::files_in(&options.dir).map_err(failed)?;
         let log = RaftLog::open(Arc::clone(&config)).map_err(|source| {
-            // The log's crate names a place in the whole log, which helps nobody who has files.
+            // `raft-log` reports an offset in the whole log, but an operator needs a file and an offset in it.
             check::locate(&config).map_or_else(|| failed(source), LogError::Damage)
         })?;
         let cut = check::cut_since(&before, &options.dir).map_err(failed)?;
@@ -102,9 +103,9 @@ impl LogStore {
                 },
             });
         }
-        // A process that was killed leaves entries that no flush has reached. From now on the node has them, and says so.
+        // A killed process may leave unsynced entries. The node will now report them as stored, so sync them first.
         check::sync_from(&config.wal, &options.dir, sealed.chunk).map_err(failed)?;
-        // Order: after the log's own checks, so that one that is refused stays as it was.
+        // Order: update the watermark after the checks, so that it stays unchanged if the log is rejected.
         watermark.begin()?;
         let (tasks, received) = std::sync::mpsc::channel();
         let end = check::end_in(&options.dir).map_err(failed)?;

@@ -24,7 +24,7 @@ use crate::log::store::open::MIB;
 use crate::log::watermark::Watermark;
 use crate::types::{LeaderId, Payload};
 
-/// What a flush tells.
+/// The receiver for a flush's result.
 type Told = openraft::alias::OneshotReceiverOf<TypeConfig, io::Result<()>>;
 
 const ORIGIN: Origin = Origin {
@@ -49,7 +49,7 @@ impl Disk {
         disk
     }
 
-    /// Small files, so that a few entries fill some.
+    /// Returns options with small files, so that a few entries fill several.
     fn options(&self) -> LogOptions {
         LogOptions {
             chunk_bytes: 64 * 1024,
@@ -82,7 +82,7 @@ impl Disk {
         }
     }
 
-    /// The log's files, oldest first.
+    /// Returns the log's files, oldest first.
     fn files(&self) -> Vec<PathBuf> {
         let mut files: Vec<_> = fs::read_dir(self.root.path().join("log"))
             .unwrap()
@@ -93,22 +93,22 @@ impl Disk {
         files
     }
 
-    /// What a process that is killed now leaves. Order: the watermark first and the oldest file last, so that a
-    /// copy taken while the log is written is the image of one moment, with some of the newest missing.
+    /// Copies the files as a process killed now would leave them. Order: the watermark first and the oldest file last,
+    /// so that a copy made during writes reflects a single moment, with only some of the newest data missing.
     fn image(&self) -> Self {
         let image = Self {
             root: tempfile::tempdir().unwrap(),
         };
         let (from, to) = (self.root.path(), image.root.path());
         fs::create_dir(to.join("log")).unwrap();
-        // Read while it is written, half of a slot may be seen, which no disk ever shows.
+        // A read during a write may see half a slot, which cannot happen on disk. Retry in that case.
         while Watermark::open(&to.join("watermark"), &ORIGIN).is_err() {
             fs::copy(from.join("watermark"), to.join("watermark")).unwrap();
         }
         fs::copy(from.join("seals"), to.join("seals")).unwrap();
         for file in self.files().into_iter().rev() {
             match fs::copy(&file, to.join("log").join(file.file_name().unwrap())) {
-                // Purged since it was listed.
+                // The file was purged after it was listed.
                 Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
                 copied => drop(copied.unwrap()),
             }
@@ -160,7 +160,7 @@ async fn nobody_is_told_before_their_flush_and_those_who_gather_share_the_next()
     let mut second = begin(&mut log, vec![entry(1, 1, 10)]).await;
     let mut third = begin(&mut log, vec![entry(1, 2, 10), entry(1, 3, 10)]).await;
 
-    // Readable at once, acknowledged to nobody.
+    // The entries are readable immediately, but not yet acknowledged.
     assert_eq!(all(&mut log).await.len(), 4);
     assert!(first.try_recv().is_err());
     permit.send(()).unwrap();
@@ -203,7 +203,7 @@ async fn the_watermark_is_brought_to_disk_while_flush_follows_flush() {
         Ok(())
     });
     let mut log = LogStore::open(LogOptions {
-        // No file is full meanwhile, which would be another reason to sync.
+        // Use large files, because filling one would also trigger a sync.
         chunk_bytes: 16 * MIB,
         mark_sync_every: Duration::from_millis(200),
         after_flush: Some(slow),
@@ -212,7 +212,7 @@ async fn the_watermark_is_brought_to_disk_while_flush_follows_flush() {
     .unwrap();
     let synced = log.group().watermark().synced();
 
-    // One more always waits while another is flushed, so that the thread beside the log is never left alone for long.
+    // Keep one append waiting during each flush, so that the background thread is never idle for long.
     let mut under_way = begin(&mut log, vec![entry(1, 0, 10)]).await;
     for index in 1..200 {
         let next = begin(&mut log, vec![entry(1, index, 10)]).await;
@@ -271,7 +271,7 @@ async fn a_killed_process_leaves_all_that_was_acknowledged() {
     let done = Arc::clone(&acknowledged);
     let writer = tokio::spawn(async move {
         for index in 0..3000 {
-            // Some larger than others, some several at once, all over many files.
+            // Write entries of varying sizes across many files.
             append(
                 &mut log,
                 vec![entry(1, index, usize::try_from(index * 37 % 900).unwrap())],
@@ -363,7 +363,7 @@ async fn what_is_committed_survives_a_kill_and_never_passes_the_log() {
     log.save_committed(Some(id(1, 9))).await.unwrap();
 
     assert_eq!(log.read_committed().await.unwrap(), Some(id(1, 2)));
-    // Handed to the file system, and synced with the next entry.
+    // The commit index is written to the file system and synced with the next entry.
     append(&mut log, vec![entry(1, 4, 10)]).await;
     assert_eq!(
         disk.image().open().read_committed().await.unwrap(),

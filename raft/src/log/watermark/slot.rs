@@ -7,11 +7,11 @@ use crate::types::{LeaderId, LogId, Vote};
 const MAGIC: [u8; 4] = *b"PRWM";
 pub(super) const VERSION: u8 = 3;
 pub(super) const SLOT_BYTES: usize = 128;
-/// Magic, version, what is there.
+/// The size of the magic, the version and the flags.
 const HEAD_BYTES: usize = 8;
 const NUMBERS: usize = 10;
 
-/// A mark, whose it is, and its number.
+/// A mark with its origin and sequence number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Slot {
     pub(super) sequence: u64,
@@ -57,7 +57,7 @@ impl Slot {
         slot
     }
 
-    /// `None`: it was never written.
+    /// Decodes a slot. Returns `None` if it has never been written.
     pub(super) fn decode(slot: &[u8; SLOT_BYTES]) -> Result<Option<Self>, Unreadable> {
         if slot.iter().all(|byte| *byte == 0) {
             return Ok(None);

@@ -117,7 +117,7 @@ async fn a_file_that_is_gone_cut_or_another_nodes_is_named() {
         bytes.extend([1; 100]);
         fs::write(within(&longer), bytes).unwrap();
         assert!(longer.refusal().contains(&told), "{}", longer.refusal());
-        // A start that was refused has changed nothing.
+        // The failed attempt to open the log changed nothing.
         assert!(longer.refusal().contains(&told));
     }
     for part in ["seals", "watermark"] {

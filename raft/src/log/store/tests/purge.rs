@@ -3,22 +3,22 @@
 
 use super::*;
 
-/// Entries that fill a file of the log six at a time.
+/// An entry size at which six entries fill a log file.
 const BYTES: usize = 10_000;
 
-/// Appends the entries `range`, and waits for each.
+/// Appends the entries in `range`, waiting for each to be flushed.
 async fn fill(log: &mut LogStore, range: std::ops::Range<u64>) {
     for index in range {
         append(log, vec![entry(1, index, BYTES)]).await;
     }
 }
 
-/// All that was purged is away, files and seals.
+/// Waits until the purged files and their seals have been removed.
 fn settle(log: &LogStore) {
     log.read().wait_worker_idle().unwrap();
 }
 
-/// How many full files are sealed.
+/// Returns the number of sealed files.
 fn seals(disk: &Disk) -> usize {
     let newest = Watermark::open(&disk.root.path().join("watermark"), &ORIGIN).unwrap();
     let sealed = newest.mark().sealed.chunk;
@@ -31,7 +31,7 @@ async fn a_kill_at_any_point_of_a_purge_leaves_a_log_that_starts() {
     let disk = Arc::new(Disk::new());
     let killed = Arc::new(Mutex::new(Vec::new()));
     let (from, into) = (Arc::clone(&disk), Arc::clone(&killed));
-    // Flushed, but neither marked as such, nor is any file gone.
+    // The hook runs after a flush, before the watermark is updated or any file is removed.
     let mut log = disk.hooked(Arc::new(move || {
         into.lock().unwrap().push(from.image());
         Ok(())
@@ -63,7 +63,7 @@ async fn a_kill_at_any_point_of_a_purge_leaves_a_log_that_starts() {
                     drop(found);
                     assert_eq!(all(&mut some_gone.open()).await.len() as u64, 49 - purged);
                 }
-                // More is gone than was purged.
+                // More files are missing than were purged.
                 Err(error) => {
                     let error = error.to_string();
                     assert!(
@@ -77,7 +77,7 @@ async fn a_kill_at_any_point_of_a_purge_leaves_a_log_that_starts() {
     }
 }
 
-/// How many files hold something after the entry `purged`.
+/// Returns how many files contain data after the entry `purged`.
 fn files_after(disk: &Disk, purged: u64) -> usize {
     let extent = disk.image().open().extent();
     let full = extent.files.iter().filter(|file| file.last > Some(purged));
@@ -116,7 +116,7 @@ async fn a_log_that_is_closed_in_the_middle_of_a_purge_starts_again() {
     }));
     fill(&mut log, 0..30).await;
 
-    // The purge waits for the flush that is under way.
+    // The purge waits for the flush in progress.
     let told = begin(&mut log, vec![entry(1, 30, 10)]).await;
     log.purge(id(1, 28)).await.unwrap();
     drop(log);
@@ -170,7 +170,7 @@ async fn a_log_that_begins_anew_holds_nothing_of_what_it_had() {
     log.purge(id(1, 4)).await.unwrap();
     log.save_committed(Some(id(1, 8))).await.unwrap();
 
-    // Entries of a later term were committed in the place of a tail that never was.
+    // Entries of a later term were committed in place of an uncommitted tail.
     log.begin_after(id(2, 12)).unwrap();
     assert_eq!(log.last(), Some(id(2, 12)));
     let killed = disk.image();
@@ -196,7 +196,7 @@ async fn a_rotated_file_goes_with_its_entries_and_a_kill_meanwhile_loses_nothing
     let killed = disk.image();
     assert_eq!(log.last_before(offset), Some(1));
     log.purge(id(1, 1)).await.unwrap();
-    // Purged files go between two flushes.
+    // Purged files are removed between two flushes.
     log.flushed().await.unwrap();
     log.flushed().await.unwrap();
 
