@@ -1,8 +1,8 @@
-//! Snapshots of the state: what is sent to a node that needs more than the log holds.
+//! Manages snapshots of the state, which are sent to nodes that need purged log entries.
 //!
-//! The state that is on disk is the snapshot that the core knows of, so that one costs no more than a flush. Files of
-//! it are made when somebody fetches them: a checkpoint of the database, hard links and nearly free. What it says of
-//! itself (applied entry, membership) is read from the checkpoint, never from the live state.
+//! The Raft core treats the flushed state as its snapshot, so building one costs only a flush. Files are created only
+//! when a node fetches them, as a cheap database checkpoint of hard links. A checkpoint's metadata (last applied entry
+//! and membership) is read from the checkpoint, never from the live state.
 
 pub(crate) mod transfer;
 
@@ -20,24 +20,24 @@ use pushrail_rocks::Checkpoint;
 use crate::state::{self, State, io_error};
 use crate::types::TypeConfig;
 
-/// What a snapshot shows.
+/// A snapshot's last applied entry and membership.
 pub(crate) type SnapshotMeta = SnapshotMetaOf<TypeConfig>;
-/// A snapshot and what it shows.
+/// A snapshot with its metadata.
 pub(crate) type Snapshot = SnapshotOf<TypeConfig, SnapshotFiles>;
 
-/// What is being fetched from another node; it stays over a restart, so that nothing is fetched twice.
+/// The directory of a download in progress. It survives restarts, so that nothing is fetched twice.
 const ARRIVING: &str = "arriving";
-/// What was fetched whole, until it is the state.
+/// The directory of a complete download, until it is installed.
 const ARRIVED: &str = "arrived";
-/// The name of a checkpoint, before its number.
+/// The prefix of a checkpoint's directory name, which is followed by its number.
 const SENDING: &str = "sending-";
 
-/// Where a snapshot's files are.
+/// The source of a snapshot's files.
 #[derive(Clone)]
 pub(crate) enum SnapshotFiles {
-    /// Made when they are wanted: those of this node's own state, as it is then.
+    /// The files are created on demand from this node's state at that time.
     Own(Snapshots),
-    /// Fetched from another node.
+    /// The files were fetched from another node.
     Arrived(PathBuf),
 }
 
@@ -50,13 +50,14 @@ pub(crate) struct Snapshots {
 struct Shared {
     dir: PathBuf,
     state: State,
-    /// What was last known to be on disk.
+    /// The metadata of the newest state that is known to be flushed.
     newest: Mutex<Option<SnapshotMeta>>,
     made: AtomicU64,
 }
 
 impl Snapshots {
-    /// Those of `state`, in `dir`, which must be there. One that had arrived when the process ended becomes the state.
+    /// Opens the snapshots of `state` in the existing directory `dir`. Installs a snapshot that was fully downloaded
+    /// before the process exited.
     pub(crate) fn open(dir: &Path, state: State) -> Result<Self, StoreError> {
         let failed = |error| io_error(format!("read snapshots in {}", dir.display()), error);
         for entry in fs::read_dir(dir).map_err(failed)? {
@@ -87,7 +88,8 @@ impl Snapshots {
         Ok(snapshots)
     }
 
-    /// The state as it is now, once there was a snapshot: whoever fetches it gets that or more.
+    /// Returns the current state as a snapshot, or `None` if no snapshot exists yet. A receiver gets this state or a
+    /// newer one.
     pub(crate) fn newest(&self) -> Result<Option<Snapshot>, StoreError> {
         if self.lock().is_none() {
             return Ok(None);
@@ -98,9 +100,9 @@ impl Snapshots {
         }))
     }
 
-    /// Brings the state to disk, and with it a snapshot into being.
+    /// Builds a snapshot by flushing the state.
     pub(crate) fn build(&self) -> Result<Snapshot, StoreError> {
-        // Order: what is on disk after the flush shows this at least.
+        // Order: read the metadata first, so that the flushed state is at least this new.
         let meta = self.of_state()?;
         self.shared.state.flush()?;
         Ok(Snapshot {
@@ -109,7 +111,7 @@ impl Snapshots {
         })
     }
 
-    /// The state as it is now, as files that nobody changes.
+    /// Creates an immutable checkpoint of the current state.
     pub(crate) fn checkpoint(&self) -> Result<Files, StoreError> {
         let number = self.shared.made.fetch_add(1, Ordering::Relaxed);
         let files = Files {
@@ -119,7 +121,7 @@ impl Snapshots {
         Ok(files)
     }
 
-    /// How many checkpoints were begun since the start.
+    /// Returns how many checkpoints have been started since the node started.
     pub(crate) fn made(&self) -> u64 {
         self.shared.made.load(Ordering::Relaxed)
     }
@@ -139,12 +141,13 @@ impl Snapshots {
         Ok(found)
     }
 
-    /// Where the files of a snapshot gather that comes from another node.
+    /// Returns the directory into which a snapshot is downloaded.
     pub(crate) fn arriving(&self) -> PathBuf {
         self.shared.dir.join(ARRIVING)
     }
 
-    /// All of its files are there and on disk. From now on it becomes the state, also where the process ends before that.
+    /// Marks the download as complete once all its files are synced. From now on it will be installed, even if the
+    /// process restarts first.
     pub(crate) fn arrive(&self) -> Result<Snapshot, StoreError> {
         let (arriving, arrived) = (self.arriving(), self.arrived());
         let meta = describe(&arriving)?;
@@ -161,7 +164,7 @@ impl Snapshots {
         })
     }
 
-    /// Makes these files the state, in a new generation beside the old one.
+    /// Installs these files as the state, in a new generation next to the old one.
     pub(crate) fn install(&self, meta: &SnapshotMeta, files: &SnapshotFiles) -> Result<(), StoreError> {
         let state = &self.shared.state;
         let (made, path) = match files {
@@ -190,7 +193,8 @@ impl Snapshots {
         Ok(())
     }
 
-    /// Removes all that was fetched, and says whether it did. A snapshot ahead of the state stays: the core may be installing it.
+    /// Removes all downloaded files and returns whether it did. A snapshot that is ahead of the state is kept, because
+    /// the Raft core may be installing it.
     pub(crate) fn forget_fetched(&self) -> Result<bool, StoreError> {
         let arrived = self.arrived();
         if arrived.exists() && describe(&arrived)?.last_log_id > self.of_state()?.last_log_id {
@@ -201,13 +205,13 @@ impl Snapshots {
         Ok(true)
     }
 
-    /// What was fetched so far is of no use any more.
+    /// Removes a partial download.
     pub(crate) fn forget_arriving(&self) -> Result<(), StoreError> {
         let arriving = self.arriving();
         remove(&arriving).map_err(|error| io_error(format!("remove {}", arriving.display()), error))
     }
 
-    /// What had arrived is the state by now, or older than it.
+    /// Removes a complete download that has been installed or is older than the state.
     pub(crate) fn forget_arrived(&self) -> Result<(), StoreError> {
         let arrived = self.arrived();
         remove(&arrived).map_err(|error| io_error(format!("remove {}", arrived.display()), error))
@@ -217,7 +221,7 @@ impl Snapshots {
         self.shared.dir.join(ARRIVED)
     }
 
-    /// What the state shows as it is.
+    /// Returns the metadata of the current state.
     fn of_state(&self) -> Result<SnapshotMeta, StoreError> {
         let rows = self.shared.state.current().store.view();
         Ok(SnapshotMeta {
@@ -226,7 +230,7 @@ impl Snapshots {
         })
     }
 
-    /// Takes note of what is on disk, unless more is known to be.
+    /// Records the metadata of a flushed state, unless a newer one is known. Returns the newest.
     fn keep(&self, meta: SnapshotMeta) -> SnapshotMeta {
         let mut newest = self.lock();
         match newest.as_ref() {
@@ -240,18 +244,18 @@ impl Snapshots {
     }
 }
 
-/// The files of a checkpoint; they go when this does.
+/// A checkpoint's files, which are deleted when this is dropped.
 pub(crate) struct Files {
     path: PathBuf,
 }
 
 impl Files {
-    /// Where they lie.
+    /// Returns the checkpoint's directory.
     pub(crate) fn path(&self) -> &Path {
         &self.path
     }
 
-    /// What they show.
+    /// Returns the checkpoint's metadata.
     pub(crate) fn describe(&self) -> Result<SnapshotMeta, StoreError> {
         describe(&self.path)
     }
@@ -260,13 +264,13 @@ impl Files {
 impl Drop for Files {
     fn drop(&mut self) {
         if let Err(error) = remove(&self.path) {
-            // It only takes room, and the next start tries again.
+            // The files only waste space, and the next start tries again.
             tracing::warn!(path = %self.path.display(), %error, "a snapshot that was sent could not be removed");
         }
     }
 }
 
-/// Builds one snapshot, for the core.
+/// Builds a snapshot for the Raft core.
 pub(crate) struct SnapshotBuilder {
     pub(crate) snapshots: Snapshots,
 }
@@ -280,7 +284,7 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
     }
 }
 
-/// Runs what waits for the disk where it may.
+/// Runs blocking disk I/O on a blocking thread.
 pub(crate) async fn on_a_blocking_thread<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, StoreError> + Send + 'static,
 ) -> io::Result<T> {
@@ -290,7 +294,7 @@ pub(crate) async fn on_a_blocking_thread<T: Send + 'static>(
         .map_err(io::Error::other)
 }
 
-/// What the checkpoint in `path` shows.
+/// Reads the metadata of the checkpoint in `path`.
 fn describe(path: &Path) -> Result<SnapshotMeta, StoreError> {
     let store = Checkpoint::new(path).open()?;
     Ok(SnapshotMeta {
@@ -306,7 +310,7 @@ fn remove(dir: &Path) -> io::Result<()> {
     }
 }
 
-/// Copies a checkpoint: its large files never change, so they are linked where that is possible.
+/// Copies a checkpoint. Its large files are immutable, so they are hard-linked if possible.
 fn copy(from: &Path, to: &Path) -> Result<(), StoreError> {
     let copy = || {
         fs::create_dir(to)?;

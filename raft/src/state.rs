@@ -1,7 +1,7 @@
-//! A node's own copy of the state: which database is current, how far it has applied, and views of it.
+//! Manages a node's copy of the state: the current database, the applied index, and views.
 //!
-//! The database lies in a directory `db-<generation>`; the file `CURRENT` names it. Installing a snapshot builds
-//! the next generation beside it and switches; the old one stays until its last view ends.
+//! The database is stored in a directory `db-<generation>`, which the file `CURRENT` names. Installing a snapshot
+//! creates the next generation and switches to it. The old one is kept until its last view is dropped.
 
 pub(crate) mod applier;
 pub(crate) mod eraser;
@@ -35,38 +35,38 @@ use crate::types::{LogId, StoredMembership};
 
 const CURRENT: &str = "CURRENT";
 const PREFIX: &str = "db-";
-/// The store's own rows: the last applied entry, and the last membership.
+/// The keys of the metadata rows for the last applied entry and the last membership.
 const APPLIED: &[u8] = b"applied";
 const MEMBERSHIP: &[u8] = b"membership";
 
-/// One of the store's own rows, where there is one.
+/// The result of reading a metadata row.
 type Row = Result<Option<Bytes>, StoreError>;
 
 /// Whether a directory has held a state before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Standing {
-    /// Never.
+    /// The directory is new.
     Fresh,
-    /// It must be there.
+    /// The state must already exist.
     Made,
 }
 
-/// How far the state has come.
+/// How far the state has been applied.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Progress {
     /// The last entry applied.
     pub(crate) applied: Option<LogId>,
-    /// Raised by every installed snapshot: what was built on an older one is void.
+    /// Increases with every installed snapshot. Anything derived from an older generation is then invalid.
     pub(crate) generation: u64,
 }
 
-/// One database.
+/// One generation of the database.
 pub(crate) struct Generation {
     pub(crate) number: u64,
     pub(crate) store: RocksStore,
 }
 
-/// The state. Cheap to clone.
+/// A handle to the state. It is cheap to clone.
 #[derive(Clone)]
 pub(crate) struct State {
     shared: Arc<Shared>,
@@ -76,19 +76,18 @@ struct Shared {
     dir: PathBuf,
     options: RocksOptions,
     current: ArcSwap<Generation>,
-    /// Replaced databases that somebody may still look at.
+    /// Replaced databases that may still have readers.
     retired: Mutex<Vec<Arc<Generation>>>,
     progress: watch::Sender<Progress>,
     failure: watch::Sender<Option<Failure>>,
-    /// The view whose digest is wanted, until the verifier takes it.
+    /// The view to compute a digest of, until the verifier takes it.
     to_verify: Mutex<Option<pushrail_rocks::View>>,
     verify: Notify,
     hints: HintSender,
 }
 
 impl State {
-    /// Opens the state in `dir`, which must be there; makes the one before the first entry only where there was
-    /// none ever.
+    /// Opens the state in the existing directory `dir`. Creates an empty state only if the directory has never had one.
     pub(crate) fn open(
         dir: &Path,
         standing: Standing,
@@ -137,7 +136,7 @@ impl State {
         Ok(state)
     }
 
-    /// A consistent sight of what has been applied by now.
+    /// Returns a consistent view of everything applied so far.
     pub(crate) fn view(&self) -> Result<View, StoreError> {
         let rows = self.current().store.view();
         let applied = applied(|key| rows.meta(key))?;
@@ -149,52 +148,52 @@ impl State {
         Ok(View::new(Arc::new(watched), term, LogIndex(index)))
     }
 
-    /// How far it has come, and when it comes further.
+    /// Returns a receiver that tracks the applied index and the generation.
     pub(crate) fn progress(&self) -> watch::Receiver<Progress> {
         self.shared.progress.subscribe()
     }
 
-    /// Why the state can no longer be trusted or written; the process must end.
+    /// Returns a receiver for the state's fatal error. After such an error the process must exit.
     pub(crate) fn failure(&self) -> watch::Receiver<Option<Failure>> {
         self.shared.failure.subscribe()
     }
 
-    /// Brings all that was applied to disk.
+    /// Flushes all applied changes to disk.
     pub(crate) fn flush(&self) -> Result<(), StoreError> {
         self.current().store.flush()
     }
 
-    /// Figures of the database, for metrics. They also show what no writer is told: a flush or a compaction that failed in
-    /// the background.
+    /// Returns the database's metrics. Also detects failed background flushes and compactions, which no writer sees.
     pub(crate) fn properties(&self) -> Result<Properties, StoreError> {
         let properties = self.current().store.properties()?;
         self.look_at(&properties);
         Ok(properties)
     }
 
-    /// Says that the node must stop, if these figures show it.
+    /// Stops the node if these metrics show a background error.
     pub(crate) fn look_at(&self, properties: &Properties) {
         if let Err(error) = self.current().store.check(properties.background_errors) {
             self.fail(Failure::of_store(&error));
         }
     }
 
-    /// Where applied entries put their hints.
+    /// Returns the sender for the hints of applied entries.
     pub(crate) fn hints(&self) -> &HintSender {
         &self.shared.hints
     }
 
-    /// The present database.
+    /// Returns the current database.
     pub(crate) fn current(&self) -> Arc<Generation> {
         self.shared.current.load_full()
     }
 
-    /// Says how far the state has come. Only the thread that applies says so, or an install while none runs.
+    /// Publishes the state's progress. Only the applier calls this, or a snapshot installation while the applier is
+    /// idle.
     pub(crate) fn publish(&self, progress: Progress) {
         self.shared.progress.send_replace(progress);
     }
 
-    /// Keeps the state as it is now for the verifier. Only the thread that applies calls this.
+    /// Saves a view of the current state for the verifier. Only the applier calls this.
     pub(crate) fn verify_now(&self) {
         *self
             .shared
@@ -204,7 +203,7 @@ impl State {
         self.shared.verify.notify_one();
     }
 
-    /// Waits for the next view that [`State::verify_now`] keeps.
+    /// Waits for the next view that [`State::verify_now`] saves.
     pub(crate) async fn next_to_verify(&self) -> pushrail_rocks::View {
         loop {
             self.shared.verify.notified().await;
@@ -220,24 +219,24 @@ impl State {
         }
     }
 
-    /// Says that the node must stop. The first reason stays.
+    /// Reports a fatal error that stops the node, unless one was already reported.
     pub(crate) fn fail(&self, failure: Failure) {
         tell_first(&self.shared.failure, failure);
     }
 
-    /// Does the work of one of the state's threads. Where that panics, the node must stop.
+    /// Runs the work of one of the state's threads, and stops the node if it panics.
     pub(crate) fn supervise(&self, name: &str, work: impl FnOnce()) {
         if let Err(failure) = catch_panic(name, work) {
             self.fail(failure);
         }
     }
 
-    /// Says so, if it was the state that could not be read or written.
+    /// Passes a result through, and stops the node if it is an error.
     pub(crate) fn watch<T>(&self, result: Result<T, StoreError>) -> Result<T, StoreError> {
         result.inspect_err(|error| self.fail(Failure::of_store(error)))
     }
 
-    /// Where the next generation is to be put together, and its number. What an earlier attempt left is removed.
+    /// Returns the number and directory of the next generation, after removing any files from an earlier attempt.
     pub(crate) fn next_generation(&self) -> Result<(u64, PathBuf), StoreError> {
         let number = self.current().number + 1;
         let path = database(&self.shared.dir, number);
@@ -248,7 +247,7 @@ impl State {
         Ok((number, path))
     }
 
-    /// Opens the generation that was put together, and makes it the current one.
+    /// Opens the prepared generation and makes it the current one.
     pub(crate) fn switch(&self, number: u64) -> Result<(), StoreError> {
         let store = RocksStore::open_existing(&database(&self.shared.dir, number), &self.shared.options)?;
         let applied = applied(|key| store.meta(key))?;
@@ -262,17 +261,18 @@ impl State {
         Ok(())
     }
 
-    /// Makes an empty state the current one; what was applied is applied again from the log.
+    /// Switches to an empty state. All entries are then applied again from the log.
     pub(crate) fn begin_anew(&self) -> Result<(), StoreError> {
         let (number, path) = self.next_generation()?;
-        // Only what is there can be switched to: a database that was lost must never be taken for an empty one.
+        // Create the database first. `switch` only opens existing ones, so that a lost database is never mistaken for
+        // an empty one.
         drop(RocksStore::open(&path, &self.shared.options)?);
         self.switch(number)?;
         self.sweep();
         Ok(())
     }
 
-    /// Removes replaced databases that nobody looks at any more.
+    /// Removes replaced databases that no longer have readers.
     pub(crate) fn sweep(&self) {
         let mut retired = self.retired();
         let (used, unused) = std::mem::take(&mut *retired)
@@ -284,7 +284,7 @@ impl State {
             let path = old.store.path();
             drop::<Arc<Generation>>(old);
             if let Err(error) = fs::remove_dir_all(&path) {
-                // It only takes room, and the next start tries again.
+                // The files only waste space, and the next start tries again.
                 tracing::warn!(path = %path.display(), %error, "a replaced state could not be removed");
             }
         }
@@ -307,7 +307,7 @@ impl State {
         self.shared.retired.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// What a crash left beside the current database.
+    /// Removes any other generations that a crash left behind.
     fn remove_leftovers(&self) -> Result<(), StoreError> {
         let current = database(&self.shared.dir, self.current().number);
         let remove = || {
@@ -324,7 +324,7 @@ impl State {
     }
 }
 
-/// Rows of which none may be unreadable: whoever meets one gets an error, and the node stops.
+/// A view that stops the node on any read error, in addition to returning the error.
 struct Watched {
     rows: pushrail_rocks::View,
     state: State,
@@ -349,7 +349,7 @@ impl Read for Watched {
     }
 }
 
-/// The store's own rows for a commit that ends at `applied`.
+/// Returns the metadata rows for a commit that ends at `applied`.
 pub(crate) fn meta(applied: &LogId, membership: Option<&StoredMembership>) -> Vec<(&'static [u8], Vec<u8>)> {
     let mut meta = vec![(APPLIED, wire::encode_log_id(applied))];
     if let Some(membership) = membership {
@@ -358,12 +358,12 @@ pub(crate) fn meta(applied: &LogId, membership: Option<&StoredMembership>) -> Ve
     meta
 }
 
-/// The last entry that a database has applied, from its own rows.
+/// Reads the last applied entry from a database's metadata rows.
 pub(crate) fn applied(row: impl FnOnce(&[u8]) -> Row) -> Result<Option<LogId>, StoreError> {
     row(APPLIED)?.map(decode_id).transpose()
 }
 
-/// The last membership that a database has applied, from its own rows.
+/// Reads the last applied membership from a database's metadata rows.
 pub(crate) fn membership(row: impl FnOnce(&[u8]) -> Row) -> Result<StoredMembership, StoreError> {
     match row(MEMBERSHIP)? {
         Some(bytes) => wire::decode_stored_membership(bytes).map_err(damaged_meta),
@@ -386,29 +386,30 @@ pub(crate) fn io_error(what: String, source: io::Error) -> StoreError {
     StoreError::Io { what, source }
 }
 
-/// The directory of the current database in `dir`.
+/// Returns the directory of the current database in `dir`.
 pub(crate) fn current_database(dir: &Path) -> Result<PathBuf, StoreError> {
     let gone = || io_error(format!("read {}", dir.join(CURRENT).display()), missing());
     Ok(database(dir, read_current(dir)?.ok_or_else(gone)?))
 }
 
-/// The directory of a generation's database.
+/// Returns the directory of a generation's database.
 pub(crate) fn database(dir: &Path, number: u64) -> PathBuf {
     dir.join(format!("{PREFIX}{number}"))
 }
 
-/// What was made once and is gone was not lost by this program.
+/// Returns the error for a missing file. It counts as damage, because this program never removes the file.
 fn missing() -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, "it is missing")
 }
 
-/// What the file `CURRENT` holds: a name, and its checksum, so that no flipped bit names another one.
+/// Returns the contents of the `CURRENT` file: a name and its checksum, so that a bit flip cannot select another
+/// database.
 fn current_text(number: u64) -> String {
     let name = format!("{PREFIX}{number}");
     format!("{name} {:08x}\n", crc32c::crc32c(name.as_bytes()))
 }
 
-/// The number of the current database; `None` where no state was ever made here.
+/// Reads the current generation number. Returns `None` if there is no `CURRENT` file.
 fn read_current(dir: &Path) -> Result<Option<u64>, StoreError> {
     let path = dir.join(CURRENT);
     let bytes = match fs::read(&path) {
@@ -433,7 +434,7 @@ fn read_current(dir: &Path) -> Result<Option<u64>, StoreError> {
     }
 }
 
-/// Puts the name in place whole or not at all, and on disk.
+/// Atomically writes and syncs the `CURRENT` file.
 fn write_current(dir: &Path, number: u64) -> Result<(), StoreError> {
     let write = || {
         let new = dir.join(format!("{CURRENT}.new"));

@@ -30,12 +30,13 @@ impl BackupSource {
         Ok(Self { checkpoint, files })
     }
 
-    /// The name and the bytes of each file.
+    /// Returns the name and size in bytes of each file.
     pub fn files(&self) -> &[(String, u64)] {
         &self.files
     }
 
-    /// Reads up to `bytes_max` of one of these files; `None`: it has no such file.
+    /// Reads up to `bytes_max` bytes of a file, starting at `offset`. Returns `None` if the checkpoint has no such
+    /// file.
     pub fn read(&self, name: &str, offset: u64, bytes_max: u64) -> io::Result<Option<Vec<u8>>> {
         let Some((name, bytes)) = self.files.iter().find(|(known, _)| known == name) else {
             return Ok(None);

@@ -17,15 +17,15 @@ use crate::metrics::{DISK_FREE_BYTES, DISK_RESERVE_BYTES, DISK_RESERVE_REACHED};
 use crate::peer::wire::proto;
 use crate::supervisor::joined;
 
-/// How long the space of a silent voter still counts: an election or a quick restart changes nothing.
+/// How long a voter's last disk report remains valid, so that an election or a quick restart has no effect.
 pub(crate) const COUNTS_FOR: Duration = Duration::from_secs(5);
 
 /// The space on a node's disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DiskSpace {
-    /// Bytes that the node may still write.
+    /// The number of bytes that the node can still write.
     pub free_bytes: u64,
-    /// Bytes that it keeps for delivering and purging.
+    /// The number of bytes reserved for delivering events and purging.
     pub reserve_bytes: u64,
 }
 
@@ -42,11 +42,11 @@ pub fn free_bytes(path: &Path) -> Option<u64> {
     Some(disk.f_bavail.saturating_mul(disk.f_frsize))
 }
 
-/// Whether low disks leave no majority with room, given each voter's last report and its age. Returns `None` while that
-/// depends on `awaited` further voters, which have not reported to a new leader yet.
+/// Returns whether low disk space leaves no majority of voters with room, given each voter's last report and its age.
+/// Returns `None` while the result depends on the `awaited` voters, which have not yet reported to a new leader.
 ///
-/// A voter that reports no space, as the first release does, has room. A silent one has none: it cannot stand in for a
-/// full one.
+/// A voter whose report omits disk space, as in the first release, is assumed to have room. A voter without a recent
+/// report is not, because it cannot replace a full one in the majority.
 pub(crate) fn reserve_reached(reports: &[(Option<DiskSpace>, Duration)], awaited: usize) -> Option<bool> {
     let heard = reports.iter().filter(|(_, age)| *age < COUNTS_FOR);
     let low = heard

@@ -18,28 +18,28 @@ use crate::log::watermark::Watermark;
 use crate::state;
 use crate::state::view::View;
 
-/// The directory of a stopped node, which cannot start while this lives.
+/// A stopped node's data directory. The node cannot start until this value is dropped.
 pub struct StoppedNode {
     dir: DataDir,
 }
 
 impl StoppedNode {
-    /// Takes the directory; fails as a start of its node would.
+    /// Locks the directory. Fails for the same reasons that starting the node would.
     pub fn open(root: &Path) -> Result<Self, StartError> {
         DataDir::open_stopped(root).map(|dir| Self { dir })
     }
 
-    /// The node that it belongs to.
+    /// Returns the node that owns the directory.
     pub fn node(&self) -> NodeId {
         self.dir.node()
     }
 
-    /// The cluster that it belongs to.
+    /// Returns the ID of the directory's cluster, if known.
     pub fn cluster(&self) -> Option<u128> {
         self.dir.cluster()
     }
 
-    /// Checks the log's files against their checksums. Returns term and index of the last entry that is known to be synced.
+    /// Checks the log's files against their checksums. Returns the term and index of the last entry known to be synced.
     pub fn check_log(&self) -> Result<(u64, LogIndex), StartError> {
         let dir = &self.dir;
         let check = || {
@@ -82,7 +82,7 @@ impl StoppedNode {
     }
 }
 
-/// Opens the files of a state for reading.
+/// Opens a set of state files read-only.
 pub fn open_state(path: &Path) -> Result<View, StoreError> {
     let rows = Checkpoint::new(path).open()?.view();
     let applied = state::applied(|key| rows.meta(key))?;

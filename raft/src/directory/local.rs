@@ -24,52 +24,53 @@ mod offline;
 
 const LOCK: &str = "LOCK";
 const IDENTITY: &str = "identity";
-/// Stands there once the cluster has removed the node; for people, it says so in words.
+/// A marker file that exists once the cluster has removed the node. It contains an explanation for operators.
 const REMOVED_FILE: &str = "removed";
-/// Exists once the state has differed from that of a majority or the directory has proved outdated, and says why.
+/// A marker file that exists once the state has diverged from the majority's or the directory has proved to be
+/// outdated. It contains the reason.
 const DIVERGED_FILE: &str = "diverged";
-/// What stands in every directory of a node beside that.
+/// Entries that every data directory contains in addition to the identity file.
 const OURS: [&str; 3] = ["log", "watermark", "state"];
 /// The file's version while the cluster has the first data format. Each later format adds one, so that a program that
 /// does not know the format refuses the directory.
 const FIRST_VERSION: u8 = 3;
 const VERSION: u8 = version_for(format::NEWEST);
-/// Far above what the record needs.
+/// The size limit of the identity record, far above its actual size.
 const RECORD_BYTES_MAX: usize = 4096;
 
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 struct Identity {
     node: u64,
-    /// Known once this node has applied the cluster's first command.
+    /// The cluster ID, known once this node has applied the cluster's first command.
     cluster: Option<u128>,
-    /// The number of the last start that began.
+    /// The boot number of the last start that began.
     boot: u64,
-    /// That of the last one that opened log and state.
+    /// The boot number of the last start that opened the log and the state.
     completed: u64,
-    /// Whether log and state stand beside it.
+    /// Whether the log and the state have been created.
     complete: bool,
-    /// Whether it takes part in the cluster's elections.
+    /// Whether the node takes part in elections.
     votes: bool,
-    /// Drawn when the directory was made: the log's files bear it, too.
+    /// A random ID generated when the directory was created. The log's files are also marked with it.
     origin: u64,
 }
 
-/// This node's data directory, held against other processes.
+/// This node's data directory, locked against other processes.
 #[derive(Debug)]
 pub(crate) struct DataDir {
     root: PathBuf,
     identity: Identity,
-    /// Of the file `identity`.
+    /// The version of the `identity` file.
     version: u8,
-    /// Of the log's files, as this start finds them.
+    /// The expected origin of the log's files at this start.
     origin: Origin,
-    /// Held as long as this lives; the operating system lets go of it even where the process is killed.
+    /// The lock is held until this value is dropped. The operating system releases it even if the process is killed.
     _lock: File,
 }
 
 impl DataDir {
-    /// Takes the directory for `node`: makes it where there is none, refuses it where it is somebody else's, in
-    /// use, or half made. This is one more start of the node.
+    /// Locks the directory for a new start of `node`, creating it if necessary. Fails if the directory belongs to
+    /// another node or program, is in use, or was only partly created.
     pub(crate) fn open(root: &Path, node: NodeId) -> Result<Self, StartError> {
         let io = |source| StartError::Directory {
             path: root.to_path_buf(),
@@ -83,10 +84,10 @@ impl DataDir {
             path: root.to_path_buf(),
             why,
         };
-        // What is foreign is left as it was: not even the lock goes into it.
+        // An unrelated directory is left untouched: not even the lock file is created in it.
         let foreign = || match first_foreign(root).map_err(io)? {
             Some(_) if root.join(IDENTITY).exists() => Ok(()),
-            // Nobody else's directory looks like this.
+            // Only a Pushrail data directory has all these entries.
             Some(_) if OURS.iter().all(|name| root.join(name).exists()) => {
                 Err(damaged(format!("its file `{IDENTITY}` is gone; {RECOVERY}")))
             }
@@ -96,7 +97,7 @@ impl DataDir {
             None => Ok(()),
         };
         foreign()?;
-        // Payloads lie in it: where it is made here, nobody else looks into it.
+        // The directory stores payloads, so a new one is accessible only to its owner.
         DirBuilder::new()
             .recursive(true)
             .mode(0o700)
@@ -176,14 +177,15 @@ impl DataDir {
         Ok(dir)
     }
 
-    /// Counts this start. Order: after the log was found to be this directory's own, since of a start that was counted the
-    /// files pass.
+    /// Records this start. Order: call this after verifying that the log belongs to this directory, because files from
+    /// any recorded start pass that check.
     pub(crate) fn begin(&mut self) -> Result<(), StartError> {
         self.identity.boot = self.origin.now;
         self.save()
     }
 
-    /// First step: the record that says that the rest is still missing, then the rest.
+    /// Performs the first step of creation: writes an identity record marked as incomplete, then creates the other
+    /// files.
     fn create(root: &Path, node: NodeId, lock: File) -> Result<Self, StartError> {
         let (boot, directory) = (first_boot(), rand::random());
         let dir = Self {
@@ -214,7 +216,7 @@ impl DataDir {
             Watermark::create(&dir.watermark(), &dir.origin()).map_err(io::Error::other)?;
             Seals::create(&dir.seals(), &dir.origin())?;
             File::open(root)?.sync_all()?;
-            // The directory's own name must outlive a power cut, too.
+            // The directory's own entry in its parent must also survive a power failure.
             match root.parent() {
                 Some(parent) if parent != Path::new("") => File::open(parent)?.sync_all(),
                 Some(_) | None => Ok(()),
@@ -224,34 +226,35 @@ impl DataDir {
         Ok(dir)
     }
 
-    /// Once log and state are open: the second step of making it. From now on no log will do that was copied before.
+    /// Performs the second step of creation, once the log and the state are open. From now on, copies of the log from
+    /// earlier starts are rejected.
     pub(crate) fn complete(&mut self) -> Result<(), StartError> {
         self.identity.complete = true;
         self.identity.completed = self.identity.boot;
         self.save()
     }
 
-    /// Whose the log's files are.
+    /// Returns the directory ID and boot numbers that the log's files must match.
     pub(crate) fn origin(&self) -> Origin {
         self.origin
     }
 
-    /// Whether log and state are yet to be made.
+    /// Whether the log and the state have yet to be created.
     pub(crate) fn is_fresh(&self) -> bool {
         !self.identity.complete
     }
 
-    /// The number of this start: larger than all before it.
+    /// Returns the boot number of this start, which is greater than all previous ones.
     pub(crate) fn boot(&self) -> BootId {
         BootId(self.identity.boot)
     }
 
-    /// The cluster that this node belongs to, once it knows.
+    /// Returns the ID of this node's cluster, if known.
     pub(crate) fn cluster(&self) -> Option<u128> {
         self.identity.cluster
     }
 
-    /// Remembers the cluster that this node belongs to. It never changes.
+    /// Records the ID of this node's cluster. It can never change.
     pub(crate) fn join(&mut self, cluster: u128) -> Result<(), StartError> {
         match self.identity.cluster {
             Some(known) if known == cluster => Ok(()),
@@ -266,7 +269,7 @@ impl DataDir {
         }
     }
 
-    /// Remembers that the cluster's data have taken up `format`: earlier programs refuse the directory from now on.
+    /// Records that the cluster uses data format `format`, so that older binaries reject the directory from now on.
     pub(crate) fn raise(&mut self, format: u32) -> Result<(), StartError> {
         if self.version >= version_for(format) {
             return Ok(());
@@ -275,12 +278,13 @@ impl DataDir {
         self.save()
     }
 
-    /// Whether this node takes part in elections: it founded its cluster, or has once been level with its leader.
+    /// Whether this node takes part in elections. It does if it founded the cluster or has ever caught up with a
+    /// leader.
     pub(crate) fn votes(&self) -> bool {
         self.identity.votes
     }
 
-    /// Remembers that it does.
+    /// Records that this node takes part in elections.
     pub(crate) fn allow_voting(&mut self) -> Result<(), StartError> {
         if self.identity.votes {
             return Ok(());
@@ -289,17 +293,17 @@ impl DataDir {
         self.save()
     }
 
-    /// Remembers that the cluster has removed this node: it never starts on this directory again.
+    /// Records that the cluster has removed this node, so that it never starts on this directory again.
     pub(crate) fn retire(&mut self) -> Result<(), StartError> {
         self.mark(REMOVED_FILE, REMOVED)
     }
 
-    /// Remembers that the state differs from that of a majority: the node never starts on this directory again.
+    /// Records that the state has diverged from the majority's, so that the node never starts on this directory again.
     pub(crate) fn mark_diverged(&self, why: &str) -> Result<(), StartError> {
         self.mark(DIVERGED_FILE, why)
     }
 
-    /// The node that it belongs to.
+    /// Returns the node that owns the directory.
     pub(crate) fn node(&self) -> NodeId {
         NodeId(self.identity.node)
     }
@@ -319,32 +323,32 @@ impl DataDir {
         write().map_err(|source| self.failed(source))
     }
 
-    /// The directory itself.
+    /// Returns the path of the data directory.
     pub(crate) fn root(&self) -> &Path {
         &self.root
     }
 
-    /// Where the log lies.
+    /// Returns the path of the log directory.
     pub(crate) fn log(&self) -> PathBuf {
         self.root.join("log")
     }
 
-    /// Where the log's watermark lies.
+    /// Returns the path of the log's watermark file.
     pub(crate) fn watermark(&self) -> PathBuf {
         self.root.join("watermark")
     }
 
-    /// Where the sums of the log's full files lie.
+    /// Returns the path of the file that stores the checksums of the full log files.
     pub(crate) fn seals(&self) -> PathBuf {
         self.root.join("seals")
     }
 
-    /// Where the state lies.
+    /// Returns the path of the state directory.
     pub(crate) fn state(&self) -> PathBuf {
         self.root.join("state")
     }
 
-    /// Where snapshots of the state lie.
+    /// Returns the path of the snapshot directory.
     pub(crate) fn snapshots(&self) -> PathBuf {
         self.root.join("snapshots")
     }
@@ -376,14 +380,14 @@ pub(crate) fn mark_outdated(dir: &Mutex<Option<DataDir>>, evidence: &str) -> Str
     why
 }
 
-/// A new directory under an old id begins above all starts of the one before it, which nobody else remembers for it:
-/// what the cluster knows of earlier starts would silence it else.
+/// Returns the first boot number of a new directory, derived from the time. If the node ID was used before, the number
+/// must exceed all earlier ones, or the cluster would ignore this node as an outdated process.
 fn first_boot() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     since.as_secs().max(1)
 }
 
-/// Something in `root` that is neither ours nor the file system's.
+/// Returns the name of an entry in `root` that belongs to neither a new data directory nor the file system.
 fn first_foreign(root: &Path) -> io::Result<Option<String>> {
     let entries = match fs::read_dir(root) {
         Ok(entries) => entries,
@@ -400,7 +404,7 @@ fn first_foreign(root: &Path) -> io::Result<Option<String>> {
     Ok(None)
 }
 
-/// Version, record, checksum; put in place whole or not at all.
+/// Atomically writes the version, the record and a checksum.
 fn write(root: &Path, name: &str, version: u8, record: &Identity) -> io::Result<()> {
     let mut bytes = vec![version];
     bytes.extend(bincode::encode_to_vec(record, bincode::config::standard()).map_err(io::Error::other)?);
@@ -414,12 +418,12 @@ fn write(root: &Path, name: &str, version: u8, record: &Identity) -> io::Result<
     File::open(root)?.sync_all()
 }
 
-/// Why a record is none.
+/// The reason that an identity record cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Unreadable {
-    /// In words.
+    /// The record is corrupt. Contains a description.
     Damaged(String),
-    /// It is of a version that this one does not read.
+    /// The record has a version that this binary does not support.
     Version(u8),
 }
 
@@ -436,9 +440,9 @@ const fn version_for(format: u32) -> u8 {
     }
 }
 
-/// Its version, and what it holds.
+/// Parses an identity file into its version and record.
 fn parse(bytes: &[u8]) -> Result<(u8, Identity), Unreadable> {
-    // A handful of bytes under one checksum: the place is the whole of them.
+    // One checksum covers the whole small file, so the error reports the whole byte range.
     let damaged = || Unreadable::Damaged(format!("is damaged in its bytes 0 to {}", bytes.len()));
     let (checked, sum) = bytes.split_last_chunk::<4>().ok_or_else(damaged)?;
     if crc32c::crc32c(checked) != u32::from_le_bytes(*sum) || checked.len() > RECORD_BYTES_MAX {

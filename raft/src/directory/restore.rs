@@ -24,27 +24,27 @@ use crate::state::applier::apply_group;
 use crate::state::{self, Standing, State};
 use crate::types::{LeaderId, LogId, Membership, NodeAddresses, StoredMembership, Vote};
 
-/// Bytes of a survivor's entries that are applied together.
+/// The number of bytes of a surviving node's log entries to apply in one group.
 const GROUP_BYTES: usize = 2 * 1024 * 1024;
 
-/// A restore in progress. If it is dropped before its end, the directory is emptied again.
+/// A restore in progress. If it is dropped before it finishes, the directory is emptied again.
 pub struct Restore {
     dir: DataDir,
 }
 
 impl Restore {
-    /// Takes the empty directory `root` for `node`.
+    /// Locks the empty directory `root` for `node`.
     pub fn begin(root: &Path, node: NodeId) -> Result<Self, StartError> {
         DataDir::open_empty(root, node).map(|dir| Self { dir })
     }
 
-    /// The directory for the files of the state; it does not exist at first.
+    /// Returns the directory for the state files. It does not exist initially.
     pub fn state_path(&self) -> PathBuf {
         state::database(&self.dir.state(), 1)
     }
 
-    /// Takes the state from a stopped node's directory, with its whole log applied. An entry that this node does not know to
-    /// be committed may have been acknowledged by its leader.
+    /// Loads the state from a stopped node's directory and applies its whole log. This includes entries that the node
+    /// does not know to be committed, because the leader may have acknowledged them.
     pub fn load_survivor(&self, root: &Path) -> Result<(), StartError> {
         let survivor = DataDir::open_stopped(root)?;
         let copy = self.dir.snapshots().join("survivor");
@@ -61,7 +61,7 @@ impl Restore {
                 let StartError::Damaged { why, .. } = error else {
                     return error;
                 };
-                // The copy is about to be removed.
+                // Report the original path, because the copy is about to be removed.
                 StartError::Damaged {
                     path: root.to_path_buf(),
                     why: why.replace(&*copy.to_string_lossy(), &root.to_string_lossy()),
@@ -93,7 +93,7 @@ impl Restore {
         fs::remove_dir_all(&copy).map_err(failed)
     }
 
-    /// Takes only what a stopped node had flushed to its state, because its log is damaged.
+    /// Loads only the state that a stopped node had flushed. Use this if its log is corrupt.
     pub fn load_survivors_state(&self, root: &Path) -> Result<(), StartError> {
         let survivor = DataDir::open_stopped(root)?;
         let (source, target) = (state::current_database(&survivor.state())?, self.state_path());
@@ -108,7 +108,8 @@ impl Restore {
         })
     }
 
-    /// Makes the state of `source` that of a new cluster, whose only member is this node. Returns the new cluster's id.
+    /// Turns the state of `source` into that of a new cluster with this node as its only member. Returns the new
+    /// cluster's ID.
     pub async fn finish(mut self, source: ClusterRow, addresses: NodeAddresses) -> Result<u128, StartError> {
         let (dir, cluster) = (&mut self.dir, rand::random());
         let node_id = dir.node().0;
@@ -119,7 +120,7 @@ impl Restore {
             HintSender::default(),
         )?;
         let before = state.view()?.token();
-        // Indexes go on, because rows name them.
+        // Log indexes continue from the old cluster's, because rows refer to them.
         let (term, index) = (before.term + 1, before.index.0 + 1);
         let first = LogId {
             leader_id: LeaderId { term, node_id },
@@ -155,12 +156,13 @@ impl Restore {
 
 impl Drop for Restore {
     fn drop(&mut self) {
-        // What stays is refused by a node and by the next restore, which say so.
+        // If the cleanup fails, a node or a later restore rejects the leftover files with an explanation.
         self.dir.discard_unfinished().ok();
     }
 }
 
-/// Copies a file or a tree into `dir`. The state's large files never change, so they are linked where that is possible.
+/// Copies a file or directory tree into `dir`. The state's large files are immutable, so they are hard-linked if
+/// possible.
 fn copy_into(source: &Path, dir: &Path) -> io::Result<()> {
     let target = dir.join(source.file_name().unwrap_or_default());
     if source.is_dir() {

@@ -20,20 +20,20 @@ use crate::state::machine::{StateMachine, StateOptions};
 use crate::state::persist::FlushPolicy;
 use crate::state::{Standing, State};
 
-/// What lies in a node's data directory.
+/// The open contents of a node's data directory.
 pub(crate) struct Stores {
-    /// Whose it is, and the lock on it: keep it as long as the rest.
+    /// The directory's identity and lock. Keep it as long as the other fields.
     pub(crate) dir: DataDir,
-    /// For the core.
+    /// The log, used by the Raft core.
     pub(crate) log: LogStore,
-    /// For the core.
+    /// The state machine, used by the Raft core.
     pub(crate) machine: StateMachine,
-    /// For everybody else.
+    /// The handle to the state for all other components.
     pub(crate) state: State,
 }
 
 impl Stores {
-    /// Opens the data directory `root` of `node`, making it where there is none.
+    /// Opens the data directory `root` of `node`, creating it if necessary.
     pub(crate) fn open(
         root: &Path,
         node: NodeId,
@@ -43,7 +43,7 @@ impl Stores {
         Self::open_with(root, node, scrub, hints, |_| {})
     }
 
-    /// As [`Stores::open`], with another log: tests want one of many small files.
+    /// Like [`Stores::open`], but can change the log's options. Tests use it to get many small log files.
     fn open_with(
         root: &Path,
         node: NodeId,
@@ -82,7 +82,8 @@ impl Stores {
     }
 }
 
-/// What is replicated is equal on all nodes, so that another node's state does no harm; another cluster's does.
+/// Checks that the state belongs to this directory's cluster. A state from another node of the same cluster is
+/// harmless, because replicated data is identical on all nodes.
 fn same_cluster(dir: &DataDir, state: &State) -> Result<(), StartError> {
     let unusable = |error| unusable(dir.root(), error);
     let row = query::cluster(&state.view().map_err(unusable)?).map_err(unusable)?;
@@ -100,9 +101,11 @@ fn same_cluster(dir: &DataDir, state: &State) -> Result<(), StartError> {
     }
 }
 
-/// A state may have come to disk ahead of this node's log: what the others had on theirs was committed and applied
-/// here before our own log was flushed. The core would not go on with such a log. Where it is whole, the state begins
-/// anew and is made again from it; where its beginning was purged, the log begins anew after the state.
+/// Reconciles the log with a state that was flushed ahead of it.
+///
+/// Entries that other nodes had synced can be committed and applied here before the local log is flushed, and the Raft
+/// core cannot start from such a log. If the log is complete, the state is rebuilt from it. If the log has been purged,
+/// it restarts after the state's last entry.
 fn fit(root: &Path, log: &LogStore, state: &State) -> Result<(), StartError> {
     let applied = state.progress().borrow().applied;
     let (last, purged) = (log.last(), log.purged());
@@ -117,7 +120,7 @@ fn fit(root: &Path, log: &LogStore, state: &State) -> Result<(), StartError> {
             ),
         });
     }
-    // By term, too: a longer tail of an older term, which was never committed, does not hold what was applied.
+    // Compare terms too: a longer, uncommitted tail from an older term does not contain the applied entries.
     let ahead = applied.filter(|_| applied > last);
     let Some(ahead) = ahead else { return Ok(()) };
     let (applied, last) = (ahead.index, last.map(|id| id.index));
@@ -137,7 +140,8 @@ fn fit(root: &Path, log: &LogStore, state: &State) -> Result<(), StartError> {
     log.begin_after(ahead).map_err(StartError::Log)
 }
 
-/// A log that has lost something makes the node a stranger to what it has promised: it may not come back as itself.
+/// Converts a log error into a start error. A log that has lost data counts as a damaged directory, because the node
+/// could no longer honor its votes and acknowledgements.
 pub(crate) fn refused(root: &Path, error: LogError) -> StartError {
     match &error {
         LogError::Watermark(WatermarkError::Version { .. }) => StartError::Version {
@@ -157,7 +161,8 @@ pub(crate) fn refused(root: &Path, error: LogError) -> StartError {
     }
 }
 
-/// A state that cannot be read is no better; what is not damaged may be cured without losing the directory.
+/// Converts a state error into a start error. Only corruption counts as a damaged directory, because other errors may
+/// be fixable without discarding it.
 pub(crate) fn unusable(root: &Path, error: StoreError) -> StartError {
     match Failure::of_store(&error).cause {
         Cause::Damage => damaged_directory(root, &error),
@@ -167,7 +172,7 @@ pub(crate) fn unusable(root: &Path, error: StoreError) -> StartError {
     }
 }
 
-/// The core met `failure` in log or state while it started.
+/// Converts a log or state failure that occurred while the Raft core was starting into a start error.
 pub(crate) fn not_started(root: &Path, failure: Failure) -> StartError {
     match failure.cause {
         Cause::Damage => damaged_directory(root, &failure),

@@ -17,19 +17,19 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::status::Copying;
 
-/// Bytes of one piece.
+/// The size of one chunk.
 const PIECE_BYTES: u32 = 1024 * 1024;
-/// Pieces under way at once.
+/// The maximum number of chunks in flight.
 const WINDOW: usize = 4;
-/// How long the log is kept for a node that has just got its snapshot: by then it is sent what comes after.
+/// How long the log is kept for a node after its transfer ends. Replication of later entries has resumed by then.
 const GOES_ON: Duration = Duration::from_secs(10);
-/// And for one that takes nothing more of it, though it answers.
+/// How long the log is kept for a node whose transfer is connected but makes no progress.
 const STUCK: Duration = Duration::from_secs(600);
 
-/// The snapshots that this node sends.
+/// This node's outgoing snapshot transfers.
 #[derive(Debug)]
 pub(crate) struct Transfers {
-    /// Of all of them together.
+    /// The rate limit, shared by all transfers.
     bytes_per_second: u64,
     under_way: Mutex<UnderWay>,
 }
@@ -37,15 +37,15 @@ pub(crate) struct Transfers {
 #[derive(Debug)]
 struct UnderWay {
     to: BTreeMap<NodeId, Transfer>,
-    /// When the next piece may go.
+    /// The earliest time at which the next chunk may be sent.
     next: Instant,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Transfer {
-    /// When the node had it all; what comes after it is on its way then.
+    /// When the transfer ended, after which replication from the log resumes.
     ended: Option<Instant>,
-    /// When it last took some of it.
+    /// When the transfer last made progress.
     progressed: Instant,
     /// The node needs the log after this entry.
     after: LogIndex,
@@ -63,7 +63,7 @@ impl Transfers {
         }
     }
 
-    /// One begins to this node, which needs the log after `after`.
+    /// Registers a transfer to node `to`, which needs the log after index `after`.
     pub(crate) fn begin(&self, to: NodeId, after: LogIndex, bytes: u64) -> Underway<'_> {
         let copying = Copying { sent: 0, bytes };
         self.lock().to.insert(
@@ -78,7 +78,7 @@ impl Transfers {
         Underway { transfers: self, to }
     }
 
-    /// How far the one to this node has come.
+    /// Returns the progress of the active transfer to `node`.
     pub(crate) fn to(&self, node: NodeId) -> Option<Copying> {
         let under_way = self.lock();
         let transfer = under_way
@@ -88,7 +88,7 @@ impl Transfers {
         transfer.map(|transfer| transfer.copying)
     }
 
-    /// What comes after this entry is needed by somebody who is sent a snapshot now.
+    /// Returns the index after which the log is still needed by a node that is receiving a snapshot.
     pub(crate) fn needed_after(&self) -> Option<LogIndex> {
         let mut under_way = self.lock();
         let ended = |transfer: &Transfer| transfer.ended.is_some_and(|ended| ended.elapsed() >= GOES_ON);
@@ -105,14 +105,14 @@ impl Transfers {
     }
 }
 
-/// One transfer, as long as it lasts.
+/// A guard for an active transfer.
 pub(crate) struct Underway<'a> {
     transfers: &'a Transfers,
     to: NodeId,
 }
 
 impl Underway<'_> {
-    /// The node has so many more bytes.
+    /// Records that the receiver has `bytes` more bytes.
     fn has(&self, bytes: u64) {
         if let Some(transfer) = self.transfers.lock().to.get_mut(&self.to) {
             transfer.copying.sent += bytes;
@@ -120,7 +120,7 @@ impl Underway<'_> {
         }
     }
 
-    /// Waits until so many bytes may go.
+    /// Waits until the rate limit allows sending `bytes`.
     async fn pace(&self, bytes: u64) {
         let at = {
             let mut under_way = self.transfers.lock();

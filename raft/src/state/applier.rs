@@ -28,13 +28,13 @@ use crate::state::{self, Generation, Progress, State};
 use crate::supervisor::catch_panic;
 use crate::types::{EntryAnswers, LogEntry, Payload, StoredMembership, TypeConfig};
 
-/// Rows changed from which on a write takes no further entry: some tens of milliseconds. Bytes of entries bound neither
-/// the time of a write nor its memory: a step of a job is 80 bytes, and over a thousand rows.
+/// A write takes no more entries once it has changed this many rows, which takes some tens of milliseconds. Entry size
+/// does not bound a write's time or memory: one job step is 80 bytes and changes over a thousand rows.
 const WRITE_ROWS: usize = 16 * 1024;
-/// Ranges cleared from which on a write takes no further entry: reads of later entries walk them one by one.
+/// A write takes no more entries once it has cleared this many ranges, because reads by later entries check each range.
 const WRITE_RANGES: usize = 64;
 
-/// Entries and those who wait for their answers.
+/// Entries with the responders for their results.
 pub(crate) type Group = Vec<EntryResponder<TypeConfig>>;
 
 struct Job {
@@ -42,14 +42,14 @@ struct Job {
     done: oneshot::Sender<Result<(), StoreError>>,
 }
 
-/// The way to the thread; it ends when this is dropped.
+/// A handle to the applier thread, which exits when this is dropped.
 pub(crate) struct Applier {
     jobs: Option<SyncSender<Job>>,
     thread: Option<JoinHandle<()>>,
 }
 
 impl Applier {
-    /// Starts the thread. `persister` hears how much was applied.
+    /// Starts the thread. It reports the number of applied bytes to `persister`.
     pub(crate) fn start(state: State, persister: Persister) -> std::io::Result<Self> {
         let (jobs, received) = sync_channel(1);
         let thread = std::thread::Builder::new()
@@ -61,11 +61,12 @@ impl Applier {
         })
     }
 
-    /// Applies `group`, in order, in as few writes as their bounds allow. On return it is readable, and everybody has been answered.
+    /// Applies `group` in order, in as few writes as the limits allow. On return, the changes are readable and all
+    /// responses have been sent.
     pub(crate) async fn apply(&self, group: Group) -> std::io::Result<()> {
         let (done, applied) = oneshot::channel();
         let gone = || std::io::Error::other("the thread that applies entries has ended");
-        // One group at a time: the channel has room, so this does not block.
+        // Only one group is in progress at a time, so the channel has room and this does not block.
         self.jobs
             .as_ref()
             .ok_or_else(gone)?
@@ -93,7 +94,8 @@ fn serve(state: &State, persister: &Persister, jobs: &Receiver<Job>) {
         let result = match catch_panic("applying entries", || apply_group(state, job.group)) {
             Ok(result) => result,
             Err(failure) => {
-                // Order: told before `done` is dropped, from which the core would conclude less.
+                // Order: report the panic before dropping `done`, from which the Raft core would derive a less specific
+                // error.
                 state.fail(failure);
                 return;
             }
@@ -103,7 +105,7 @@ fn serve(state: &State, persister: &Persister, jobs: &Receiver<Job>) {
             Ok(()) => persister.applied(bytes),
             Err(error) => state.fail(Failure::of_store(error)),
         }
-        // The core has gone where nobody takes the result.
+        // The send fails only if the Raft core has stopped.
         job.done.send(result).ok();
     }
 }
@@ -124,7 +126,7 @@ pub(crate) fn apply_group(state: &State, group: Group) -> Result<(), StoreError>
     Ok(())
 }
 
-/// Applies as many of `entries` as one write may hold, and writes.
+/// Applies as many of `entries` as fit in one write, and commits it.
 fn apply_next(
     state: &State,
     current: &Generation,
@@ -137,7 +139,7 @@ fn apply_next(
     let mut hints = Vec::new();
     let mut verifies = false;
     for (entry, responder) in entries {
-        // Order: an entry that was applied already would be applied twice.
+        // Order: entries must arrive in ascending order, or one would be applied twice.
         if last >= Some(entry.log_id) {
             let text = format!("entry {} comes after {last:?} was applied", entry.log_id);
             return Err(state::io_error(
@@ -186,7 +188,7 @@ fn apply_entry(
             let entry = decode_entry(term, index, &bytes)?;
             let applied = apply(txn, &entry)?;
             let mut commands = entry.batches.iter().flat_map(|batch| &batch.commands);
-            // A repeated batch leaves the row as it is.
+            // A duplicate batch leaves the verification row unchanged, so it starts no new comparison.
             *verifies = commands.any(|command| matches!(command, Command::VerifyState(_)))
                 && query::verification(txn)?.is_some_and(|row| row.index == index);
             hints.extend(applied.hints);
@@ -199,7 +201,7 @@ fn apply_entry(
     }
 }
 
-/// Bytes of the entry's batches.
+/// Returns the size of the entry's batches.
 pub(crate) fn payload_bytes(entry: &LogEntry) -> usize {
     match &entry.payload {
         EntryPayload::Normal(Payload(bytes)) => bytes.len(),

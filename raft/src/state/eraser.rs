@@ -30,7 +30,7 @@ use crate::time::clock::Clock;
 
 /// The longest time between two checks of a condition.
 const POLL_MAX: Duration = Duration::from_secs(1);
-/// The longest time that entries stay after their pass began. A follower that lags less needs no snapshot.
+/// The maximum time that log entries are kept after their pass begins. A follower that lags less needs no snapshot.
 const GRACE_MAX: Duration = Duration::from_secs(15 * 60);
 /// The shortest wait before a step is tried again.
 const RETRY_MIN: Duration = Duration::from_secs(10);
@@ -47,7 +47,7 @@ pub(crate) struct Eraser {
 }
 
 impl Eraser {
-    /// Works until the node stops.
+    /// Runs erasure passes until the node stops.
     pub(crate) async fn run(self) {
         let stop = &self.trimmer.stop;
         while let Some(served) = stop.run_until_cancelled(self.serve_generation()).await {
@@ -58,14 +58,14 @@ impl Eraser {
         }
     }
 
-    /// Works until a snapshot replaces the state.
+    /// Runs erasure passes until a snapshot replaces the state.
     async fn serve_generation(&self) -> Result<(), StoreError> {
         let path = self.record_path();
         let mut saved = Record::load(&path);
         let mut record = saved;
         loop {
             let (last, now) = self.position()?;
-            // Order: checked after the read, which must be of this generation.
+            // Order: check the generation after the read, to be sure that the read was from this generation.
             if self.record_path() != path {
                 return Ok(());
             }
@@ -97,7 +97,8 @@ impl Eraser {
         }
     }
 
-    /// Returns the state's last erasure, and the present time. Where the clocks differ, both err towards an early pass.
+    /// Returns the state's last erasure and the current time. If the state's clock and the wall clock differ, both
+    /// results err toward an earlier pass.
     fn position(&self) -> Result<(Position, Timestamp), StoreError> {
         let view = self.state.view()?;
         let (state_time, wall) = (query::clock(&view)?, self.clock.wall());
@@ -108,7 +109,8 @@ impl Eraser {
         Ok((position, state_time.max(wall)))
     }
 
-    /// Order: state and log are on disk before the pass is recorded, because a restart continues from there.
+    /// Begins a pass. Order: flush the state and the log before the pass is recorded, because a restart resumes from
+    /// there.
     async fn begin(&self, upto: Position) -> Result<Pass, StoreError> {
         let (state, log) = (self.state.clone(), self.trimmer.log.clone());
         blocking(move || state.flush()).await?;
@@ -130,7 +132,7 @@ impl Eraser {
         sleep((self.within / 8).min(GRACE_MAX).saturating_sub(waited)).await;
         self.purge_log(pass.log_offset).await.map_err(log_error)?;
         while !self.rewrite_state().await? {}
-        // Order: after the rewrite, because every earlier checkpoint links the old files.
+        // Order: remove copies after the rewrite, because every earlier checkpoint links the old files.
         self.remove_copies().await;
         Ok(())
     }
@@ -139,7 +141,8 @@ impl Eraser {
         let log = &self.trimmer.log;
         let began = Instant::now();
         while let Some(last) = log.last_before(offset) {
-            // The core drops a postponed purge when it stops leading, and then accepts only a higher index.
+            // Raise the index over time. The Raft core drops a postponed purge when it loses leadership, and then
+            // accepts only a higher index.
             self.trimmer
                 .purge(last + began.elapsed().as_secs() / RETRY_MIN.as_secs())
                 .await;
@@ -150,7 +153,7 @@ impl Eraser {
         log.flushed().await
     }
 
-    /// Says whether the former rows have left the state's files.
+    /// Rewrites the state's files. Returns whether the erased rows are gone from disk.
     async fn rewrite_state(&self) -> Result<bool, StoreError> {
         let (store, tables) = (self.state.current().store.clone(), self.what.tables());
         let retry = (self.within / 100).max(RETRY_MIN);
@@ -183,7 +186,7 @@ impl Eraser {
         }
     }
 
-    /// Removes checkpoints, replaced states and remains of transfers. A transfer that makes progress ends first.
+    /// Removes checkpoints, replaced states and partial downloads. Waits for any transfer that is making progress.
     async fn remove_copies(&self) {
         let made = self.snapshots.made();
         loop {
@@ -230,7 +233,7 @@ async fn save(record: Record, path: &Path) {
     }
 }
 
-/// A file system that does not report its free space does not hold an erasure up.
+/// Returns the free disk space. If the file system does not report it, it counts as unlimited so that erasure proceeds.
 fn free_bytes(store: &RocksStore) -> u64 {
     disk::free_bytes(&store.path()).unwrap_or(u64::MAX)
 }

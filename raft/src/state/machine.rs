@@ -19,11 +19,11 @@ use crate::state::scrub::Scrubber;
 use crate::state::{self, Standing, State};
 use crate::types::{LogId, StoredMembership, TypeConfig};
 
-/// Bytes of entries that are handed over to be applied together at most: bounds what waits. How much of it makes one
-/// write is decided where it is applied.
+/// The target size of a group of entries passed to the applier, which bounds memory use. The applier decides how to
+/// split it into writes.
 const GROUP_BYTES: usize = 2 * 1024 * 1024;
 
-/// Where the state lies, and how it is kept.
+/// The state's paths and maintenance policies.
 pub(crate) struct StateOptions {
     pub(crate) dir: PathBuf,
     pub(crate) standing: Standing,
@@ -33,17 +33,17 @@ pub(crate) struct StateOptions {
     pub(crate) scrub: ScrubPolicy,
 }
 
-/// The core's handle to the state.
+/// The Raft core's handle to the state.
 pub(crate) struct StateMachine {
     applier: Applier,
     state: State,
     snapshots: Snapshots,
-    // Ends with this.
+    // The scrub stops when the state machine is dropped.
     _scrub: Option<Scrubber>,
 }
 
 impl StateMachine {
-    /// Opens the state. The second handle is for everybody but the core.
+    /// Opens the state. Returns the Raft core's handle and a handle for all other components.
     pub(crate) fn open(options: StateOptions, hints: HintSender) -> Result<(Self, State), StoreError> {
         let state = State::open(&options.dir, options.standing, options.rocks, hints)?;
         let snapshots = Snapshots::open(&options.snapshots, state.clone())?;
@@ -63,7 +63,7 @@ impl StateMachine {
         Ok((machine, state))
     }
 
-    /// Snapshots of the state, for whoever sends and fetches them.
+    /// Returns the snapshot manager, for sending and receiving snapshots.
     pub(crate) fn snapshots(&self) -> &Snapshots {
         &self.snapshots
     }

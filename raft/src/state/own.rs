@@ -15,7 +15,7 @@ use crate::state::view::View;
 use crate::state::{Progress, State};
 use crate::types::Raft;
 
-/// The state and the core that moves it.
+/// The state, together with the Raft core that applies entries to it.
 #[derive(Clone)]
 pub(crate) struct OwnState {
     raft: Raft,
@@ -31,7 +31,8 @@ impl OwnState {
         &self.raft
     }
 
-    /// A view at the present index. One that cannot be made fails the node, and every read of it.
+    /// Returns a view at the current index. If that fails, the node stops and every read from the view returns an
+    /// error.
     pub(crate) fn view(&self) -> View {
         self.state.view().unwrap_or_else(|error| {
             let failure = Failure::of_store(&error);
@@ -41,38 +42,38 @@ impl OwnState {
         })
     }
 
-    /// How far this node has applied.
+    /// Returns the applied index.
     pub(crate) fn applied(&self) -> LogIndex {
         let progress = *self.state.progress().borrow();
         LogIndex(progress.applied.map_or(0, |id| id.index))
     }
 
-    /// Rises whenever the store is replaced.
+    /// Returns the generation, which increases whenever the store is replaced.
     pub(crate) fn generation(&self) -> u64 {
         self.state.progress().borrow().generation
     }
 
-    /// Why the state can no longer be trusted or written, once that is so.
+    /// Returns a receiver for the state's fatal error.
     pub(crate) fn failure(&self) -> watch::Receiver<Option<Failure>> {
         self.state.failure()
     }
 
-    /// How far this node has applied, and when it comes further.
+    /// Returns a receiver that tracks the applied index and the generation.
     pub(crate) fn progress(&self) -> watch::Receiver<Progress> {
         self.state.progress()
     }
 
-    /// Brings all that was applied to disk.
+    /// Flushes all applied changes to disk.
     pub(crate) fn flush(&self) -> Result<(), StoreError> {
         self.state.flush()
     }
 
-    /// Cancels the compactions of erasures. Order: after the last flush.
+    /// Cancels the compactions that erase data or reclaim space. Order: call this after the last flush.
     pub(crate) fn cancel_rewrites(&self) {
         self.state.cancel_rewrites();
     }
 
-    /// Figures of the database.
+    /// Returns the database's metrics.
     pub(crate) fn properties(&self) -> Result<Properties, StoreError> {
         self.state.properties()
     }
@@ -93,7 +94,7 @@ impl OwnState {
     }
 }
 
-/// Stands for a state that could not be looked at.
+/// A placeholder for a view that could not be created. Every read fails.
 struct Unreadable {
     why: String,
 }

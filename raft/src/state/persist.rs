@@ -10,12 +10,12 @@ use std::time::{Duration, Instant};
 use crate::error::Failure;
 use crate::state::State;
 
-/// When the state is brought to disk.
+/// The policy for flushing the state to disk.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct FlushPolicy {
-    /// After so many bytes of entries were applied.
+    /// Flush after this many bytes of entries have been applied.
     pub(crate) bytes: usize,
-    /// And at the latest so long after the first of them.
+    /// Flush at most this long after the first unflushed entry was applied.
     pub(crate) age: Duration,
 }
 
@@ -28,7 +28,7 @@ impl Default for FlushPolicy {
     }
 }
 
-/// The way to the thread; it ends when this is dropped.
+/// A handle to the flush thread, which exits when this is dropped.
 pub(crate) struct Persister {
     wake: Option<Sender<()>>,
     unflushed: Arc<AtomicUsize>,
@@ -54,14 +54,14 @@ impl Persister {
         })
     }
 
-    /// So many bytes of entries were applied.
+    /// Records that `bytes` bytes of entries were applied.
     pub(crate) fn applied(&self, bytes: usize) {
         let before = self.unflushed.fetch_add(bytes.max(1), Ordering::AcqRel);
         // Waking the thread for each write would cost more than a small write does.
         if (before == 0 || before + bytes >= self.bytes_max)
             && let Some(wake) = &self.wake
         {
-            // The thread ends by itself only where it panicked, and then the process ends.
+            // The send fails only if the thread has panicked, in which case the process exits.
             wake.send(()).ok();
         }
     }
@@ -71,7 +71,7 @@ impl Drop for Persister {
     fn drop(&mut self) {
         self.wake = None;
         if let Some(thread) = self.thread.take() {
-            // A panic was reported where it happened.
+            // Any panic has already been reported.
             thread.join().ok();
         }
     }
@@ -95,7 +95,7 @@ fn serve(state: &State, policy: FlushPolicy, unflushed: &AtomicUsize, woken: &Re
             Err(RecvTimeoutError::Timeout) => {}
             Err(RecvTimeoutError::Disconnected) => break,
         }
-        // Order: what is applied during the flush counts for the next one.
+        // Order: reset the counter first, so that entries applied during this flush count toward the next one.
         unflushed.store(0, Ordering::Release);
         since = None;
         flush(state);
@@ -106,7 +106,7 @@ fn serve(state: &State, policy: FlushPolicy, unflushed: &AtomicUsize, woken: &Re
 }
 
 fn flush(state: &State) {
-    // What a disk has refused once is not tried again in place.
+    // Never retry after a disk error.
     if state.failure().borrow().is_some() {
         return;
     }

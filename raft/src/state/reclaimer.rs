@@ -1,7 +1,7 @@
 //! Decides when this node returns the space of deleted rows to the file system.
 //!
-//! Reclaiming rewrites live data. A node with plenty of room does so slowly and only for a large gain; a node whose disk
-//! is nearly full does so at once.
+//! Reclaiming rewrites live data. A node with plenty of free space does so slowly and only for a large gain. A node
+//! whose disk is nearly full does so immediately.
 
 use std::time::Duration;
 
@@ -18,9 +18,9 @@ use crate::supervisor::blocking;
 
 /// The time between two checks for deletions.
 const POLL: Duration = Duration::from_secs(1);
-/// The time between two checks of the blob files, and before a step that did not fit is tried again.
+/// The interval between checks of the blob files, and the delay before retrying a step that lacked disk space.
 const RETRY: Duration = Duration::from_secs(60);
-/// The families that hold data with a retention period.
+/// The column families that hold data with a retention period.
 const FAMILIES: [Family; 3] = [Family::Events, Family::Attempts, Family::Queue];
 
 /// How much work a node spends on reclaiming.
@@ -28,7 +28,7 @@ const FAMILIES: [Family; 3] = [Family::Events, Family::Attempts, Family::Queue];
 struct Effort {
     /// The shortest time between two compactions of a family.
     interval_min: Duration,
-    /// The average rate at which a family is compacted at most.
+    /// The limit on the average compaction rate of a family.
     bytes_per_second: u64,
     /// The bytes that may be rewritten to free one byte of a blob file.
     blob_cost_max: u64,
@@ -56,7 +56,7 @@ pub(crate) struct Reclaimer {
 }
 
 impl Reclaimer {
-    /// Works until the node stops.
+    /// Reclaims space until the node stops.
     pub(crate) async fn run(self) {
         if let Some(Err(error)) = self.stop.run_until_cancelled(self.serve()).await {
             self.state.fail(Failure::of_store(&error));
@@ -120,7 +120,7 @@ impl Reclaimer {
         let Some((effort, free_bytes)) = self.allowance(&store).await else {
             return Ok(Reclaimed::Skipped);
         };
-        // The log and the flushes need room meanwhile.
+        // Leave an eighth of the free space for the log and for flushes.
         let reclaimed = blocking(move || work(&store, effort, free_bytes - free_bytes / 8)).await?;
         if reclaimed == Reclaimed::NoRoom {
             tracing::warn!(

@@ -12,19 +12,19 @@ use crate::config::ScrubPolicy;
 use crate::metrics;
 use crate::state::State;
 
-/// Bytes read at once.
+/// The number of bytes to read in one step.
 const PIECE: u64 = 256 * 1024;
-/// A round begins no sooner after the last one: a small state is not read all the time.
+/// The minimum time between the starts of two rounds, so that a small state is not read continuously.
 const ROUND: Duration = Duration::from_secs(60);
 
-/// The way to the thread; it ends when this is dropped.
+/// A handle to the scrub thread, which exits when this is dropped.
 pub(crate) struct Scrubber {
     stop: Option<Sender<()>>,
     thread: Option<JoinHandle<()>>,
 }
 
 impl Scrubber {
-    /// Starts the thread, where there is to be one.
+    /// Starts the thread, unless the policy disables the scrub.
     pub(crate) fn start(state: State, policy: ScrubPolicy) -> std::io::Result<Option<Self>> {
         let ScrubPolicy::Paced { bytes_per_second } = policy else {
             return Ok(None);
@@ -47,13 +47,13 @@ impl Drop for Scrubber {
     fn drop(&mut self) {
         self.stop = None;
         if let Some(thread) = self.thread.take() {
-            // A panic was reported where it happened.
+            // Any panic has already been reported.
             thread.join().ok();
         }
     }
 }
 
-/// A round under way.
+/// A scrub round in progress.
 struct Round {
     generation: u64,
     place: ScrubPlace,
@@ -75,13 +75,13 @@ impl Round {
 fn serve(state: &State, bytes_per_second: u64, stopped: &Receiver<()>) {
     let piece = PIECE.min(bytes_per_second);
     let mut round = Round::begin(state);
-    // What a round reads is only known after the first: keys and values are larger than the files that hold them.
+    // A round's size is known only after the first one, because keys and values are larger than their compressed files.
     let mut expected = None;
     loop {
-        // A view that waits for us would hold old files: nothing is kept from one piece to the next.
+        // No view is kept between steps, because it would pin old files during the wait.
         let step = match read_piece(state, &mut round, piece) {
             Ok(step) => step,
-            // It is told to the one who ends the process.
+            // Report the error, which stops the process.
             Err(error) => return drop(state.watch::<()>(Err(error))),
         };
         ::metrics::counter!(metrics::SCRUB_BYTES_TOTAL).increment(step.bytes);

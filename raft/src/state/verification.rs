@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use pushrail_machine::digest::Digest;
 use pushrail_model::ids::{LogIndex, NodeId};
 
-/// One comparison, as one node knows it.
+/// One node's view of a comparison of the states.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Comparison {
     /// The entry at which the states are compared.
@@ -14,7 +14,7 @@ pub struct Comparison {
     pub voters: BTreeSet<NodeId>,
     /// All members at that entry, each with its digest once that is known.
     pub digests: BTreeMap<NodeId, Option<Digest>>,
-    /// Whether this node waits for no more digests.
+    /// Whether this node has stopped waiting for digests.
     pub finished: bool,
 }
 
@@ -25,16 +25,16 @@ pub enum Outcome {
     Running,
     /// All members have the same digest.
     Agreed,
-    /// No digests differ, but some member gave none.
+    /// No digests differ, but at least one member did not provide one.
     Incomplete,
-    /// Some member differs from an agreeing majority, and stops.
+    /// A majority agrees, and at least one member differs from it and stops.
     Diverged,
-    /// Digests differ, and no majority agrees: all go on.
+    /// The digests differ and no majority agrees, so all members keep running.
     NoMajority,
 }
 
 impl Comparison {
-    /// The result so far.
+    /// Returns the result so far.
     pub fn outcome(&self) -> Outcome {
         match (self.has_mismatch(), self.majority()) {
             (true, Some(_)) => Outcome::Diverged,
@@ -56,7 +56,8 @@ impl Comparison {
         self.digests.get(&node).copied().flatten()
     }
 
-    /// The digest that more than half of all voters have, silent ones counted.
+    /// Returns the digest that more than half of all voters share, counting voters that have not responded in the
+    /// total.
     pub(crate) fn majority(&self) -> Option<Digest> {
         let votes = || self.voters.iter().filter_map(|voter| self.digest(*voter));
         votes().find(|digest| votes().filter(|other| other == digest).count() > self.voters.len() / 2)
@@ -73,7 +74,7 @@ mod tests {
 
     #[test]
     fn only_a_majority_of_all_voters_stops_a_node() {
-        // Node 4 does not vote; 0 is no digest.
+        // Node 4 is not a voter, and 0 stands for a missing digest.
         for (digests, outcome, stopped) in [
             ([7, 7, 7, 7], Outcome::Agreed, None),
             ([7, 7, 0, 7], Outcome::Incomplete, None),

@@ -28,17 +28,17 @@ use crate::state::{self, State};
 use crate::supervisor::joined;
 use crate::time::clock::Clock;
 
-/// Between two questions to a member.
+/// The interval between digest requests to a member.
 const ASK_EVERY: Duration = Duration::from_millis(200);
-/// How long a member is waited for that is not computing. A later digest still counts: the member brings it.
+/// How long to wait for a member that is not computing its digest. If the member sends a digest later, it still counts.
 const PATIENCE: Duration = Duration::from_secs(10);
-/// How long a diverged node stays, so that a waiting `cluster verify` gets the result from it.
+/// How long a diverged node keeps running, so that a waiting `cluster verify` gets the result from it.
 const LINGER: Duration = Duration::from_secs(1);
-/// The digest pauses after so many bytes, which leaves disk and processor to callers.
+/// The digest computation pauses after this many bytes, to leave disk and CPU time for clients.
 const PIECE_BYTES: usize = 1024 * 1024;
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// This node's part in comparisons.
+/// Performs this node's part in comparisons of the states.
 pub(crate) struct Verifier {
     peers: Arc<Peers>,
     clock: Arc<dyn Clock>,
@@ -65,12 +65,12 @@ impl Verifier {
         }
     }
 
-    /// The latest comparison since this node's start.
+    /// Returns the latest comparison since this node started.
     pub(crate) fn latest(&self) -> Option<Comparison> {
         self.lock().clone()
     }
 
-    /// Takes a member's digest, and answers with this node's.
+    /// Records a member's digest and responds with this node's.
     pub(crate) fn answer(&self, asker: NodeId, request: &proto::DigestRequest) -> proto::DigestResponse {
         let index = LogIndex(request.index);
         if let Some(digest) = from_wire(&request.digest) {
@@ -86,7 +86,7 @@ impl Verifier {
         }
     }
 
-    /// Works until the node stops. A newer comparison ends the one in progress.
+    /// Runs comparisons until the node stops. A newer comparison cancels the one in progress.
     pub(crate) async fn run(self: Arc<Self>, stop: CancellationToken) {
         let work = async {
             let mut view = self.state.next_to_verify().await;
@@ -112,7 +112,7 @@ impl Verifier {
         let index = LogIndex(state::applied(|key| view.meta(key))?.map_or(0, |id| id.index));
         let membership = state::membership(|key| view.meta(key))?;
         let members: Vec<NodeId> = membership.nodes().map(|(id, _)| NodeId(*id)).collect();
-        // A new node applies entries from before its time.
+        // A new node also applies entries from before it joined.
         if !members.contains(&me) {
             return Ok(());
         }
@@ -168,7 +168,7 @@ impl Verifier {
         Some(answer.ok()?.ok()?.into_inner())
     }
 
-    /// Adds a member's digest, and acts on what is known then.
+    /// Records a member's digest, updates the metrics, and stops this node if it has diverged.
     fn record(&self, index: LogIndex, node: NodeId, digest: Digest) {
         let mut latest = self.lock();
         let Some(comparison) = latest.as_mut().filter(|latest| latest.index == index) else {
@@ -193,7 +193,7 @@ impl Verifier {
         }
     }
 
-    /// Order: the directory is marked first, or a supervisor would start the node on it again.
+    /// Stops the node. Order: mark the directory first, or a process supervisor would restart the node on it.
     fn stop_serving(&self, why: String) {
         let dir = self.dir.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(Err(error)) = dir.as_ref().map(|dir| dir.mark_diverged(&why)) {
@@ -214,7 +214,7 @@ impl Verifier {
     }
 }
 
-/// A view whose scans pause, and end early once nobody waits for their result.
+/// A view whose scans pause regularly, and end early if their result is no longer needed.
 struct Paced {
     view: View,
     bytes: Cell<usize>,

@@ -8,18 +8,18 @@ use pushrail_machine::store::{KeyRange, Read, StoreError, Table, Visit};
 use pushrail_model::ids::LogIndex;
 use pushrail_model::token::Token;
 
-/// How fresh an answer must be.
+/// How fresh the state must be for a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Freshness {
-    /// What this node has applied by now.
+    /// Whatever this node has applied so far.
     Local,
-    /// At least what the token's giver had applied.
+    /// At least as new as the token.
     AtLeast(Token),
-    /// Everything that was acknowledged before the question; the leader confirms it.
+    /// Includes everything acknowledged before the read began, as confirmed by the leader.
     Linearizable,
 }
 
-/// One consistent sight of the state, at one index. Cheap to clone; holds old files on disk while it lives.
+/// A consistent view of the state at one index. It is cheap to clone, and keeps old files on disk until it is dropped.
 #[derive(Clone)]
 pub struct View {
     rows: Arc<dyn Read + Send + Sync>,
@@ -28,17 +28,17 @@ pub struct View {
 }
 
 impl View {
-    /// Over these rows, which show all entries up to `applied`.
+    /// Creates a view of `rows`, which reflect all entries up to `applied`.
     pub(crate) fn new(rows: Arc<dyn Read + Send + Sync>, term: u64, applied: LogIndex) -> Self {
         Self { rows, term, applied }
     }
 
-    /// The last entry whose changes it shows.
+    /// Returns the index of the last entry that the view includes.
     pub fn applied(&self) -> LogIndex {
         self.applied
     }
 
-    /// A receipt for what it shows.
+    /// Returns a consistency token for this view.
     pub fn token(&self) -> Token {
         Token {
             group: 0,
@@ -67,13 +67,13 @@ impl Read for View {
     }
 }
 
-/// What a query found, and how fresh that is.
+/// A query's result and its freshness.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answered<T> {
-    /// What it found.
+    /// The query's result.
     pub value: T,
-    /// The state that it reflects.
+    /// The token of the state that was read.
     pub token: Token,
-    /// How old that state may be at most: since this node was last known to be level with the leader.
+    /// An upper bound on that state's age: the time since this node was last known to be up to date with the leader.
     pub age: Option<Duration>,
 }

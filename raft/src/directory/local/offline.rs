@@ -9,11 +9,11 @@ use super::{DataDir, IDENTITY, first_foreign, read};
 use crate::error::StartError;
 
 impl DataDir {
-    /// Takes the directory of a stopped node, whichever that is, and changes nothing in it.
+    /// Locks the directory of any stopped node without modifying it.
     pub(crate) fn open_stopped(root: &Path) -> Result<Self, StartError> {
         let path = root.to_path_buf();
         match read(&root.join(IDENTITY)) {
-            // `open` says what is wrong with an unreadable record.
+            // If the record is unreadable, `open` reports why.
             Ok(found) => Self::open(root, NodeId(found.map_or(0, |(_, identity)| identity.node))),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Err(StartError::Refused {
                 path,
@@ -23,7 +23,7 @@ impl DataDir {
         }
     }
 
-    /// Makes a directory for `node`; refuses one that holds anything.
+    /// Creates a directory for `node`. Fails if `root` is not empty.
     pub(crate) fn open_empty(root: &Path, node: NodeId) -> Result<Self, StartError> {
         let path = root.to_path_buf();
         let refused = |name: &str| StartError::Refused {
@@ -40,7 +40,7 @@ impl DataDir {
         }
     }
 
-    /// The files and directories that a node needs.
+    /// Returns the files and directories that a node needs.
     pub(crate) fn parts(&self) -> [PathBuf; 6] {
         [
             self.root.join(IDENTITY),
@@ -52,7 +52,8 @@ impl DataDir {
         ]
     }
 
-    /// Removes what an unfinished directory holds. Order: the record goes last, since it says that the rest is unfinished.
+    /// Removes the contents of an incomplete directory. Order: the identity record is removed last, because it marks
+    /// the rest as incomplete.
     pub(crate) fn discard_unfinished(&self) -> io::Result<()> {
         if !self.is_fresh() {
             return Ok(());

@@ -17,11 +17,11 @@ use pushrail_rocks::ScrubPlace;
 use super::*;
 use crate::types::{LeaderId, LogEntry, LogId, Payload, TypeConfig, Vote};
 
-/// Flipped bits of one file: in its first and last byte, and so many between. Where a whole database has to be opened
-/// each time there are fewer.
+/// The number of bit flips to try per file, in addition to its first and last byte. State files get fewer, because each
+/// try opens a whole database.
 const FLIPS: usize = 24;
 const FLIPS_OF_STATE: usize = 5;
-/// The last entry.
+/// The index of the last entry.
 const LAST: u64 = 39;
 
 type Rows = BTreeMap<(String, Vec<u8>), Vec<u8>>;
@@ -40,12 +40,12 @@ fn id(index: u64) -> LogId {
     }
 }
 
-/// A node that was stopped in order: entries over several files, rows in several tables and blob files.
+/// Creates the directory of a cleanly stopped node, with several log files and rows in several tables and blob files.
 async fn stopped(node: u64) -> tempfile::TempDir {
     stopped_after(node, None).await
 }
 
-/// The same, with a log whose beginning was purged up to an entry when it had ten more.
+/// Like `stopped`, but purges the log up to `purged` once ten more entries have been written.
 async fn stopped_after(node: u64, purged: Option<u64>) -> tempfile::TempDir {
     let root = tempfile::tempdir().unwrap();
     let mut stores = open(root.path(), node).unwrap();
@@ -61,7 +61,7 @@ async fn stopped_after(node: u64, purged: Option<u64>) -> tempfile::TempDir {
         hears.await.unwrap().unwrap();
         let rows = Table::ALL.into_iter().flat_map(|table| {
             (0..2_u64).map(move |row| {
-                // Equal on all nodes, as what is replicated is; how it lies in files is not.
+                // Like all replicated data, the values are identical on all nodes. The file layout is not.
                 let value = format!("{index} {row} ").repeat(50 + usize::try_from(row).unwrap() * 300);
                 Change::Put {
                     table,
@@ -102,7 +102,7 @@ fn files(root: &Path) -> Vec<PathBuf> {
     found
 }
 
-/// A copy of a directory; what never changes there is linked, but for the one file that will be damaged.
+/// Copies a directory. Immutable files are hard-linked, except for the file that will be damaged.
 fn image(from: &Path, damaged: &Path) -> tempfile::TempDir {
     let image = tempfile::tempdir_in(from.parent().unwrap()).unwrap();
     for file in files(from) {
@@ -137,14 +137,14 @@ fn rows(stores: &Stores) -> Result<Rows, StoreError> {
 enum Found {
     AtStart(String),
     WhenRead(String),
-    /// An older state, whose tail the log holds.
+    /// The state is older, and the log has the missing entries.
     Behind,
-    /// Every byte that anybody reads is right.
+    /// All data that is read is correct.
     Whole,
     Wrong,
 }
 
-/// Starts the node, and reads all that it has.
+/// Starts the node and reads all its data.
 fn start(root: &Path, whole: &Rows) -> Found {
     let stores = match open(root, 1) {
         Ok(stores) => stores,
@@ -169,7 +169,7 @@ fn start(root: &Path, whole: &Rows) -> Found {
     }
 }
 
-/// All ways to damage a file of this content; `others` are contents that may lie in its place.
+/// Returns all ways to damage a file with this content. `others` are contents to replace it with.
 fn damages(content: &[u8], others: &[Vec<u8>], flips: usize) -> Vec<(String, Option<Vec<u8>>)> {
     let mut ways = vec![("deleted".to_owned(), None)];
     let length = content.len();
@@ -215,7 +215,7 @@ async fn whatever_is_damaged_in_a_stopped_nodes_directory_is_found_and_named() {
 
     let tally = damage_each(node.path(), other.path(), &names, &whole);
 
-    // Bytes of the state that nobody reads (filters, options of the last start) may stay unfound.
+    // Damage may go undetected in state data that is never read, such as filters and the last start's options.
     assert!(tally["AtStart"] > 100 && tally["WhenRead"] > 20, "{tally:?}");
 }
 
@@ -234,11 +234,11 @@ async fn whatever_is_damaged_in_a_purged_log_is_found_and_named() {
     assert!(tally["AtStart"] > 100 && tally.len() == 1, "{tally:?}");
 }
 
-/// Damages each of these files of `node` in every way, and starts it. Answers how often what came of it.
+/// Damages each given file of `node` in every way and starts the node. Returns how often each outcome occurred.
 fn damage_each(node: &Path, other: &Path, names: &[PathBuf], whole: &Rows) -> BTreeMap<String, usize> {
     let mut tally: BTreeMap<String, usize> = BTreeMap::new();
     for (at, name) in names.iter().enumerate() {
-        // Neither holds anything: one is a lock, the other is for people.
+        // These files hold no data: one is a lock, and the other is RocksDB's diagnostic log.
         let file = name.file_name().unwrap().to_string_lossy().into_owned();
         if file == "LOCK" || file.starts_with("LOG") {
             continue;
@@ -278,14 +278,14 @@ fn damage_each(node: &Path, other: &Path, names: &[PathBuf], whole: &Rows) -> BT
     tally
 }
 
-/// Whether a file is the log's, or kept beside it.
+/// Whether a file is part of the log, its watermark or its seals.
 fn of_log(file: &Path) -> bool {
     ["log", "watermark", "seals"]
         .iter()
         .any(|part| file.starts_with(part))
 }
 
-/// Puts the whole log, with what is kept beside it, in the place of another one.
+/// Replaces the log, watermark and seals in `to` with those in `from`.
 fn put_log(from: &Path, to: &Path) {
     fs::remove_dir_all(to.join("log")).unwrap();
     let parts = files(from);

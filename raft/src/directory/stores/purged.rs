@@ -10,12 +10,12 @@ use super::tests::{NODE, append, entry, image, live, open, refusal};
 use super::*;
 use crate::types::LogEntry;
 
-/// A node that applied the entries 0 to 19 and has the log from 10 on.
+/// Creates a node that has applied entries 0 to 19 and whose log starts at entry 10.
 async fn purged(root: &Path) -> Stores {
     purged_after(root, 0).await
 }
 
-/// The same, of a node that has applied those before `next`.
+/// Like `purged`, for a node that has already applied the entries before `next`.
 async fn purged_after(root: &Path, next: u64) -> Stores {
     let mut stores = open(root).unwrap();
     for index in next..20 {
@@ -32,7 +32,7 @@ fn later(index: u64) -> LogEntry {
     entry
 }
 
-/// What the core finds at its start.
+/// Loads the initial state as the Raft core does at startup.
 async fn start(stores: &mut Stores) {
     StorageHelper::new(&mut stores.log, &mut stores.machine)
         .with_id(NODE.0)
@@ -59,7 +59,7 @@ async fn a_purged_log_starts_and_knows_the_members() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_purged_log_that_is_behind_the_state_begins_anew_after_it() {
-    // Without and with a tail of our own that was never committed, shorter and longer than what came in its place.
+    // Test with no uncommitted tail, and with tails shorter and longer than the entries that replaced them.
     for tail in [0, 2, 6] {
         let root = tempfile::tempdir().unwrap();
         let mut stores = purged(root.path()).await;

@@ -24,7 +24,7 @@ async fn a_state_of_a_later_term_than_the_log_is_made_again_though_the_log_is_lo
     for index in 0..5 {
         live(&mut stores, index).await;
     }
-    // Never committed; the next leader's entries took their places, and were not flushed here.
+    // These entries were never committed. The next leader's entries replaced them but were not flushed here.
     for index in 5..9 {
         append(&mut stores, entry(index)).await;
     }
@@ -88,7 +88,7 @@ pub(super) async fn append(stores: &mut Stores, entry: LogEntry) {
     hears.await.unwrap().unwrap();
 }
 
-/// What the core does with an entry of a cluster of one: on disk, committed, applied.
+/// Appends, commits and applies an entry, as the Raft core does in a single-node cluster.
 pub(super) async fn live(stores: &mut Stores, index: u64) {
     append(stores, entry(index)).await;
     stores
@@ -101,7 +101,7 @@ pub(super) async fn live(stores: &mut Stores, index: u64) {
     stores.machine.apply(stream).await.unwrap();
 }
 
-/// All files under `from`, as a killed process leaves them; nothing writes meanwhile but background work.
+/// Copies all files under `from`, as a killed process would leave them. Only background work writes during the copy.
 pub(super) fn image(from: &Path) -> tempfile::TempDir {
     let image = tempfile::tempdir().unwrap();
     let mut left: Vec<PathBuf> = vec![from.to_path_buf()];
@@ -143,7 +143,7 @@ async fn a_killed_node_comes_back_with_all_that_was_acknowledged_applied() {
 
         let last = found.log.get_log_state().await.unwrap().last_log_id;
         assert_eq!(last, Some(entry(index).log_id));
-        // The commit mark is not synced of itself; it lags by what came after the last flush.
+        // The commit index has no sync of its own, so it lags behind by whatever followed the last flush.
         let applied = found.state.view().unwrap().applied();
         assert!(
             applied >= LogIndex(index.saturating_sub(1)),
@@ -199,7 +199,7 @@ fn a_watermark_that_cannot_be_used_is_no_damage_and_nobody_is_told_to_begin_anew
         (error.cause(), in_full(&error))
     };
 
-    // As the first version wrote it.
+    // The file format of the first version.
     let mut earlier = vec![0; 4096];
     earlier.extend(b"PRWM\x01");
     fs::write(&path, earlier).unwrap();
@@ -260,7 +260,7 @@ async fn a_state_that_was_flushed_ahead_of_the_log_is_made_again_from_the_log() 
     for index in 0..5 {
         live(&mut stores, index).await;
     }
-    // The others had these on their disks, so they were committed and applied here; our log was not flushed.
+    // Other nodes had synced these entries, so they were committed and applied here before the local log was flushed.
     let ahead: Vec<_> = (5..8).map(|index| Ok((entry(index), None))).collect();
     stores.machine.apply(futures::stream::iter(ahead)).await.unwrap();
     stores.state.flush().unwrap();

@@ -22,16 +22,16 @@ use crate::snapshot::transfer::{PIECE_BYTES, WINDOW};
 use crate::snapshot::{is_immutable, on_a_blocking_thread};
 use crate::state::io_error;
 
-/// How many pieces of one file may arrive damaged before the transfer is given up; the sender begins another one then.
+/// The number of corrupt chunks per file to tolerate before the transfer is aborted. The sender then starts a new one.
 const DAMAGED_MAX: u32 = 5;
 
 /// Space that must remain after a transfer, so that the node can open the new state and append to its log.
 const HEADROOM_BYTES: u64 = 16 * 1024 * 1024;
 
-/// What goes to the sender.
+/// The channel for requests to the sender.
 pub(crate) type Wishes = mpsc::Sender<Result<proto::SnapshotWish, Status>>;
 
-/// One transfer.
+/// A download in progress.
 pub(super) struct Fetching<'a, S> {
     pub(super) dir: PathBuf,
     pub(super) parts: S,
@@ -39,7 +39,7 @@ pub(super) struct Fetching<'a, S> {
 }
 
 impl<S: Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send> Fetching<'_, S> {
-    /// Brings the directory to hold these files and no others.
+    /// Downloads these files into the directory and removes all others.
     pub(super) async fn fetch(&mut self, files: &[proto::SnapshotFile]) -> Result<(), Status> {
         let names: BTreeSet<String> = files.iter().map(|file| file.name.clone()).collect();
         if let Some(name) = names.iter().find(|name| !is_plain(name)) {
@@ -70,7 +70,7 @@ impl<S: Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send> Fetch
         Ok(())
     }
 
-    /// Fails if the disk has too little room, and then removes the partial transfer, which only takes more of it.
+    /// Fails if the disk has too little free space, and then removes the partial download to free what it uses.
     async fn check_space(&self, needed_bytes: u64) -> Result<(), Status> {
         let dir = self.dir.clone();
         let too_little = blocking(move || {
@@ -179,7 +179,7 @@ pub(super) async fn next(
         .ok_or_else(|| Status::invalid_argument("a part holds nothing"))
 }
 
-/// A file as an earlier transfer left it.
+/// An open file, with the length and checksum of the data from an earlier transfer.
 struct Opened {
     file: File,
     held: u64,
@@ -194,12 +194,12 @@ fn open(path: &Path, bytes: u64) -> io::Result<Opened> {
         .truncate(false)
         .open(path)?;
     let held = file.metadata()?.len().min(bytes);
-    // It was cut off between two looks at worst, and is fetched anew then.
+    // If the file was truncated after its length was read, the checksum does not match and it is fetched again.
     let sum = seal::sum_up(&file, held)?.unwrap_or(0);
     Ok(Opened { file, held, sum })
 }
 
-/// Makes the directory where there is none, and removes what is not among these files.
+/// Creates the directory if necessary, and removes all files that are not in `names`.
 fn tidy(dir: &Path, names: &BTreeSet<String>) -> io::Result<()> {
     fs::create_dir_all(dir)?;
     for entry in fs::read_dir(dir)? {
@@ -217,7 +217,7 @@ fn missing_bytes(dir: &Path, file: &proto::SnapshotFile) -> u64 {
     file.bytes.saturating_sub(held)
 }
 
-/// Whether this names a file in the directory itself.
+/// Whether `name` is a plain file name that cannot escape the directory.
 fn is_plain(name: &str) -> bool {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.');
     name.bytes().all(plain) && name.bytes().any(|byte| byte != b'.')

@@ -22,20 +22,20 @@ use crate::snapshot::{Snapshot, Snapshots};
 use crate::state::own::OwnState;
 use crate::types::Vote;
 
-/// How long what is committed may take to be applied, before that is looked at again.
+/// The timeout for applying the committed entries before a snapshot is installed.
 const APPLYING: Duration = Duration::from_secs(60);
 
-/// How long what an unfinished transfer left may lie there: its sender tries again every few seconds, or needs not.
+/// How long the files of an interrupted transfer are kept. A sender that wants to resume retries every few seconds.
 const RESUMED: Duration = Duration::from_secs(15 * 60);
 
-/// Takes snapshots for this node, one at a time.
+/// Receives snapshots for this node, one at a time.
 #[derive(Clone)]
 pub(crate) struct Receiver {
     peers: Arc<Peers>,
     state: OwnState,
     snapshots: Snapshots,
     log: LogStore,
-    /// Whoever brings entries passes here; nobody does while a snapshot is installed.
+    /// Appends take this lock for reading. Installing a snapshot takes it for writing, which blocks them.
     gate: Arc<RwLock<()>>,
     under_way: Arc<tokio::sync::Mutex<()>>,
     newest: Arc<Mutex<CancellationToken>>,
@@ -54,19 +54,19 @@ impl Receiver {
         }
     }
 
-    /// Waits while a snapshot is installed. The core panics where entries from before it are left to be applied after it
-    /// (databendlabs/openraft#2116), so it hears of none meanwhile.
+    /// Returns the lock that blocks appends while a snapshot is installed. The Raft core panics if entries older than a
+    /// snapshot are applied after it (databendlabs/openraft#2116), so it must not receive any during that time.
     pub(crate) fn gate(&self) -> &Arc<RwLock<()>> {
         &self.gate
     }
 
-    /// Keeps transfers from beginning while the guard lives; `None`: one is in progress.
+    /// Returns a guard that prevents new transfers, or `None` if one is in progress.
     pub(crate) fn idle(&self) -> Option<OwnedMutexGuard<()>> {
         Arc::clone(&self.under_way).try_lock_owned().ok()
     }
 
-    /// Takes what `parts` offers, in place of a transfer that is still under way: its sender leads no more, or has lost
-    /// the connection.
+    /// Receives the snapshot that `parts` offers. This cancels any transfer in progress, whose sender must have lost
+    /// its leadership or its connection.
     pub(crate) async fn receive(
         &self,
         parts: impl Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send,
@@ -95,12 +95,12 @@ impl Receiver {
                 Err(status)
             }
         };
-        // The sender may have gone.
+        // The sender may have disconnected.
         wishes.send(last).await.ok();
     }
 
-    /// Removes what an unfinished transfer left, unless another one goes on with it: the node may have caught up by the
-    /// log, and the files only take room.
+    /// Schedules the removal of an interrupted transfer's files, unless another transfer resumes it. The node may have
+    /// caught up from the log, in which case the files only waste space.
     pub(crate) fn forget_unless_resumed(&self) {
         let resumed = self.newest.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let (snapshots, under_way) = (self.snapshots.clone(), Arc::clone(&self.under_way));
@@ -138,7 +138,7 @@ impl Receiver {
             return Ok(mine);
         }
         if self.peers.places().is_empty() {
-            // Should this node be removed before it has joined, these can say so.
+            // Record the members, so that this node can ask them whether it was removed before it finished joining.
             let members = offer.members.iter().cloned().map(wire::member_from);
             self.peers
                 .locate(members.map(|(node, at)| (NodeId(node), at.peer)).collect());
@@ -156,7 +156,7 @@ impl Receiver {
         self.install(vote, arrived).await
     }
 
-    /// This node's vote, and how far it knows entries to be committed.
+    /// Returns this node's vote and commit index.
     async fn standing(&self) -> Result<(Vote, LogIndex), Status> {
         let raft = self.state.raft();
         let known = raft.with_raft_state(|state| {
@@ -168,9 +168,9 @@ impl Receiver {
             .map_err(|fatal| Status::unavailable(fatal.to_string()))
     }
 
-    /// Waits until all that the core was told is done: entries are on disk, and those that are committed are applied.
+    /// Waits until all appended entries are synced and all committed entries are applied.
     async fn settle(&self) -> Result<(), Status> {
-        // Order: the core hears of its own entries first, and does what waits for them before it answers.
+        // Order: flush first, so that the Raft core handles the flush notifications before it responds.
         self.log
             .flushed()
             .await
@@ -181,7 +181,7 @@ impl Receiver {
     }
 
     async fn install(&self, vote: Vote, snapshot: Snapshot) -> Result<Vote, Status> {
-        // Order: most of the waiting before anybody is held up.
+        // Order: do most of the waiting before blocking appends.
         self.settle().await?;
         let held = self.gate.write().await;
         self.settle().await?;

@@ -25,7 +25,7 @@ use crate::snapshot::{Files, Snapshot, SnapshotFiles, Snapshots, on_a_blocking_t
 use crate::state::io_error;
 use crate::types::Vote;
 
-/// Sends the state as it is now to `target`, and waits until that has made it its own. Answers the target's vote.
+/// Sends the current state to `target` and waits until it is installed. Returns the target's vote.
 pub(crate) async fn send(
     peers: &Peers,
     target: NodeId,
@@ -33,7 +33,7 @@ pub(crate) async fn send(
     vote: &Vote,
     snapshot: Snapshot,
 ) -> Result<Vote, Status> {
-    // The core goes on from the snapshot that it knows, which is older than the state that is sent.
+    // The Raft core resumes replication from the snapshot that it knows, which is older than the state being sent.
     let after = LogIndex(snapshot.meta.last_log_id.map_or(0, |id| id.index));
     let SnapshotFiles::Own(snapshots) = snapshot.snapshot else {
         return Err(Status::internal("a snapshot that has arrived is not sent on"));
@@ -41,7 +41,7 @@ pub(crate) async fn send(
     let (parts, outbound) = mpsc::channel(WINDOW);
     let request = peers.request(target, ReceiverStream::new(outbound));
     let mut client = peers.client(target, address, Purpose::Snapshot)?;
-    // Order: whoever cannot be reached costs no checkpoint.
+    // Order: connect first, so that no checkpoint is created for an unreachable node.
     let mut wishes = client.snapshot(request).await?.into_inner();
     let offered = Offered::make(snapshots).await.map_err(|error| broken(&error))?;
     let offer = offered.offer(vote).map_err(|error| broken(&error))?;
@@ -64,7 +64,7 @@ pub(crate) async fn send(
                 on_a_blocking_thread(move || asked.piece(&range)).await
             }
             Some(Wish::Sum(beginning)) => on_a_blocking_thread(move || asked.sum(&beginning)).await,
-            // It has that much from an earlier call.
+            // The receiver kept this many bytes from an earlier transfer.
             Some(Wish::Kept(bytes)) => {
                 under_way.has(bytes);
                 continue;
@@ -144,7 +144,7 @@ impl Offered {
 
     fn sum(&self, beginning: &proto::SnapshotBeginning) -> Result<Part, pushrail_machine::store::StoreError> {
         let sum = self.read(beginning.file, |file| seal::sum_up(file, beginning.length))?;
-        // A file that is shorter is another one: what the node has of it does not fit.
+        // A shorter file is a different file, so the receiver's data must not match.
         Ok(Part::Sum(sum.unwrap_or(0)))
     }
 

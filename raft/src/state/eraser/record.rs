@@ -14,7 +14,7 @@ const MAGIC: [u8; 8] = *b"PRERASE1";
 /// This node's progress with one kind of erasure.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Record {
-    /// The disk is clean of all erasures up to here.
+    /// All erasures up to this position have been removed from disk.
     pub(super) clean: Position,
     pub(super) pass: Option<Pass>,
 }
@@ -24,7 +24,8 @@ pub(super) struct Record {
 pub(super) struct Position {
     /// The log index of the last erasure; zero before the first.
     pub(super) index: u64,
-    /// No later erasure is older than this time. The state notes only the last one, which says nothing of the oldest.
+    /// A lower bound on the time of all later erasures. It is needed because the state records only the last erasure,
+    /// not the oldest pending one.
     pub(super) time_micros: u64,
 }
 
@@ -32,9 +33,9 @@ pub(super) struct Position {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Pass {
     pub(super) upto: Position,
-    /// The log's files before this offset must go.
+    /// The log files before this offset must be purged.
     pub(super) log_offset: u64,
-    /// When it began, by the wall clock.
+    /// The wall clock time at which the pass began.
     pub(super) began_micros: u64,
 }
 
@@ -69,7 +70,7 @@ impl Record {
         fs::write(path, self.encode())
     }
 
-    /// Magic, the numbers, checksum.
+    /// Encodes the magic, the numbers and a checksum.
     fn encode(&self) -> Vec<u8> {
         let mut words = vec![self.clean.index, self.clean.time_micros];
         if let Some(pass) = self.pass {
@@ -86,7 +87,8 @@ impl Record {
         bytes
     }
 
-    /// Says whether pending erasures need their pass now. The first half of `within` gathers them, the second is for the work.
+    /// Whether a pass for the pending erasures must begin now. The first half of `within` collects erasures, and the
+    /// second half is left for the pass.
     pub(super) fn is_due(&self, now: Timestamp, within: Duration) -> bool {
         now.since(Timestamp(self.clean.time_micros)) >= Span::from_duration(within / 2)
     }

@@ -26,7 +26,7 @@ use crate::log::store::{LogOptions, LogStore};
 use crate::log::watermark::Watermark;
 use crate::types::{LeaderId, LogEntry, Payload};
 
-/// Makes the real stores in a directory of their own, their flushes as slow as asked.
+/// Builds the real stores in a temporary directory, with an optional hook to slow down flushes.
 struct Real {
     after_flush: Option<FlushHook>,
 }
@@ -76,7 +76,7 @@ fn entry(index: u64, payload: Payload) -> LogEntry {
     }
 }
 
-/// An entry that names the cluster.
+/// Returns an entry that sets the cluster ID.
 fn naming(index: u64, cluster: u128) -> LogEntry {
     let batch = Batch {
         node: NodeId(1),
@@ -152,11 +152,11 @@ async fn an_unknown_entry_stops_the_node_and_leaves_nothing_behind() {
     assert_eq!(state.view().unwrap().applied(), LogIndex(1));
     assert_eq!(clock(&state), Timestamp(1_000_000));
     assert!(state.failure().borrow().is_some());
-    // Nothing goes on over it, either.
+    // Later entries are rejected too.
     assert!(apply(&mut machine, [naming(4, 9)]).await.is_err());
 }
 
-/// An entry that changes a row for each of its batches and little else: a node's answers.
+/// Returns an entry of empty batches. Each changes only one row, which stores the batch's responses.
 fn touching(index: u64, rows: u64) -> LogEntry {
     let batches: Vec<Bytes> = (0..rows)
         .map(|place| BatchNumber(index * rows + place))
@@ -183,7 +183,7 @@ async fn entries_that_change_many_rows_are_not_one_write_however_small_they_are(
     let entries: Vec<_> = (1..=10).map(|index| touching(index, 4096)).collect();
     assert!(entries.iter().map(payload_bytes).sum::<usize>() < GROUP_BYTES);
 
-    // What was written before the node stopped shows where the first writes ended.
+    // The invalid entry stops the node, so the applied index shows where the earlier writes ended.
     let unknown = entry(11, Payload(Bytes::from_static(b"not an entry at all")));
     let refused = apply(&mut machine, entries.into_iter().chain([unknown])).await;
 
@@ -223,7 +223,7 @@ async fn the_state_is_brought_to_disk_once_enough_was_applied() {
     assert_eq!(state.properties().unwrap().table_bytes, 0);
 
     apply(&mut machine, [naming(1, 9)]).await.unwrap();
-    // The flush goes on beside; closing the machine waits for it.
+    // The flush runs in the background, and dropping the state machine waits for it.
     drop(machine);
 
     assert!(state.properties().unwrap().table_bytes > 0);
@@ -261,7 +261,7 @@ async fn a_snapshot_that_had_arrived_whole_is_the_state_after_a_restart() {
     );
     fs::rename(sent.path(), &arriving).unwrap();
     target.snapshots().arrive().unwrap();
-    // As a crash leaves it: half of the next one is there, too, and files for somebody else.
+    // Simulate a crash that also left a partial download and an outgoing checkpoint.
     fs::create_dir(&arriving).unwrap();
     fs::create_dir(to.path().join("snapshots/sending-0")).unwrap();
     drop(target);
@@ -314,7 +314,7 @@ async fn an_installed_snapshot_is_a_new_generation_and_old_views_stay() {
     drop(old);
     state.sweep();
     assert!(!to.path().join("state/db-1").exists());
-    // It goes on from there, also after a restart.
+    // Applying continues from the snapshot, also after a restart.
     apply(&mut target, [naming(6, 9)]).await.unwrap();
     drop((target, state));
     let (_, again) = machine(to.path());

@@ -9,7 +9,7 @@ use super::*;
 
 const MIB: usize = 1024 * 1024;
 
-/// Answers wishes for one file; the first piece comes damaged. Counts the pieces that were wished for.
+/// Serves requests for one file and corrupts the first chunk. Counts the requested chunks.
 async fn send(
     file: Vec<u8>,
     mut wishes: mpsc::Receiver<Result<proto::SnapshotWish, Status>>,
@@ -42,7 +42,7 @@ async fn send(
     }
 }
 
-/// Fetches `file` into `dir`, and answers how many pieces that took.
+/// Fetches `file` into `dir` and returns the number of chunks requested.
 async fn fetch(dir: &Path, name: &str, file: &[u8]) -> Result<u64, Status> {
     let (wishes, wished) = mpsc::channel(16);
     let (parts, sent) = mpsc::channel(16);
