@@ -1,7 +1,7 @@
-//! openraft's way to the other nodes: heartbeats, entries, votes, each with a deadline of its own.
+//! Implements openraft's network interface: heartbeats, entries and votes, each with its own deadline.
 //!
-//! Invariant: responses come back in the order of their requests; an error says *unreachable*, so that the core
-//! waits a moment before it tries again.
+//! Invariant: responses are returned in request order. Errors are reported as *unreachable*, so that the Raft core
+//! backs off before it retries.
 
 pub(crate) mod append_responses;
 pub(crate) mod calls;
@@ -46,21 +46,22 @@ use crate::peer::wire::proto::peer_client::PeerClient;
 use crate::snapshot::transfer::send;
 use crate::types::{NodeAddresses, Snapshot, SnapshotData, TypeConfig, Vote};
 
-/// How long a call for entries may take to open.
+/// The timeout for opening an append stream.
 const OPEN: Duration = Duration::from_secs(1);
-/// How long until a call that did not open is tried again: soon, since a node that comes back is wanted in the majority.
+/// The delay before retrying a stream that failed to open. It is short, because a returning node may be needed for a
+/// majority.
 const REOPEN: Duration = Duration::from_millis(200);
-/// How long the first of the requests under way may go without a response: a disk may stall, a peer may not be dead.
+/// How long the oldest pending request may wait for a response. It allows for a live peer whose disk has stalled.
 const RESPONSE: Duration = Duration::from_secs(4);
-/// How often that is looked at.
+/// How often the response timeout is checked.
 const LOOK: Duration = Duration::from_millis(250);
-/// How long handing the leadership over may take.
+/// The timeout for a leadership transfer request.
 const TRANSFER: Duration = Duration::from_secs(1);
 /// The wait after a snapshot transfer has failed on a disk. It doubles with each further failure.
 const SNAPSHOT_BACKOFF_MIN: Duration = Duration::from_secs(1);
 const SNAPSHOT_BACKOFF_MAX: Duration = Duration::from_secs(30);
 
-/// Makes the core's connections.
+/// Creates the Raft core's connections to peers.
 pub(crate) struct Network {
     peers: Arc<Peers>,
     log: LogStore,
@@ -101,7 +102,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
     }
 }
 
-/// One of the core's connections to one node.
+/// One of the Raft core's connections to a peer.
 pub(crate) struct Peer {
     peers: Arc<Peers>,
     log: LogStore,
@@ -109,7 +110,7 @@ pub(crate) struct Peer {
     address: String,
     purpose: Purpose,
     heartbeats: Option<Heartbeats>,
-    // The index after the last entry that the node acknowledged over this connection, which serves one leadership.
+    // The index after the last entry that the peer acknowledged on this connection, which lasts for one leadership.
     acknowledged: AtomicU64,
     snapshot_backoff: Duration,
 }
@@ -124,7 +125,7 @@ impl Peer {
         })
     }
 
-    /// A client over the connection for `purpose`.
+    /// Returns a client that uses the connection for `purpose`.
     fn client(&self, purpose: Purpose) -> Result<PeerClient<PeerChannel>, RPCError<TypeConfig>> {
         self.peers
             .client(self.target, &self.address(), purpose)
@@ -138,13 +139,13 @@ impl Peer {
             .unwrap_or_else(|| self.address.clone())
     }
 
-    /// A peer that cannot be reached, refuses us, or has stopped: the core waits before it tries again.
+    /// Records a failed call and converts it to an error that makes the Raft core back off before it retries.
     fn unreachable(&self, status: Status) -> RPCError<TypeConfig> {
         self.peers.failed(self.target, &status);
         unreachable(&status)
     }
 
-    /// One question beside the entries, with one answer within `time`.
+    /// Makes a unary call on the heartbeat connection, with `time` as its timeout.
     async fn exchange<Q, A, F>(
         &self,
         action: RPCTypes,
@@ -167,8 +168,8 @@ impl Peer {
             .map_err(|status| self.unreachable(status))
     }
 
-    /// A node whose directory may be new under an old id asks for no vote of its cluster, as it gives none: its own
-    /// counts for a majority, and what it once promised is not in its log.
+    /// Fails if this node may not request votes yet. A node with a new directory may reuse an old ID and have lost its
+    /// earlier votes and entries. It must not campaign, because its own vote would count toward a majority.
     fn may_campaign(&self) -> Result<(), RPCError<TypeConfig>> {
         if self.peers.may_campaign() {
             return Ok(());
@@ -177,7 +178,7 @@ impl Peer {
         Err(unreachable(&Status::failed_precondition(why)))
     }
 
-    /// Entries, pipelined, over a call that lasts as long as the core has some.
+    /// Sends pipelined entries over a stream that stays open as long as the Raft core supplies requests.
     async fn append<'s, S>(&'s self, input: S) -> Result<BoxStream<'s, Appended>, RPCError<TypeConfig>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
@@ -192,7 +193,7 @@ impl Peer {
                 .map(move |request| {
                     sent.fetch_add(1, Ordering::AcqRel);
                     let mut message = calls::append_to(&request, 0);
-                    // What goes on where the last one ended needs no proof.
+                    // A request that continues where the previous one ended needs no checksum.
                     if request.prev_log_id != last {
                         message.previous_sum = history::sum_at(&log, request.prev_log_id);
                     }
@@ -221,7 +222,7 @@ impl Peer {
     }
 }
 
-/// The responses to a call for entries.
+/// Reads the responses of an append stream.
 struct Reading<'s> {
     peer: &'s Peer,
     responses: Streaming<proto::AppendResponse>,
@@ -243,7 +244,7 @@ impl<'s> Reading<'s> {
                 break Err(reading.peer.unreachable(Status::unavailable("cut off")));
             }
             if reading.sent.load(Ordering::Acquire) == reading.received {
-                // Nothing is owed: the time runs from the next request.
+                // No response is pending, so the timeout starts with the next request.
                 reading.progressed = Instant::now();
             } else if reading.progressed.elapsed() > RESPONSE {
                 break Err(reading.peer.timed_out(RPCTypes::AppendEntries, RESPONSE));
@@ -291,9 +292,8 @@ impl NetStreamAppend<TypeConfig> for Peer {
             match self.append(input).await {
                 Ok(responses) => Ok(responses),
                 Err(error) => {
-                    // The core waits where it takes the next request out of its stream. A call that never opened
-                    // took none, and without a wait of our own would be tried again at once, for as long as the
-                    // peer is away.
+                    // The Raft core backs off only when a request is taken from its stream. A call that failed to open
+                    // took none, so without this delay it would be retried in a busy loop while the peer is down.
                     sleep(REOPEN).await;
                     Err(error)
                 }
@@ -362,7 +362,8 @@ impl NetSnapshot<TypeConfig> for Peer {
                 Err(status) => status,
             };
             let error = self.unreachable(status.clone());
-            // These come from a disk, and each attempt costs a checkpoint. A lost connection is retried soon.
+            // These errors indicate a disk problem, and each attempt costs a checkpoint. A lost connection is retried
+            // sooner.
             if matches!(
                 status.code(),
                 Code::ResourceExhausted | Code::Internal | Code::DataLoss

@@ -1,6 +1,7 @@
-//! Serves one of a node's three ports, with deadlines and limits for connections that nobody has authenticated yet.
+//! Serves one of a node's three ports, with deadlines and limits that also apply to unauthenticated connections.
 //!
-//! Invariant: a full port still accepts new connections. It closes one of the client that has the most.
+//! Invariant: a full port still accepts new connections. To make room, it closes a connection of the client that has
+//! the most.
 //! Invariant: an established HTTP/2 connection is checked by pings only, so idle channels and long polls stay open.
 
 mod connection;
@@ -40,7 +41,7 @@ pub enum Port {
     Peer,
 }
 
-/// What all connections of a port share.
+/// The state shared by all connections of a port.
 struct Server {
     port: Port,
     tls: Option<PortTls>,
@@ -104,7 +105,7 @@ impl Port {
         while tasks.join_next().await.is_some() {}
     }
 
-    /// Its name in logs and metrics.
+    /// Returns the port's name in logs and metrics.
     fn name(self) -> &'static str {
         match self {
             Self::Grpc => "client",
@@ -113,8 +114,9 @@ impl Port {
         }
     }
 
-    /// The ports together use less than half of the process's file descriptors. The rest is for the store and for
-    /// outbound connections. An operator can change the limit of a running process, so it is read each time.
+    /// Returns the port's connection limit. Together, the ports use less than half of the process's file descriptors,
+    /// leaving the rest for the store and outbound connections. The descriptor limit is read each time, because an
+    /// operator can change it at runtime.
     fn connections_max(self) -> usize {
         let files = getrlimit(Resource::Nofile).current;
         let files = files
@@ -132,7 +134,7 @@ impl Server {
         let connections_max = self.port.connections_max();
         let registration = self.usage.register(address, connections_max);
         tasks.spawn(connection::serve(Arc::clone(self), stream, registration));
-        // Waits until the connection that made room has released its descriptor.
+        // Wait until the evicted connection has released its file descriptor.
         while tasks.len() > connections_max {
             tasks.join_next().await;
         }

@@ -1,5 +1,6 @@
-//! TLS on a node's ports. The port between nodes demands a certificate of the cluster's authority from both sides; the
-//! server uses the same code for its other ports. Certificates may change at any time, and apply to new connections.
+//! TLS for a node's ports. On the peer port, both sides must present a certificate from the cluster's authority. The
+//! server uses the same code for its other ports. Certificates can be replaced at any time, and apply to new
+//! connections.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -19,33 +20,33 @@ pub mod connection;
 pub(crate) mod dial;
 pub mod refuse;
 
-/// How often the same problem with the same address is logged.
+/// The minimum interval between log messages about the same address.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
-/// Addresses that are remembered for that; beyond them nothing is logged.
+/// The maximum number of addresses tracked per interval. Problems with further addresses are not logged.
 const LOGGED_MAX: usize = 64;
 
-/// How nodes prove themselves to each other.
+/// The mutual TLS configuration for connections between nodes.
 #[derive(Clone)]
 pub struct PeerTls {
-    /// For accepted connections; it must demand a certificate.
+    /// The configuration for inbound connections. It must require a client certificate.
     pub server: Arc<ArcSwap<ServerConfig>>,
-    /// For own connections, with this node's certificate.
+    /// The configuration for outbound connections, with this node's certificate.
     pub client: Arc<ArcSwap<ClientConfig>>,
-    /// Whether peers without TLS are accepted, and reached.
+    /// Whether connections to and from peers without TLS are allowed.
     pub plain: PlainPeers,
 }
 
-/// What becomes of peers that speak no TLS.
+/// How peers without TLS are handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PlainPeers {
-    /// They are accepted and reached in plain text, while a cluster is moved to TLS.
+    /// Plaintext connections are allowed in both directions, for migrating a cluster to TLS.
     Accepted,
-    /// They are refused.
+    /// Plaintext connections are rejected.
     Refused,
 }
 
 impl PeerTls {
-    /// What the port for peers demands.
+    /// Returns the TLS settings of the peer port.
     pub(crate) fn port(&self) -> PortTls {
         let log_limit = LogLimit::default();
         PortTls {
@@ -55,7 +56,7 @@ impl PeerTls {
                 PlainPeers::Refused => PlainCallers::Refused(Arc::new(refuse_plain)),
             },
             failed: Arc::new(move |caller, error| {
-                // A stranger may try again and again.
+                // Limit the log rate, because an unknown client may retry continuously.
                 if log_limit.allows(&caller.to_string()) {
                     tracing::warn!(%caller, %error, "a connection to the port for other nodes was refused");
                 }
@@ -87,7 +88,7 @@ impl fmt::Debug for PeerTls {
 pub(crate) struct LogLimit(Mutex<HashMap<String, Instant>>);
 
 impl LogLimit {
-    /// Whether a problem with this address is to be logged now.
+    /// Whether a problem with this address should be logged now.
     pub(crate) fn allows(&self, address: &str) -> bool {
         let mut logged = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         logged.retain(|_, at| at.elapsed() < LOG_INTERVAL);

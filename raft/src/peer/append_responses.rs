@@ -13,10 +13,11 @@ use crate::peer::connections::Peers;
 use crate::peer::wire::{WireError, proto};
 use crate::types::TypeConfig;
 
-/// What the core learns of one message.
+/// The result of one append request, as passed to the Raft core.
 pub(crate) type Appended = Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>;
 
-/// What a node says to a heartbeat, which names what it has acknowledged: it has that no more, or all is well.
+/// Interprets a heartbeat response. A heartbeat refers to an entry that the peer has acknowledged, so a conflict means
+/// that the peer has lost it.
 pub(crate) fn to_heartbeat(peers: &Peers, target: NodeId, response: proto::AppendResponse) -> Appended {
     let appended = calls::appended_from(response).map_err(malformed)?;
     if let Err(StreamAppendError::Conflict(_)) = appended {
@@ -27,8 +28,8 @@ pub(crate) fn to_heartbeat(peers: &Peers, target: NodeId, response: proto::Appen
     Ok(appended)
 }
 
-/// What a node says to entries. That it lacks what comes before them is how the leader finds where to begin, unless the
-/// node had `acknowledged` that: the index after the last entry of which it said so to this leader.
+/// Interprets an append response. A conflict is normal while the leader searches for the matching entry, but means data
+/// loss if it is below `acknowledged`, the index after the last entry that the peer acknowledged to this leader.
 pub(crate) fn to_entries(
     peers: &Peers,
     target: NodeId,
@@ -51,13 +52,13 @@ pub(crate) fn to_entries(
     Ok(appended)
 }
 
-/// A node that lost what it had acknowledged has forgotten its votes too: counted, it would confirm a leader that is none
-/// any more, and make a quorum with which nothing can be kept.
+/// Returns the error for a peer that has lost acknowledged entries. Such a peer has also lost its votes. If it were
+/// counted, it could confirm a deposed leader or complete a quorum that does not guarantee durability.
 fn lost_log() -> Status {
     Status::data_loss("the node has lost what it had acknowledged")
 }
 
-/// A peer that cannot be reached, refuses us, or has stopped: the core waits before it tries again.
+/// Converts a failed call to an error that makes the Raft core back off before it retries.
 pub(crate) fn unreachable(status: &Status) -> RPCError<TypeConfig> {
     RPCError::Unreachable(Unreachable::from_string(format!(
         "{:?}: {}",
@@ -66,7 +67,7 @@ pub(crate) fn unreachable(status: &Status) -> RPCError<TypeConfig> {
     )))
 }
 
-/// What a peer says cannot be read.
+/// Converts a malformed response to a network error.
 pub(crate) fn malformed(error: WireError) -> RPCError<TypeConfig> {
     RPCError::Network(NetworkError::new(&error))
 }

@@ -11,7 +11,7 @@ use crate::peer::wire::{
 };
 use crate::types::TypeConfig;
 
-/// Entries to append, as a message under a heartbeat's sequence (0 outside heartbeats).
+/// Converts an append request to protobuf. `sequence` numbers heartbeats, and is 0 for other requests.
 pub(crate) fn append_to(request: &AppendEntriesRequest<TypeConfig>, sequence: u64) -> proto::AppendRequest {
     proto::AppendRequest {
         vote: Some(vote_to(&request.vote)),
@@ -23,7 +23,7 @@ pub(crate) fn append_to(request: &AppendEntriesRequest<TypeConfig>, sequence: u6
     }
 }
 
-/// Entries to append, from a message.
+/// Converts an append request from protobuf.
 pub(crate) fn append_from(
     request: proto::AppendRequest,
 ) -> Result<AppendEntriesRequest<TypeConfig>, WireError> {
@@ -39,7 +39,7 @@ pub(crate) fn append_from(
     })
 }
 
-/// What came of an append, as a message.
+/// Converts an append result to protobuf.
 pub(crate) fn appended_to(result: &StreamAppendResult<TypeConfig>, sequence: u64) -> proto::AppendResponse {
     use proto::append_response::Outcome;
     let outcome = match result {
@@ -55,7 +55,7 @@ pub(crate) fn appended_to(result: &StreamAppendResult<TypeConfig>, sequence: u64
     }
 }
 
-/// What came of an append, from a message.
+/// Converts an append result from protobuf.
 pub(crate) fn appended_from(
     response: proto::AppendResponse,
 ) -> Result<StreamAppendResult<TypeConfig>, WireError> {
@@ -67,7 +67,7 @@ pub(crate) fn appended_from(
     })
 }
 
-/// A request for a vote, as a message.
+/// Converts a vote request to protobuf.
 pub(crate) fn vote_request_to(request: &VoteRequest<TypeConfig>) -> proto::VoteRequest {
     proto::VoteRequest {
         vote: Some(vote_to(&request.vote)),
@@ -76,7 +76,7 @@ pub(crate) fn vote_request_to(request: &VoteRequest<TypeConfig>) -> proto::VoteR
     }
 }
 
-/// A request for a vote, from a message.
+/// Converts a vote request from protobuf.
 pub(crate) fn vote_request_from(request: proto::VoteRequest) -> Result<VoteRequest<TypeConfig>, WireError> {
     Ok(VoteRequest {
         vote: vote_from(request.vote.ok_or(missing("vote request"))?),
@@ -85,7 +85,7 @@ pub(crate) fn vote_request_from(request: proto::VoteRequest) -> Result<VoteReque
     })
 }
 
-/// The answer to a request for a vote, as a message.
+/// Converts a vote response to protobuf.
 pub(crate) fn vote_response_to(response: &VoteResponse<TypeConfig>) -> proto::VoteResponse {
     proto::VoteResponse {
         vote: Some(vote_to(&response.vote)),
@@ -94,7 +94,7 @@ pub(crate) fn vote_response_to(response: &VoteResponse<TypeConfig>) -> proto::Vo
     }
 }
 
-/// The answer to a request for a vote, from a message.
+/// Converts a vote response from protobuf.
 pub(crate) fn vote_response_from(
     response: proto::VoteResponse,
 ) -> Result<VoteResponse<TypeConfig>, WireError> {
@@ -105,7 +105,7 @@ pub(crate) fn vote_response_from(
     })
 }
 
-/// A leadership handed over, as a message.
+/// Converts a leadership transfer request to protobuf.
 pub(crate) fn transfer_to(request: &TransferLeaderRequest<TypeConfig>) -> proto::TransferLeaderRequest {
     proto::TransferLeaderRequest {
         from: Some(vote_to(request.from_leader())),
@@ -114,7 +114,7 @@ pub(crate) fn transfer_to(request: &TransferLeaderRequest<TypeConfig>) -> proto:
     }
 }
 
-/// A leadership handed over, from a message.
+/// Converts a leadership transfer request from protobuf.
 pub(crate) fn transfer_from(
     request: proto::TransferLeaderRequest,
 ) -> Result<TransferLeaderRequest<TypeConfig>, WireError> {
@@ -125,7 +125,7 @@ pub(crate) fn transfer_from(
     ))
 }
 
-/// What came of handing the leadership over, as a message.
+/// Converts a leadership transfer response to protobuf.
 pub(crate) fn transferred_to(response: &TransferLeaderResponse<TypeConfig>) -> proto::TransferLeaderResponse {
     use proto::transfer_leader_response::Refusal;
     let refusal = match response {
@@ -146,7 +146,7 @@ pub(crate) fn transferred_to(response: &TransferLeaderResponse<TypeConfig>) -> p
     proto::TransferLeaderResponse { refusal }
 }
 
-/// What came of handing the leadership over, from a message.
+/// Converts a leadership transfer response from protobuf.
 pub(crate) fn transferred_from(
     response: proto::TransferLeaderResponse,
 ) -> Result<TransferLeaderResponse<TypeConfig>, WireError> {

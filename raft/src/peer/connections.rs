@@ -23,26 +23,27 @@ use crate::snapshot::transfer::Transfers;
 use crate::tls::dial::Dialer;
 use crate::tls::{LogLimit, PeerTls};
 
-/// How long a connection may take to stand.
+/// The timeout for establishing a connection.
 const CONNECT: Duration = Duration::from_millis(500);
-/// A peer that answers no ping for so long is gone, whatever TCP believes.
+/// The keepalive interval and timeout. A peer that misses the timeout is considered down, even if TCP is still
+/// connected.
 const PING_EVERY: Duration = Duration::from_secs(1);
 const PING_WITHIN: Duration = Duration::from_secs(3);
 
-/// What a connection is for.
+/// The purpose of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Purpose {
     /// Heartbeats and votes.
     Heartbeat,
     /// Log entries.
     Append,
-    /// Snapshots: large, and in nobody's way.
+    /// Snapshots, which are large and must not block other traffic.
     Snapshot,
-    /// Batches, leases and questions.
+    /// Forwarded batches, lease requests and other calls.
     Batcher,
 }
 
-/// The other nodes, as this one reaches them.
+/// This node's connections to its peers, and what it knows about them.
 pub(crate) struct Peers {
     me: NodeId,
     start: Start,
@@ -53,7 +54,7 @@ pub(crate) struct Peers {
     removed: AtomicBool,
     reachability: Reachability,
     filter: Arc<dyn PeerFilter>,
-    // Where the members are, by the present membership.
+    // The members' addresses in the current membership.
     places: Mutex<BTreeMap<NodeId, String>>,
     channels: Mutex<HashMap<(NodeId, Purpose), (String, PeerChannel)>>,
     transfers: Transfers,
@@ -62,7 +63,7 @@ pub(crate) struct Peers {
 }
 
 impl Peers {
-    /// For this start of `me`.
+    /// Creates the peer state for this start of node `me`.
     pub(crate) fn new(me: NodeId, boot: BootId, filter: Arc<dyn PeerFilter>) -> Self {
         let start = Start {
             boot,
@@ -86,7 +87,7 @@ impl Peers {
         }
     }
 
-    /// As it is, with another pace for snapshots.
+    /// Sets the rate limit for sending snapshots.
     pub(crate) fn sending(self, snapshot_bytes_per_second: u64) -> Self {
         Self {
             transfers: Transfers::new(snapshot_bytes_per_second),
@@ -94,12 +95,12 @@ impl Peers {
         }
     }
 
-    /// As it is, with connections as this says.
+    /// Sets the TLS configuration for connections.
     pub(crate) fn secured(self, tls: Option<PeerTls>) -> Self {
         Self { tls, ..self }
     }
 
-    /// The snapshots that the others are sent.
+    /// Returns the outgoing snapshot transfers.
     pub(crate) fn transfers(&self) -> &Transfers {
         &self.transfers
     }
@@ -108,57 +109,58 @@ impl Peers {
         self.me
     }
 
-    /// This process among all that ever spoke as this node.
+    /// Returns the identity of this process, which distinguishes it from all others with this node ID.
     pub(crate) fn start(&self) -> Start {
         self.start
     }
 
-    /// Whether this node takes part in elections of a cluster: it founded it, or has once been level with its leader.
+    /// Whether this node takes part in elections. It does if it founded the cluster or has ever caught up with a
+    /// leader.
     pub(crate) fn votes(&self) -> bool {
         self.votes.load(Ordering::Acquire)
     }
 
-    /// From now on it does. The data directory knows it first.
+    /// Enables voting. The caller must first record this in the data directory.
     pub(crate) fn allow_voting(&self) {
         self.votes.store(true, Ordering::Release);
     }
 
-    /// Whether it may ask for votes: as long as nobody has a name, those who found a cluster do.
+    /// Whether this node may request votes. Before the cluster has an ID, its founding members may.
     pub(crate) fn may_campaign(&self) -> bool {
         self.votes() || self.cluster().is_none()
     }
 
-    /// Takes note of an answer of this node.
+    /// Records a response from `node`.
     pub(crate) fn answered(&self, node: NodeId) {
         self.reachability.answered(node);
     }
 
-    /// The cluster that answers in place of each of these nodes.
+    /// Returns the ID of a different cluster if it responds at the addresses of all of `others`.
     pub(crate) fn stranger_to(&self, others: &[NodeId]) -> Option<u128> {
         self.reachability.stranger_to(others)
     }
 
-    /// How long ago this node last answered a message; `None`: never yet.
+    /// Returns the time since `node` last responded, or `None` if it never has.
     pub(crate) fn since_answer(&self, node: NodeId) -> Option<Duration> {
         self.reachability.since_answer(node)
     }
 
-    /// The members that lost what they had acknowledged.
+    /// Returns the members that have lost acknowledged entries.
     pub(crate) fn lost_log(&self) -> BTreeSet<NodeId> {
         let mut lost_log = self.reachability.lost_log();
-        // Of one that was removed nobody hears again.
+        // Ignore removed nodes, whose status is never updated again.
         let places = self.places.lock().unwrap_or_else(PoisonError::into_inner);
         lost_log.retain(|node| places.contains_key(node));
         lost_log
     }
 
-    /// Takes note of an error of a message to this node.
+    /// Records a failed call to `node`.
     pub(crate) fn failed(&self, node: NodeId, status: &Status) {
         self.reachability.failed(node, status);
         self.heard(status);
     }
 
-    /// Takes note of an error that another node answered: one says that this process must not go on.
+    /// Inspects an error from a peer. `AlreadyExists` means that this process is a duplicate and must exit.
     pub(crate) fn heard(&self, status: &Status) {
         if status.code() == Code::AlreadyExists {
             self.mark_superseded(status.message().to_owned());
@@ -175,7 +177,7 @@ impl Peers {
         self.superseded.get().map(String::as_str)
     }
 
-    /// The cluster has removed this node: this process must not go on.
+    /// Records that the cluster has removed this node. The process must exit.
     pub(crate) fn be_removed(&self) {
         self.removed.store(true, Ordering::Release);
     }
@@ -185,8 +187,8 @@ impl Peers {
         self.removed.load(Ordering::Acquire)
     }
 
-    /// These are the members now, and where they are reached. A node that joins has no membership yet, and keeps what it
-    /// was told with a snapshot.
+    /// Updates the members' addresses. An empty map is ignored, because a joining node has no membership yet and must
+    /// keep the addresses that came with a snapshot.
     pub(crate) fn locate(&self, places: BTreeMap<NodeId, String>) {
         if places.is_empty() {
             return;
@@ -194,18 +196,18 @@ impl Peers {
         *self.places.lock().unwrap_or_else(PoisonError::into_inner) = places;
     }
 
-    /// Where all members are reached.
+    /// Returns the addresses of all members.
     pub(crate) fn places(&self) -> BTreeMap<NodeId, String> {
         self.places.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Where this member is reached now; the core keeps the address that it had when a connection was first made.
+    /// Returns a member's current address. The Raft core only keeps the address from when it created the connection.
     pub(crate) fn place(&self, node: NodeId) -> Option<String> {
         let places = self.places.lock().unwrap_or_else(PoisonError::into_inner);
         places.get(&node).cloned()
     }
 
-    /// The cluster has a name now; from now on others are refused.
+    /// Sets the cluster ID. From now on, messages from other clusters are rejected.
     pub(crate) fn name_cluster(&self, cluster: u128) {
         let known = *self.cluster.get_or_init(|| cluster);
         debug_assert_eq!(known, cluster, "a cluster is named once");
@@ -215,7 +217,7 @@ impl Peers {
         self.cluster.get().copied()
     }
 
-    /// Whether a message from this node reaches `to`, and an answer comes back.
+    /// Whether the peer filter allows messages between this node and `to` in both directions.
     pub(crate) fn reaches(&self, to: NodeId) -> bool {
         self.filter.allows(self.me, to) && self.filter.allows(to, self.me)
     }
@@ -276,7 +278,7 @@ impl Peers {
         })
     }
 
-    /// A message to `to` with what every message bears.
+    /// Wraps a message to `to` in a request with the standard headers.
     pub(crate) fn request<T>(&self, to: NodeId, message: T) -> Request<T> {
         let mut request = Request::new(message);
         let headers = MessageHeaders {
@@ -289,8 +291,8 @@ impl Peers {
         request
     }
 
-    /// Who sent this; refused if it was not meant for this node, comes from another cluster, or from a process that
-    /// is not the one that is known to be that node.
+    /// Validates and returns a request's headers. Rejects a request that is addressed to another node, comes from
+    /// another cluster, or comes from a duplicate process of the sender.
     pub(crate) fn admit(&self, metadata: &MetadataMap) -> Result<MessageHeaders, Status> {
         let headers = MessageHeaders::read(metadata)?;
         let (source, target) = (headers.source, headers.target);
@@ -300,7 +302,7 @@ impl Peers {
         if let (Some(ours), Some(theirs)) = (self.cluster(), headers.cluster)
             && ours != theirs
         {
-            // Whoever is refused says so, once: it is at the wrong place, and asks again and again.
+            // Only log at debug level, because the caller retries continuously and logs the error once itself.
             tracing::debug!(node = %source, cluster = %format!("{theirs:032x}"), "a node of another cluster was refused");
             return Err(reachability::refusal(ours, theirs));
         }
@@ -308,7 +310,7 @@ impl Peers {
         Ok(headers)
     }
 
-    /// Whether a call that was admitted may go on: its next message may come much later.
+    /// Checks that an admitted stream may continue, because its next message may arrive much later.
     pub(crate) fn admit_further(&self, headers: &MessageHeaders) -> Result<(), Status> {
         if !self.reaches(headers.source) {
             return Err(Status::unavailable("cut off"));
@@ -318,9 +320,9 @@ impl Peers {
             .map_err(Status::already_exists)
     }
 
-    /// Who asks for this node's vote. A node whose directory may be new under an old id gives none to a cluster:
-    /// what it had once promised to keep is gone with the old one. It votes again when it has applied what was
-    /// committed when the leader first let it in, and among nodes that form a cluster from the start.
+    /// Validates a vote request. A node with a new directory may reuse an old ID and have lost acknowledged entries, so
+    /// it does not vote in an existing cluster until it has applied everything committed at its first lease. Founding
+    /// members vote from the start.
     pub(crate) fn admit_candidate(&self, metadata: &MetadataMap) -> Result<(), Status> {
         let headers = self.admit(metadata)?;
         if !self.votes() && headers.cluster.is_some() {
@@ -333,7 +335,7 @@ impl Peers {
     }
 }
 
-/// Bytes under way before the receiver has taken them: several of the largest messages.
+/// The HTTP/2 flow control window, large enough for several messages of the maximum size.
 pub(crate) const WINDOW: u32 = 32 * 1024 * 1024;
 
 #[cfg(test)]

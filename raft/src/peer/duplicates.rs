@@ -13,13 +13,13 @@ use pushrail_model::ids::{BootId, NodeId};
 /// One start of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Start {
-    /// Its number: larger than those of all earlier starts of the directory.
+    /// The boot number, which is greater than those of all earlier starts of the directory.
     pub(crate) boot: BootId,
-    /// Drawn at random: no other process has it, not one on a copy of the directory either.
+    /// A random ID that is unique to the process, even among processes that run on copies of the directory.
     pub(crate) run: u128,
 }
 
-/// The starts that were heard.
+/// The latest known start of each node.
 #[derive(Debug)]
 pub(crate) struct Duplicates {
     me: NodeId,
@@ -30,7 +30,7 @@ pub(crate) struct Duplicates {
 #[derive(Debug)]
 struct Heard {
     latest: Start,
-    // Refused last: told to the log once, not with every message.
+    // The last rejected start, so that it is logged only once.
     refused: Option<Start>,
 }
 
@@ -43,7 +43,7 @@ impl Duplicates {
         }
     }
 
-    /// Whether `node` may speak in this start; else why not, in words for its log.
+    /// Checks whether messages from this start of `node` are accepted. The error is a message for the sender's log.
     pub(crate) fn admit(&self, node: NodeId, start: Start) -> Result<(), String> {
         let mut heard = self.heard.lock().unwrap_or_else(PoisonError::into_inner);
         let first = if node == self.me { self.mine } else { start };

@@ -1,4 +1,4 @@
-//! Heartbeats to one node, over a call that is kept open.
+//! Sends heartbeats to one node over a long-lived stream.
 
 use openraft::errors::RPCError;
 use openraft::raft::AppendEntriesRequest;
@@ -13,10 +13,10 @@ use crate::peer::calls;
 use crate::peer::wire::proto;
 use crate::types::TypeConfig;
 
-/// Heartbeats that may wait to be sent.
+/// The maximum number of heartbeats waiting to be sent.
 const HEARTBEATS: usize = 4;
 
-/// The one long call for heartbeats.
+/// The long-lived heartbeat stream.
 pub(super) struct Heartbeats {
     requests: mpsc::Sender<proto::AppendRequest>,
     responses: Streaming<proto::AppendResponse>,
@@ -24,7 +24,7 @@ pub(super) struct Heartbeats {
 }
 
 impl Peer {
-    /// Sends one, and waits for its answer.
+    /// Sends a heartbeat and waits for its response.
     pub(super) async fn beat(&mut self, request: &AppendEntriesRequest<TypeConfig>) -> Appended {
         if !self.peers.reaches(self.target) {
             self.heartbeats = None;
@@ -41,11 +41,11 @@ impl Peer {
         if heartbeats.requests.try_send(message).is_err() {
             return Err(self.unreachable(Status::unavailable("heartbeats are stuck")));
         }
-        // Kept before the wait: the core may give up on this heartbeat, the next one uses the call again.
+        // Store the stream before waiting, so that the next heartbeat can reuse it if the Raft core cancels this one.
         let heartbeats = self.heartbeats.insert(heartbeats);
         let received = loop {
             match heartbeats.responses.message().await {
-                // To an earlier one, which the core has given up: late, but an answer.
+                // A late response to a cancelled heartbeat still counts as a response from the peer.
                 Ok(Some(response)) if response.sequence < sequence => {
                     drop(append_responses::to_heartbeat(&self.peers, self.target, response));
                 }

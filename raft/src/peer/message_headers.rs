@@ -13,21 +13,21 @@ const TARGET: &str = "pushrail-target";
 const BOOT: &str = "pushrail-boot";
 const RUN: &str = "pushrail-run";
 
-/// The marks of one message.
+/// The headers of one message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct MessageHeaders {
-    /// Who speaks.
+    /// The sender.
     pub(crate) source: NodeId,
-    /// Who is meant.
+    /// The intended recipient.
     pub(crate) target: NodeId,
-    /// The speaker's cluster, once it knows its name.
+    /// The sender's cluster ID, if it knows it.
     pub(crate) cluster: Option<u128>,
-    /// The speaker's present start.
+    /// The sender's current start.
     pub(crate) start: Start,
 }
 
 impl MessageHeaders {
-    /// Puts them on a message.
+    /// Writes the headers to a request's metadata.
     pub(crate) fn write(&self, metadata: &mut MetadataMap) {
         insert(metadata, SOURCE, &self.source.to_string());
         insert(metadata, TARGET, &self.target.to_string());
@@ -38,7 +38,7 @@ impl MessageHeaders {
         insert(metadata, RUN, &format!("{:032x}", self.start.run));
     }
 
-    /// Reads those of a message.
+    /// Parses the headers from a request's metadata.
     pub(crate) fn read(metadata: &MetadataMap) -> Result<Self, Status> {
         let run = hex(metadata, RUN)?.ok_or_else(|| {
             Status::invalid_argument(format!(

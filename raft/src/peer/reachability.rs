@@ -8,27 +8,27 @@ use pushrail_model::ids::NodeId;
 use tonic::metadata::{Ascii, MetadataValue};
 use tonic::{Code, Status};
 
-/// The key under which a refusal names the cluster of whoever refused.
+/// The metadata key under which a rejection names the cluster of the rejecting node.
 const CLUSTER: &str = "pushrail-cluster";
 /// The key under which a node names itself when it rejects a message for another node.
 const NODE: &str = "pushrail-node";
 /// The key that marks the rejection of a plaintext call.
 const TLS_REQUIRED: &str = "pushrail-tls-required";
 
-/// How the last message to a node went.
+/// The result of the last message to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Last {
     Answered,
     Lost,
-    /// It no longer has what it acknowledged.
+    /// The node has lost entries that it had acknowledged.
     LostLog,
-    /// A node of another cluster answered in its place.
+    /// A node of another cluster responded at its address.
     Foreign(u128),
-    /// Another node responded in its place.
+    /// Another node responded at its address.
     WrongNode,
 }
 
-/// What is known of the other nodes.
+/// The reachability of each peer.
 #[derive(Debug, Default)]
 pub(crate) struct Reachability {
     last: Mutex<BTreeMap<NodeId, Last>>,
@@ -36,7 +36,7 @@ pub(crate) struct Reachability {
 }
 
 impl Reachability {
-    /// A message to this node was answered.
+    /// Records a response from `node`.
     pub(crate) fn answered(&self, node: NodeId) {
         self.times().insert(node, Instant::now());
         self.spoke(node);
@@ -51,7 +51,7 @@ impl Reachability {
         }
     }
 
-    /// A message to this node was not, or was refused.
+    /// Records that a message to `node` failed or was rejected.
     pub(crate) fn failed(&self, node: NodeId, status: &Status) {
         let last = match (cluster_of(status), status.code()) {
             (Some(cluster), _) => Last::Foreign(cluster),
@@ -60,7 +60,7 @@ impl Reachability {
             (None, Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled | Code::Unknown) => {
                 Last::Lost
             }
-            // It rejected the message.
+            // The node rejected the message, so it is reachable.
             (None, _) => return self.spoke(node),
         };
         let before = self.note(node, last);
@@ -82,7 +82,7 @@ impl Reachability {
         }
     }
 
-    /// How long ago this node last answered; `None`: never yet.
+    /// Returns the time since `node` last responded, or `None` if it never has.
     pub(crate) fn since_answer(&self, node: NodeId) -> Option<Duration> {
         self.times().get(&node).map(Instant::elapsed)
     }
@@ -91,15 +91,15 @@ impl Reachability {
         self.answered.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The nodes that lost what they had acknowledged.
+    /// Returns the nodes that have lost acknowledged entries.
     pub(crate) fn lost_log(&self) -> BTreeSet<NodeId> {
         let last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         let lost_log = last.iter().filter(|(_, last)| **last == Last::LostLog);
         lost_log.map(|(node, _)| *node).collect()
     }
 
-    /// The cluster that answers in place of each of these nodes, where one and the same does for all of them: then they
-    /// are not the stranger, this node is. Of a single other node that cannot be told.
+    /// Returns the ID of a different cluster if it responds at the addresses of all of `others`, which means that this
+    /// node is the misconfigured one. With only one other node, that cannot be determined.
     pub(crate) fn stranger_to(&self, others: &[NodeId]) -> Option<u128> {
         if others.len() < 2 {
             return None;
@@ -119,7 +119,7 @@ impl Reachability {
     }
 }
 
-/// A refusal of somebody else's message by a node of this cluster.
+/// Returns the rejection of a message from another cluster.
 pub(crate) fn refusal(ours: u128, theirs: u128) -> Status {
     let mut status = Status::failed_precondition(format!(
         "this node belongs to cluster {ours:032x}, the caller to {theirs:032x}"

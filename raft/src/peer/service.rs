@@ -38,10 +38,10 @@ use crate::state::verifier::Verifier;
 use crate::tls::accept::PortTls;
 use crate::types::Raft;
 
-/// A fence is never waited for longer than this in one call.
+/// The maximum time that one call waits for a fence.
 const FENCE_MAX: Duration = Duration::from_secs(30);
 
-/// The peers' service of one node.
+/// The gRPC service that a node offers to its peers.
 #[derive(Clone)]
 pub(crate) struct Service {
     pub(crate) peers: Arc<Peers>,
@@ -55,7 +55,7 @@ pub(crate) struct Service {
     pub(crate) stop: CancellationToken,
 }
 
-/// Serves until `stop` is called; calls that are open then are ended.
+/// Serves peers until `stop` is cancelled, which also ends all open streams.
 pub(crate) async fn serve(service: Service, listener: TcpListener, tls: Option<PortTls>) {
     let stop = service.stop.clone();
     let server = PeerServer::new(service)
@@ -67,7 +67,7 @@ pub(crate) async fn serve(service: Service, listener: TcpListener, tls: Option<P
 type Sending<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send + 'static>>;
 
 impl Service {
-    /// Messages of a call as they come, while the caller may speak to this node and the node runs.
+    /// Returns a call's incoming messages for as long as the caller is still admitted and the node is running.
     fn inbound<T: Send + 'static>(
         &self,
         headers: MessageHeaders,
@@ -92,7 +92,8 @@ impl Service {
         let _passed = self.receiver.gate().read().await;
         let response = self.raft.append_entries(request).await.map_err(stopped)?;
         let result = response.into_stream_result(previous, previous);
-        // A heartbeat names an entry that this node has acknowledged. A new directory may lack it, and does not vote yet.
+        // A heartbeat refers to an entry that this node has acknowledged. Only a new directory, which does not vote
+        // yet, may lack it.
         if let Err(StreamAppendError::Conflict(lacking)) = &result
             && self.peers.votes()
         {
@@ -136,7 +137,7 @@ impl Peer for Service {
     ) -> Result<Response<Self::AppendStream>, Status> {
         let headers = self.peers.admit(request.metadata())?;
         let (history, gate) = (self.history.clone(), Arc::clone(self.receiver.gate()));
-        // A message that cannot be read ends the call: the leader begins anew where it knows us to be.
+        // A malformed message ends the stream. The leader then resumes from this node's last known position.
         let requests = self
             .inbound(headers, request.into_inner())
             .map(move |message| {
@@ -226,7 +227,7 @@ impl Peer for Service {
         let (sender, mut replies) = mpsc::unbounded_channel();
         let proposer = self.proposer.clone();
         let peers = Arc::clone(&self.peers);
-        // The call lives while the batcher sends or answers are owed: whoever holds `sender` keeps it open.
+        // Each clone of `sender` keeps the call open, so it lasts while the batcher sends or responses are pending.
         tokio::spawn(async move {
             while let Some(Ok(batch)) = batches.next().await {
                 let number = BatchNumber(batch.number);
@@ -234,7 +235,7 @@ impl Peer for Service {
                     session: 0,
                     sender: sender.clone(),
                 };
-                // Here and not in the proposer, through which all must pass one by one.
+                // Validate here rather than in the proposer, which handles all batches sequentially.
                 let weight = match forward::weigh(headers.source, &batch) {
                     Ok(weight) => weight,
                     Err(why) => {

@@ -28,20 +28,20 @@ pub mod proto {
     tonic::include_proto!("pushrail.peer.v1");
 }
 
-/// Bytes that a peer sent, or that lie on our disk, are not what they should be.
+/// Data from a peer or from disk is malformed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{what} is missing or malformed")]
 pub struct WireError {
-    /// Which message or field.
+    /// The name of the affected message or field.
     pub what: &'static str,
 }
 
-/// That this is not there, or cannot be.
+/// Returns the error for a missing or malformed field.
 pub(crate) fn missing(what: &'static str) -> WireError {
     WireError { what }
 }
 
-/// A vote as a message.
+/// Converts a vote to protobuf.
 pub fn vote_to(vote: &Vote) -> proto::Vote {
     proto::Vote {
         term: vote.leader_id.term,
@@ -50,7 +50,7 @@ pub fn vote_to(vote: &Vote) -> proto::Vote {
     }
 }
 
-/// A vote from a message.
+/// Converts a vote from protobuf.
 pub fn vote_from(vote: proto::Vote) -> Vote {
     Vote {
         leader_id: LeaderId {
@@ -61,7 +61,7 @@ pub fn vote_from(vote: proto::Vote) -> Vote {
     }
 }
 
-/// A log id as a message.
+/// Converts a log ID to protobuf.
 pub fn log_id_to(id: &LogId) -> proto::LogId {
     proto::LogId {
         term: id.leader_id.term,
@@ -70,7 +70,7 @@ pub fn log_id_to(id: &LogId) -> proto::LogId {
     }
 }
 
-/// A log id from a message.
+/// Converts a log ID from protobuf.
 pub fn log_id_from(id: proto::LogId) -> LogId {
     LogId {
         leader_id: LeaderId {
@@ -81,17 +81,17 @@ pub fn log_id_from(id: proto::LogId) -> LogId {
     }
 }
 
-/// A log id as a message, where there is one.
+/// Converts an optional log ID to protobuf.
 pub(crate) fn maybe_log_id_to(id: Option<&LogId>) -> Option<proto::LogId> {
     id.map(log_id_to)
 }
 
-/// A log id from a message, where there is one.
+/// Converts an optional log ID from protobuf.
 pub(crate) fn maybe_log_id_from(id: Option<proto::LogId>) -> Option<LogId> {
     id.map(log_id_from)
 }
 
-/// A member as a message.
+/// Converts a member to protobuf.
 pub fn member_to(node: u64, addresses: &NodeAddresses) -> proto::Member {
     proto::Member {
         node,
@@ -101,7 +101,7 @@ pub fn member_to(node: u64, addresses: &NodeAddresses) -> proto::Member {
     }
 }
 
-/// A member from a message.
+/// Converts a member from protobuf.
 pub fn member_from(member: proto::Member) -> (u64, NodeAddresses) {
     (
         member.node,
@@ -113,7 +113,7 @@ pub fn member_from(member: proto::Member) -> (u64, NodeAddresses) {
     )
 }
 
-/// A membership as a message.
+/// Converts a membership to protobuf.
 pub fn membership_to(membership: &Membership) -> proto::Membership {
     proto::Membership {
         configs: membership
@@ -130,7 +130,7 @@ pub fn membership_to(membership: &Membership) -> proto::Membership {
     }
 }
 
-/// A membership from a message.
+/// Converts a membership from protobuf.
 pub fn membership_from(membership: proto::Membership) -> Result<Membership, WireError> {
     let configs: Vec<BTreeSet<u64>> = membership
         .configs
@@ -144,7 +144,7 @@ pub fn membership_from(membership: proto::Membership) -> Result<Membership, Wire
     Membership::new(configs, nodes).map_err(|_| missing("membership"))
 }
 
-/// A membership and the entry that made it so, as bytes for a meta row.
+/// Encodes a membership and the ID of its log entry for a metadata row.
 pub fn encode_stored_membership(stored: &StoredMembership) -> Vec<u8> {
     proto::StoredMembership {
         log_id: maybe_log_id_to(stored.log_id().as_ref()),
@@ -153,7 +153,7 @@ pub fn encode_stored_membership(stored: &StoredMembership) -> Vec<u8> {
     .encode_to_vec()
 }
 
-/// What [`encode_stored_membership`] wrote.
+/// Decodes the output of [`encode_stored_membership`].
 pub fn decode_stored_membership(bytes: Bytes) -> Result<StoredMembership, WireError> {
     let stored = proto::StoredMembership::decode(bytes).map_err(|_| missing("stored membership"))?;
     let membership = membership_from(stored.membership.ok_or(missing("membership"))?)?;
@@ -163,41 +163,41 @@ pub fn decode_stored_membership(bytes: Bytes) -> Result<StoredMembership, WireEr
     ))
 }
 
-/// A log id as bytes for a meta row or a log record.
+/// Encodes a log ID for a metadata row or a log record.
 pub fn encode_log_id(id: &LogId) -> Vec<u8> {
     log_id_to(id).encode_to_vec()
 }
 
-/// What [`encode_log_id`] wrote.
+/// Decodes the output of [`encode_log_id`].
 pub fn decode_log_id(bytes: Bytes) -> Result<LogId, WireError> {
     proto::LogId::decode(bytes)
         .map(log_id_from)
         .map_err(|_| missing("log id"))
 }
 
-/// A vote as bytes for a log record.
+/// Encodes a vote for a log record.
 pub fn encode_vote(vote: &Vote) -> Vec<u8> {
     vote_to(vote).encode_to_vec()
 }
 
-/// What [`encode_vote`] wrote.
+/// Decodes the output of [`encode_vote`].
 pub fn decode_vote(bytes: Bytes) -> Result<Vote, WireError> {
     proto::Vote::decode(bytes)
         .map(vote_from)
         .map_err(|_| missing("vote"))
 }
 
-/// A membership as bytes, for the log record of an entry that carries one.
+/// Encodes a membership for the log record of a membership entry.
 pub fn encode_membership(membership: &Membership) -> Vec<u8> {
     membership_to(membership).encode_to_vec()
 }
 
-/// What [`encode_membership`] wrote.
+/// Decodes the output of [`encode_membership`].
 pub fn decode_membership(bytes: Bytes) -> Result<Membership, WireError> {
     membership_from(proto::Membership::decode(bytes).map_err(|_| missing("membership"))?)
 }
 
-/// An entry as a message; the batches' bytes are shared, not copied.
+/// Converts an entry to protobuf. The bytes of its batches are shared, not copied.
 pub fn entry_to(entry: &LogEntry) -> proto::Entry {
     let payload = match &entry.payload {
         EntryPayload::Blank => proto::entry::Payload::Blank(proto::Blank {}),
@@ -210,7 +210,7 @@ pub fn entry_to(entry: &LogEntry) -> proto::Entry {
     }
 }
 
-/// An entry from a message.
+/// Converts an entry from protobuf.
 pub fn entry_from(entry: proto::Entry) -> Result<LogEntry, WireError> {
     let payload: LogPayload = match entry.payload.ok_or(missing("entry payload"))? {
         proto::entry::Payload::Blank(proto::Blank {}) => EntryPayload::Blank,

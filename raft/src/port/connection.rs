@@ -25,21 +25,21 @@ use super::{Port, Server};
 use crate::peer::connections::WINDOW;
 use crate::tls::accept;
 
-/// The kernel closes a connection whose client takes no data for this long.
+/// The kernel closes a connection whose client accepts no data for this long.
 const UNACKNOWLEDGED_MILLIS_MAX: u32 = 30_000;
 /// A silent HTTP/2 client is pinged after this time, and must respond within the timeout.
 const PING_INTERVAL: Duration = Duration::from_secs(15);
 const PING_TIMEOUT: Duration = Duration::from_secs(20);
-/// The request line and the headers of HTTP/1.1. HTTP/2 keeps the library's limit of 16 KiB.
+/// The size limit for an HTTP/1.1 request line and headers. HTTP/2 keeps the library's limit of 16 KiB.
 const HEAD_BYTES_MAX: usize = 64 * 1024;
-/// Concurrent calls on one HTTP/2 connection of a client. Clients queue further calls.
+/// The maximum number of concurrent calls on a client's HTTP/2 connection. Clients queue further calls.
 const STREAMS_MAX: u32 = 1024;
 /// How often a connection's deadlines are checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// When the port closes, a connection gets this long to finish its handshake.
 const LAST_HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Runs until the connection closes, misses a deadline, or must make room.
+/// Serves a connection until it closes, misses a deadline or is evicted.
 pub(super) async fn serve(server: Arc<Server>, stream: TcpStream, registration: Registration) {
     let client = &registration.client;
     stream.set_nodelay(true).ok();
@@ -98,7 +98,8 @@ async fn converse(server: &Arc<Server>, stream: TcpStream, client: &Client) {
     until_stopped(server, pin!(connection), |open| open.graceful_shutdown()).await;
 }
 
-/// Errors of a connection are the client's, and are not logged.
+/// Drives a connection, and shuts it down gracefully when the port stops. Connection errors are caused by the client
+/// and are not logged.
 async fn until_stopped<C: Future>(server: &Server, mut connection: Pin<&mut C>, shut_down: fn(Pin<&mut C>)) {
     tokio::select! {
         biased;

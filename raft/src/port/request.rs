@@ -1,5 +1,5 @@
-//! Discards the rest of an HTTP/2 request that was rejected before it was read. The HTTP library would reset its stream,
-//! and clients such as curl then report a protocol error instead of the response.
+//! Discards the rest of an HTTP/2 request that was rejected before it was read. The HTTP library would otherwise reset
+//! its stream, and clients such as curl then report a protocol error instead of the response.
 
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -14,7 +14,7 @@ use super::socket::LINGER_MAX;
 use super::usage::Client;
 
 pub(super) struct LingeringBody {
-    /// `None` once it has ended.
+    /// The request body, or `None` once it has ended.
     inner: Option<Incoming>,
     client: Client,
 }

@@ -20,7 +20,7 @@ pub(super) struct TrackedBody {
     call: Call,
 }
 
-/// Counts as unsent until the HTTP library drops it.
+/// Response data that counts as unsent until the HTTP library drops it.
 struct TrackedData {
     data: Bytes,
     _unsent: Unsent,

@@ -23,7 +23,7 @@ pub(super) const LINGER_MAX: Duration = Duration::from_secs(5);
 pub(super) struct Socket {
     connection: Connection,
     client: Client,
-    /// What was read to detect the HTTP version, and is still to be passed on.
+    /// The bytes that were read to detect the HTTP version and have not been passed on yet.
     start: Vec<u8>,
     is_http2: bool,
     stop: CancellationToken,

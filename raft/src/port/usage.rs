@@ -21,7 +21,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(75);
 /// A client gets this long to read a response, plus the time that its unsent bytes take at the minimum rate.
 const READ_TIMEOUT: Duration = Duration::from_secs(20);
 const READ_BYTES_PER_SECOND_MIN: usize = 64 * 1024;
-/// The memory of all open calls and unsent responses of a port.
+/// The memory limit for all open calls and unsent responses of a port.
 const BYTES_MAX: usize = 256 * 1024 * 1024;
 /// The memory that an open call is assumed to use.
 const CALL_BYTES: usize = 16 * 1024;
@@ -42,7 +42,7 @@ pub(super) struct Registration {
     pub(super) client: Client,
 }
 
-/// The client of one connection. Each request of a client port has it as an extension.
+/// The client of one connection. Each request on a client port has it as an extension.
 #[derive(Clone)]
 pub struct Client(Arc<Inner>);
 
@@ -55,7 +55,7 @@ struct Inner {
 }
 
 struct State {
-    /// The IP address, until the client is identified.
+    /// The client's name, which is its IP address until it is identified.
     holder: Arc<str>,
     is_identified: bool,
     calls: usize,
@@ -192,7 +192,7 @@ impl Client {
         }
     }
 
-    /// Marks this connection as one of a legitimate client that has no name.
+    /// Marks this connection as belonging to a legitimate client that has no name.
     pub fn identify_by_address(&self) {
         let mut state = self.state();
         state.is_identified = true;
@@ -203,7 +203,7 @@ impl Client {
         self.0.address
     }
 
-    /// Ends the deadlines for headers and for idleness.
+    /// Disables the header and idle deadlines, because pings check this connection from now on.
     pub(super) fn use_pings(&self) {
         let mut state = self.state();
         (state.uses_pings, state.head_deadline) = (true, None);
@@ -236,7 +236,7 @@ impl Client {
         deadlines.any(|deadline| deadline <= now)
     }
 
-    /// Resolves when the connection must make room.
+    /// Resolves when the connection is evicted.
     pub(super) async fn evicted(&self) {
         self.0.evicted.cancelled().await;
     }

@@ -15,35 +15,36 @@ use super::connection::Connection;
 use super::refuse::{self, Refusal};
 use crate::metrics::PLAIN_CONNECTIONS_TOTAL;
 
-/// Time limit of a handshake, and of the answers to a caller in plain text.
+/// The timeout for a handshake, and for sending rejections to a plaintext client.
 const HANDSHAKE_TIME: Duration = Duration::from_secs(5);
-/// The first byte of a TLS connection: a record with a handshake. No version of HTTP begins with it.
+/// The first byte of a TLS connection, which marks a handshake record. No version of HTTP begins with it.
 const TLS_HANDSHAKE: u8 = 0x16;
 
-/// Is told of a handshake that failed, and with whom.
+/// A callback for a failed handshake, which receives the client's address and the error.
 pub type OnFailure = dyn Fn(IpAddr, &io::Error) + Send + Sync;
 
-/// What a port demands of new connections.
+/// A port's TLS settings for new connections.
 #[derive(Clone)]
 pub struct PortTls {
-    /// The certificate and what is asked of callers, as they are now.
+    /// The current certificate and client authentication settings.
     pub config: Arc<ArcSwap<ServerConfig>>,
-    /// What becomes of callers in plain text.
+    /// How plaintext clients are handled.
     pub plain: PlainCallers,
-    /// Told of each handshake that failed.
+    /// Called for each failed handshake.
     pub failed: Arc<OnFailure>,
 }
 
-/// What becomes of callers in plain text.
+/// How plaintext clients are handled.
 #[derive(Clone)]
 pub enum PlainCallers {
-    /// They are served, and counted as this kind of connection.
+    /// They are served, and counted in the metrics under this `kind` label.
     Served(&'static str),
-    /// Each of their requests gets this answer.
+    /// Each of their requests gets this error response.
     Refused(Arc<Refusal>),
 }
 
-/// Returns the connection once it can be served; `None` if it was refused or has gone. Without TLS it passes as it is.
+/// Returns the connection once it is ready to be served, or `None` if it was rejected or closed. Without `tls`, the
+/// stream is returned unchanged.
 pub(crate) async fn admit(stream: TcpStream, tls: Option<&PortTls>) -> Option<Connection> {
     let Some(tls) = tls else {
         return Some(Connection::Plain(stream));
@@ -61,7 +62,7 @@ pub(crate) async fn admit(stream: TcpStream, tls: Option<&PortTls>) -> Option<Co
             }
             PlainCallers::Refused(refusal) => {
                 (tls.failed)(caller, &io::Error::other("it speaks plain text"));
-                // The caller may keep the connection open.
+                // The timeout is needed because the client may keep the connection open.
                 timeout(HANDSHAKE_TIME, refuse::answer(stream, &**refusal))
                     .await
                     .ok();
@@ -76,7 +77,7 @@ pub(crate) async fn admit(stream: TcpStream, tls: Option<&PortTls>) -> Option<Co
     }
 }
 
-/// Returns the connection with TLS, or as it is if the caller speaks plain text; `None` if it has gone.
+/// Performs the handshake, unless the client uses plain text. Returns `None` if the client has disconnected.
 async fn shake_hands(stream: TcpStream, config: &ArcSwap<ServerConfig>) -> io::Result<Option<Connection>> {
     let mut first = [0];
     if stream.peek(&mut first).await? == 0 {
@@ -110,7 +111,7 @@ mod tests {
         }
     }
 
-    /// A connection that was accepted, and the caller's side of it.
+    /// Returns the client's side and the accepted side of a new connection.
     async fn connection(listener: &TcpListener) -> (TcpStream, TcpStream) {
         let connecting = TcpStream::connect(listener.local_addr().unwrap());
         let (caller, accepted) = tokio::join!(connecting, listener.accept());

@@ -1,4 +1,4 @@
-//! A connection in plain text or with TLS, accepted or made by this node.
+//! An inbound or outbound connection, in plain text or with TLS.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
@@ -8,12 +8,12 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsStream;
 
-/// A connection.
+/// A TCP connection with or without TLS.
 #[derive(Debug)]
 pub enum Connection {
-    /// In plain text.
+    /// A plaintext connection.
     Plain(TcpStream),
-    /// With TLS.
+    /// A TLS connection.
     Tls(Box<TlsStream<TcpStream>>),
 }
 

@@ -1,4 +1,5 @@
-//! Connects to other nodes with TLS. While a cluster is moved to TLS, peers that speak none are reached in plain text.
+//! Connects to other nodes with TLS. While a cluster migrates to TLS, it falls back to plain text for peers without
+//! TLS.
 
 use std::io;
 use std::pin::Pin;
@@ -18,12 +19,12 @@ use tower_service::Service;
 use super::connection::Connection;
 use super::{LogLimit, PeerTls, PlainPeers};
 
-/// Time limit of a handshake. A frozen process still lets the kernel take connections.
+/// The handshake timeout. It is needed because the kernel still accepts connections for a frozen process.
 const HANDSHAKE_TIME: Duration = Duration::from_secs(3);
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
-/// Makes connections to one peer.
+/// Opens connections to one peer.
 #[derive(Clone)]
 pub(crate) struct Dialer {
     tcp: HttpConnector,
@@ -32,7 +33,7 @@ pub(crate) struct Dialer {
 }
 
 impl Dialer {
-    /// Creates a dialer with this time limit for TCP.
+    /// Creates a dialer with `connect` as its TCP connect timeout.
     pub(crate) fn new(connect: Duration, tls: PeerTls, log_limit: Arc<LogLimit>) -> Self {
         let mut tcp = HttpConnector::new();
         tcp.set_nodelay(true);
@@ -52,7 +53,7 @@ impl Dialer {
             }
             Err(error) => {
                 let address = uri.authority().map_or("", |authority| authority.as_str());
-                // Connections are tried again and again.
+                // Limit the log rate, because connections are retried continuously.
                 if self.log_limit.allows(address) {
                     tracing::warn!(address, %error, "no connection with TLS to another node");
                 }
@@ -70,8 +71,8 @@ async fn secure(tls: &PeerTls, name: ServerName<'static>, stream: TcpStream) -> 
     }
 }
 
-/// Whether the other side answered in plain text. Only that counts as a peer without TLS: after a broken connection or
-/// a refused certificate a plain one would be a way around TLS.
+/// Whether the peer responded in plain text. Only this allows a fallback, because falling back after a broken
+/// connection or a rejected certificate would permit a downgrade attack.
 fn is_plain_text(error: &io::Error) -> bool {
     let cause = error.get_ref().and_then(|cause| cause.downcast_ref());
     matches!(cause, Some(rustls::Error::InvalidMessage(_)))

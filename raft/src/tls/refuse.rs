@@ -1,4 +1,4 @@
-//! Answers callers in plain text at a port that takes TLS alone: an error that says so, instead of a broken connection.
+//! Responds to plaintext clients on a TLS-only port with an explanatory error instead of a broken connection.
 
 use std::convert::Infallible;
 
@@ -11,16 +11,16 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::server::conn::auto::Builder;
 use tokio::net::TcpStream;
 
-/// The answer to a request in plain text.
+/// A function that builds the error response to a plaintext request.
 pub type Refusal = dyn Fn(&Parts) -> Response<String> + Send + Sync;
 
-/// Whether a request is a gRPC call, which needs a status in its own form.
+/// Whether a request is a gRPC call, which needs its error as a gRPC status.
 pub fn is_grpc(request: &Parts) -> bool {
     let content_type = request.headers.get(CONTENT_TYPE);
     content_type.is_some_and(|value| value.as_bytes().starts_with(b"application/grpc"))
 }
 
-/// Answers all requests of a connection, over either version of HTTP, until its end.
+/// Rejects every request on an HTTP/1.1 or HTTP/2 connection until it closes.
 pub(super) async fn answer(stream: TcpStream, refusal: &Refusal) {
     let service = service_fn(move |request: Request<Incoming>| {
         let answer = refusal(&request.into_parts().0);

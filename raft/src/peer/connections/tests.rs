@@ -50,7 +50,7 @@ fn a_node_with_a_new_directory_takes_no_part_in_a_clusters_elections_before_it_h
     let among_first_members = bootstrap.admit_candidate(wiped.request(NodeId(3), ()).metadata());
     assert!(among_first_members.is_ok());
 
-    // The log tells it the name long before it has told everything.
+    // The node learns the cluster ID from the log long before it has caught up.
     wiped.name_cluster(7);
     assert_eq!(asks(&wiped).unwrap_err().code(), Code::FailedPrecondition);
     assert!(!wiped.may_campaign());
