@@ -1,8 +1,8 @@
-//! The node's half of the conversation that keeps nodes honest: asking the leader, and what may be done meanwhile.
+//! The member's side of the lease protocol: requests leases from the leader and tracks when attempts may start.
 //!
-//! Invariant: a lease is counted from when the question was sent, by a clock that goes on while the machine is suspended,
-//! so it is never believed longer than the leader believes it; and whoever comes back, after a start or a lapse, asks for
-//! none before it has caught up, and first applies what was committed when it was let in again.
+//! Invariant: a lease is measured from when the request was sent, on a clock that keeps running while the machine is
+//! suspended, so it never lasts longer here than on the leader. After a restart or an expired lease, a node catches up
+//! before it requests a lease, and applies everything committed at the time of the grant before it uses that lease.
 
 pub(crate) mod catchup;
 pub(crate) mod leader_client;
@@ -32,17 +32,18 @@ use crate::state::own::OwnState;
 use crate::status::{Build, MemberReport, Work};
 use crate::time::clock::Clock;
 
-/// Answers remembered, to tell how old a state is: some ten seconds.
+/// The number of responses kept to estimate the age of the state. They cover about ten seconds.
 const LEVELS: usize = 32;
 
-/// If the state's time has moved this far between two answers, the leader may have taken the lease for over: it does so
-/// after 2.2 s (`LEASE` and `LEASE_MARGIN`), in which the state's time, slowed down, moves by a tenth and 100 ms less.
+/// If the state's time advances this much between two responses, the leader may have treated the lease as expired. It
+/// does so after 2.2 s (`LEASE` plus `LEASE_MARGIN`). At its slowest, the state's time advances by 10% and 100 ms less
+/// than that.
 const LAPSED: Duration = Duration::from_millis(1_880);
 
-/// A node without any answer for so long asks the others whether it was removed.
+/// After this long without a response, a node asks the other members whether it has been removed.
 const UNANSWERED: Duration = Duration::from_secs(3);
 
-/// What the leader answers to a question.
+/// The leader's response to a lease request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Grant {
     /// The leader's term.
@@ -51,28 +52,28 @@ pub(crate) struct Grant {
     pub state_time: Timestamp,
     /// The time of day, by the clocks of a majority.
     pub time_of_day: Timestamp,
-    /// What was committed.
+    /// The leader's commit index.
     pub commit: LogIndex,
-    /// How long the lease runs from when the question was sent; zero: it is none, as the node has yet to catch up.
+    /// The length of the lease from when the request was sent. Zero means that no lease was granted, for example
+    /// because the node must catch up first.
     pub length: Duration,
-    /// Whether the voters above their disk reserve are no majority; `None` if a new leader cannot tell yet.
+    /// Whether fewer than a majority of voters are above their disk reserve, or `None` if a new leader cannot tell yet.
     pub disk_reserve_reached: Option<bool>,
 }
 
-/// Whether this node may start attempts, until when, and what time it is in the state. A glance: take a new one
-/// before each decision.
+/// A point-in-time view of this node's lease and the state's time. Get a new view before each decision.
 #[derive(Clone)]
 pub struct LeaseView {
-    /// Until when attempts may be started, by the node's counting clock; `None`: none may be.
+    /// The monotonic time until which attempts may start, or `None` if there is no usable lease.
     pub valid_until: Option<Instant>,
-    /// Rises whenever the store is replaced: what was built on an earlier one is void.
+    /// Increases whenever the store is replaced. Anything derived from an earlier store is then invalid.
     pub store_generation: u64,
     announced: Option<Announced>,
     floor: Arc<AtomicU64>,
     clock: Arc<dyn Clock>,
 }
 
-/// What the leader said of the time, and when that was heard, by the node's counting clock.
+/// The times that the leader last announced, and the monotonic time at which they were received.
 #[derive(Clone, Copy, Debug)]
 struct Announced {
     state_time: Timestamp,
@@ -86,15 +87,15 @@ impl LeaseView {
         !self.remaining().is_zero() || faulty::has(Bug::NoLease)
     }
 
-    /// How long attempts may still be started.
+    /// Returns the remaining time in which attempts may start.
     pub fn remaining(&self) -> Duration {
         let now = self.clock.monotonic();
         self.valid_until
             .map_or(Duration::ZERO, |until| until.saturating_duration_since(now))
     }
 
-    /// The state's time: as last announced, plus what this node has counted since. Never falls. Zero before the
-    /// first announcement.
+    /// Returns the state's time: the last announced value plus the time elapsed since. It never decreases, and is zero
+    /// before the first announcement.
     pub fn state_now(&self) -> Timestamp {
         let counted = self
             .announced
@@ -103,8 +104,10 @@ impl LeaseView {
         Timestamp(floor.max(counted))
     }
 
-    /// The time of day, by which whatever goes to others is dated: that of a majority's clocks as last announced, plus
-    /// what this node has counted since. Its own clock, which may be wrong, serves until a leader has answered at all.
+    /// Returns the time of day for timestamps that are sent to other systems.
+    ///
+    /// This is the majority's time as last announced, plus the time elapsed since. The local clock, which may be wrong,
+    /// is used only until a leader first responds.
     pub fn wall_now(&self) -> Timestamp {
         self.announced.map_or_else(
             || self.clock.wall(),
@@ -117,50 +120,50 @@ impl LeaseView {
     }
 }
 
-/// What the delivery loops last said; sent with every question.
+/// The latest local status, which is sent with every lease request.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Reported {
-    /// Nothing starts on terms older than this.
+    /// No attempt starts on a state older than this index.
     pub fence: LogIndex,
-    /// What is before them.
+    /// The pending work of the delivery loops.
     pub work: Work,
-    /// This node is about to stop.
+    /// Whether this node is about to stop.
     pub leaving: bool,
-    /// And has nothing left to put on record.
+    /// Whether this stopping node has recorded all its attempts.
     pub recorded: bool,
-    /// This node is out of service, and goes on running.
+    /// Whether this node is out of service but still running.
     pub drained: bool,
-    /// The space on its disk.
+    /// The space on this node's disk.
     pub disk: Option<DiskSpace>,
 }
 
-/// Keeps what the leader granted.
+/// Tracks the lease that the leader granted.
 pub(crate) struct LeaseKeeper {
     clock: Arc<dyn Clock>,
     floor: Arc<AtomicU64>,
     held: Mutex<Held>,
     reported: Mutex<Reported>,
-    // Something is to be told at once.
+    // Triggers an immediate report to the leader.
     urgent: Notify,
 }
 
 #[derive(Clone, Debug, Default)]
 struct Held {
     valid_until: Option<Instant>,
-    // The lease counts only once this has been applied.
+    // The lease is usable only once this index has been applied.
     apply_first: LogIndex,
-    // While none runs.
+    // The catch-up progress while no lease is held.
     catching_up: CatchUp,
     announced: Option<Announced>,
-    // What was committed when, as the last answers told.
+    // The commit index of each recent response, with the time of its request.
     levels: VecDeque<(LogIndex, Instant)>,
-    // The last decision of a leader.
+    // A leader's last decision about the disk reserve.
     disk_reserve_reached: Option<bool>,
 }
 
 impl Held {
-    /// Whether a lease that runs by this node's clocks was over by the leader's: a virtual machine that was paused may find
-    /// its clocks as it left them.
+    /// Whether a lease that is valid by the local clock has expired by the leader's. This can happen if a virtual
+    /// machine's clocks stopped while it was paused.
     fn has_lapsed_unseen(&self, state_time: Timestamp, now: Instant) -> bool {
         let runs = self.valid_until.is_some_and(|until| until > now);
         let before = self.announced.map(|announced| announced.state_time);
@@ -179,13 +182,14 @@ impl LeaseKeeper {
         }
     }
 
-    /// Takes a grant for a question sent at `sent`.
+    /// Processes the response to a request that was sent at `sent`.
     pub(crate) fn take(&self, grant: &Grant, sent: Instant) {
         let now = self.clock.monotonic();
         let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
         held.disk_reserve_reached = grant.disk_reserve_reached.or(held.disk_reserve_reached);
         let stood_still = held.has_lapsed_unseen(grant.state_time, now);
-        // Counted from now, not from when it was sent: so never ahead of the leader, and nothing is due too early.
+        // Measure from receipt, not from sending, so that this node is never ahead of the leader and nothing is due
+        // early.
         held.announced = Some(Announced {
             state_time: grant.state_time,
             time_of_day: grant.time_of_day,
@@ -207,8 +211,8 @@ impl LeaseKeeper {
             return;
         }
         held.catching_up = CatchUp::default();
-        // While no lease was held another node may have been given our shards: whatever was committed by now is
-        // applied before anything starts again.
+        // Our shards may have been reassigned while no lease was held, so apply everything committed so far before
+        // starting any attempt.
         if held.valid_until.is_none_or(|until| until <= now) {
             held.apply_first = held.apply_first.max(grant.commit);
         }
@@ -216,8 +220,8 @@ impl LeaseKeeper {
         held.valid_until = Some(held.valid_until.map_or(until, |before| before.max(until)));
     }
 
-    /// Whether this node, which has applied up to `applied`, has no lease and is not to be given one yet: its shards
-    /// would rest until it has caught up.
+    /// Whether this node has no lease and must catch up before it gets one. Otherwise it would be assigned shards that
+    /// it cannot serve yet.
     pub(crate) fn is_behind(&self, applied: LogIndex) -> bool {
         let now = self.clock.monotonic();
         let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
@@ -225,7 +229,7 @@ impl LeaseKeeper {
         !runs && !held.catching_up.is_done(applied, now)
     }
 
-    /// A glance, for a node that has applied up to `applied`.
+    /// Returns the current view of the lease for a node that has applied up to `applied`.
     pub(crate) fn view(&self, applied: LogIndex, store_generation: u64) -> LeaseView {
         let held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
         LeaseView {
@@ -237,7 +241,7 @@ impl LeaseKeeper {
         }
     }
 
-    /// How old a state that has applied up to `applied` may be at most, as far as the last answer tells.
+    /// Returns an upper bound on the age of a state at index `applied`, based on recent responses.
     pub(crate) fn age(&self, applied: LogIndex) -> Option<Duration> {
         let held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
         let (_, at) = held.levels.iter().rfind(|(commit, _)| *commit <= applied)?;
@@ -269,13 +273,13 @@ impl LeaseKeeper {
 
     pub(crate) fn leave(&self) {
         let mut reported = self.reported.lock().unwrap_or_else(PoisonError::into_inner);
-        // A drained node may have to serve where no other lives; one that stops does not.
+        // A drained node may have to serve if no other node is live, but a stopping node must not.
         (reported.leaving, reported.drained) = (true, false);
         drop(reported);
         self.urgent.notify_one();
     }
 
-    /// Takes this node out of service, or back into it; the leader learns it at once.
+    /// Takes this node out of service or returns it to service, and notifies the leader immediately.
     pub(crate) fn drain(&self, drained: bool) {
         self.reported
             .lock()
@@ -284,7 +288,7 @@ impl LeaseKeeper {
         self.urgent.notify_one();
     }
 
-    /// How long ago a leader with a majority last answered; `None`: never.
+    /// Returns the time since a leader with a majority last responded, or `None` if none ever has.
     pub(crate) fn unanswered(&self) -> Option<Duration> {
         let held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
         let announced = held.announced?;
@@ -304,7 +308,7 @@ impl LeaseKeeper {
     }
 }
 
-/// Asks whoever leads, again and again, until `stop` is called.
+/// Periodically requests a lease from the current leader until `stop` is cancelled.
 pub(crate) async fn keep_asking(
     questions: Arc<LeaderClient>,
     keeper: Arc<LeaseKeeper>,
@@ -317,15 +321,15 @@ pub(crate) async fn keep_asking(
     let mut tick = tokio::time::interval(LEASE_INTERVAL);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut unanswered_since = None;
-    // Where it was granted none: what was committed then.
+    // If no lease was granted, the commit index that this node must reach.
     let mut level = None;
     loop {
         tokio::select! {
             _ = tick.tick() => {}
-            // A new leader is asked at once.
+            // Send a request to a new leader immediately.
             Ok(()) = leader.changed() => {}
             () = keeper.urgent.notified() => {}
-            // And so is one that has only waited for this.
+            // Also send one as soon as this node has caught up.
             Ok(()) = state.await_applied(level.unwrap_or_default(), LEASE_INTERVAL), if level.is_some() => {}
             () = stop.cancelled() => return,
         }
@@ -340,18 +344,18 @@ pub(crate) async fn keep_asking(
             format: format::NEWEST,
             work: reported.work,
             leaving: reported.leaving || reported.drained,
-            // A shard is let go only once all of it is on record.
+            // A shard is released only after all its attempts are recorded.
             recorded: reported.recorded || (reported.drained && reported.work.shards == 0),
             behind: keeper.is_behind(applied),
             drained: reported.drained,
             disk: reported.disk,
             build: build.clone(),
         };
-        // Order: the time is taken before the question leaves.
+        // Order: read the clock before sending the request.
         let sent = clock.monotonic();
         let answer = tokio::select! {
             answer = questions.lease(&report) => answer,
-            // Whoever was asked leads no more.
+            // The node that got the request is no longer the leader.
             Ok(()) = leader.changed() => {
                 tick.reset_immediately();
                 continue;
@@ -362,7 +366,7 @@ pub(crate) async fn keep_asking(
             Ok(grant) => {
                 unanswered_since = None;
                 keeper.take(&grant, sent);
-                // Whoever was not behind is not granted one sooner for having applied that.
+                // Applying the commit index only speeds up the grant if this node was behind.
                 level = (report.behind && grant.length.is_zero()).then_some(grant.commit);
             }
             Err(ReadError::Removed) => questions.be_removed(),

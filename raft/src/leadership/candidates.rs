@@ -13,33 +13,34 @@ use pushrail_model::ids::NodeId;
 use crate::lease::table::LeaseTable;
 use crate::types::Raft;
 
-/// Entries that a log may lack and still be level: what is in flight at full load.
+/// The number of entries by which a member may lag and still count as up to date. This many are in flight at full load.
 const IN_FLIGHT: u64 = 1000;
-/// Whoever has not asked for so long may be gone. Questions come every 300 ms, but wait for a leader that is behind.
+/// A member that has not requested a lease for this long may be down. Requests are sent every 300 ms, but a lagging
+/// leader delays them.
 const SILENT: Duration = Duration::from_secs(3);
 
-/// A member that could lead, as the leader knows it.
+/// The leader's view of a member that could succeed it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct TransferCandidate {
     pub(crate) node: NodeId,
-    /// Whether it was heard lately.
+    /// Whether the member has reported recently.
     pub(crate) heard: bool,
-    /// Whether it is about to stop, or drained.
+    /// Whether the member is about to stop or is drained.
     pub(crate) leaving: bool,
-    /// Entries of the leader's log that are not on its disk.
+    /// The number of entries in the leader's log that the member has not stored.
     pub(crate) unwritten: u64,
-    /// Entries that are committed, and that it had not applied when it was last heard.
+    /// The number of committed entries that the member had not applied at its last report.
     pub(crate) unapplied: u64,
 }
 
 impl TransferCandidate {
-    /// Whether it could go on at once where the leader ends.
+    /// Whether the member is up to date and could take over immediately.
     pub(crate) fn is_level(&self) -> bool {
         self.heard && !self.leaving && self.unwritten <= IN_FLIGHT && self.unapplied <= IN_FLIGHT
     }
 }
 
-/// All voters beside this one, which leads.
+/// Returns all voters except this node, which is the leader.
 pub(crate) fn others(raft: &Raft, lease_table: &LeaseTable, now: Instant) -> Vec<TransferCandidate> {
     let core = raft.metrics().borrow_watched().clone();
     let last = core.last_log_index.unwrap_or(0);
@@ -63,7 +64,7 @@ pub(crate) fn others(raft: &Raft, lease_table: &LeaseTable, now: Instant) -> Vec
         .collect()
 }
 
-/// The best of them.
+/// Returns the best candidate.
 pub(crate) fn best(transfer_candidates: &[TransferCandidate]) -> Option<TransferCandidate> {
     transfer_candidates.iter().copied().min_by_key(|candidate| {
         let level = candidate.unwritten <= IN_FLIGHT;

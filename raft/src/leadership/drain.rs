@@ -12,12 +12,13 @@ use tokio_util::sync::CancellationToken;
 use crate::lease::LeaseKeeper;
 use crate::state::own::OwnState;
 
-/// How often it looks: well below an election timeout.
+/// The interval between checks, well below the election timeout.
 const LOOK: Duration = Duration::from_millis(100);
-/// Without a leader for so long, this node is needed: other nodes have had several elections by then.
+/// After this long without a leader, a drained node stands for election. The other nodes have held several elections by
+/// then.
 const NEEDED: Duration = Duration::from_secs(4);
 
-/// Watches until it is stopped.
+/// Enables or disables this node's candidacy as needed, until `stop` is cancelled.
 pub(crate) async fn keep_out(state: OwnState, lease: Arc<LeaseKeeper>, stop: CancellationToken) {
     let mut tick = tokio::time::interval(LOOK);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);

@@ -19,22 +19,22 @@ use crate::time::agreement::Agreement;
 use crate::time::clock::Clock;
 use crate::time::timekeeper::{Sight, Timekeeper};
 
-/// A candidate that has not taken over by then is asked again, or another is.
+/// If a candidate has not taken over after this long, the request is sent again, possibly to another candidate.
 const AGAIN: Duration = Duration::from_secs(2);
-/// A leader that has not applied by then what was before it asks whether another is nearer to that. By then it has
-/// heard from everybody, too.
+/// A leader that has not applied the entries of earlier terms after this long looks for a member that is further along.
+/// All members have reported to it by then.
 const LATE: Duration = Duration::from_secs(3);
 
-/// One node's.
+/// The state of a node's leadership transfer.
 pub(crate) struct LeadershipTransfer {
     state: OwnState,
     lease_table: Arc<LeaseTable>,
     time: Arc<Timekeeper>,
     clock: Arc<dyn Clock>,
     peers: Arc<Peers>,
-    // Knows whether this node is drained.
+    // Used to check whether this node is drained.
     lease: Arc<LeaseKeeper>,
-    // In which term this node began to step aside, and when it last asked a candidate.
+    // The term in which the transfer began, and when a candidate was last asked to take over.
     begun: Option<(u64, Instant)>,
 }
 
@@ -58,7 +58,7 @@ impl LeadershipTransfer {
         }
     }
 
-    /// Looks whether there is a reason, and asks the best candidate to take over.
+    /// Checks whether there is a reason to transfer leadership, and if so asks the best candidate to take over.
     pub(crate) async fn look(&mut self, sight: &Sight) {
         let begun = self.begun.filter(|(term, _)| *term == sight.term);
         if begun.is_some_and(|(_, asked)| asked.elapsed() < AGAIN) {
@@ -80,7 +80,7 @@ impl LeadershipTransfer {
                 sight.apart.clone().unwrap_or_default()
             }
             (_, Some(_)) => String::new(),
-            // One with a wrong clock would only give it back.
+            // Skip candidates with a wrong clock, which would only transfer leadership back.
             (_, None) if !self.time.has_begun(sight.term) => {
                 let left = self.left_to_apply(sight.term);
                 others.retain(|candidate| {
@@ -110,11 +110,11 @@ impl LeadershipTransfer {
             tracing::warn!(node = %raft.node_id(), %candidate, why, "this leader steps aside");
         }
         self.begun = Some((sight.term, Instant::now()));
-        // The core has ended where it does not take this; others notice that.
+        // This fails only if the Raft core has stopped, which other tasks detect.
         raft.trigger().transfer_leader(candidate.0).await.ok();
     }
 
-    /// Entries that keep a leader of some seconds from saying the time.
+    /// Returns how many entries the leader must apply before it can assign timestamps, or 0 in its first few seconds.
     fn left_to_apply(&self, term: u64) -> u64 {
         if !self.is_settled(term) {
             return 0;
@@ -125,7 +125,7 @@ impl LeadershipTransfer {
             .saturating_sub(self.state.applied().0)
     }
 
-    /// Whether this leadership is some seconds old, and what is known of the others is from its own time.
+    /// Whether this node has led for a few seconds, so that its information about the members is from its own term.
     fn is_settled(&self, term: u64) -> bool {
         let now = self.clock.monotonic();
         let led = self.lease_table.leading();
@@ -133,8 +133,8 @@ impl LeadershipTransfer {
     }
 }
 
-/// Whether a member has half of that left to apply, or less. So the leadership does not go to and fro: with each change at
-/// least half of what is left is gone, and until one is through nothing is added.
+/// Whether a member has at most half as many entries to apply as the leader's `left`. This prevents flapping: each
+/// transfer at least halves the backlog, and nothing is added until a leader has applied it.
 fn is_nearer(candidate: &TransferCandidate, left: u64) -> bool {
     left > 0 && candidate.heard && !candidate.leaving && candidate.unapplied <= left / 2
 }

@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 
 use pushrail_model::ids::LogIndex;
 
-/// What gathered during a round of this length is applied in a moment.
+/// The entries committed during a round this short can be applied almost immediately.
 const SHORT: Duration = Duration::from_secs(1);
 
-/// How far it has come with that.
+/// A node's progress in catching up.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct CatchUp {
     round: Option<Round>,
@@ -26,7 +26,7 @@ struct Round {
 }
 
 impl CatchUp {
-    /// The leader said that so much is committed. A round that has begun keeps its goal.
+    /// Records the leader's commit index. A round in progress keeps its goal.
     pub(crate) fn told(&mut self, committed: LogIndex, now: Instant) {
         self.round.get_or_insert(Round {
             goal: committed,
@@ -34,7 +34,7 @@ impl CatchUp {
         });
     }
 
-    /// Whether a node that has applied so much has caught up.
+    /// Whether a node that has applied up to `applied` has caught up.
     pub(crate) fn is_done(&mut self, applied: LogIndex, now: Instant) -> bool {
         let Some(round) = self.round.filter(|round| round.goal <= applied) else {
             return false;
@@ -55,7 +55,8 @@ impl CatchUp {
 mod tests {
     use super::*;
 
-    /// Seconds until a node has caught up that applies so many entries a second, while so many are committed.
+    /// Returns how many seconds a node needs to catch up if it `applies` entries per second while `committed` are
+    /// added.
     fn lasts(mut behind: u64, applies: u64, committed: u64) -> Option<u64> {
         let (start, mut catching) = (Instant::now(), CatchUp::default());
         let mut applied = 0;
@@ -85,7 +86,7 @@ mod tests {
 
     #[test]
     fn what_was_committed_during_a_long_round_is_applied_too() {
-        // It gains 50 a second: 200 seconds.
+        // The node gains 50 entries per second, so it needs 200 seconds.
         let lasted = lasts(10_000, 100, 50).unwrap();
 
         assert!((190..=205).contains(&lasted), "{lasted}");
@@ -93,7 +94,7 @@ mod tests {
 
     #[test]
     fn a_node_that_comes_no_nearer_is_let_in_all_the_same() {
-        // Behind by 50 seconds for ever.
+        // The node stays 50 seconds behind forever.
         let lasted = lasts(5_000, 100, 100).unwrap();
 
         assert!(lasted <= 110, "{lasted}");

@@ -22,14 +22,14 @@ use crate::peer::wire::{self, proto};
 use crate::propose::transport::LeaderSeen;
 use crate::status::{Build, ClusterStatus, Copying, MemberReport, MemberStatus, Work};
 
-/// How long one attempt to get an answer may take, beside what the question itself waits for.
+/// The timeout for one request, in addition to any time that the request itself asks to wait.
 const ANSWER: Duration = Duration::from_millis(1_500);
-/// How long an answer of the leader is under way at most, as a rule.
+/// The usual upper bound on the network delay of the leader's response.
 const ROUND_TRIP: Duration = Duration::from_millis(150);
-/// A moment for an election, or for a leader to find its majority.
+/// The delay between retries, which gives an election or a new leader time to make progress.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// Asks whoever leads.
+/// Sends requests to the current leader.
 pub(crate) struct LeaderClient {
     me: NodeId,
     leader_service: Arc<LeaderService>,
@@ -51,7 +51,7 @@ impl LeaderClient {
         }
     }
 
-    /// One attempt to get a lease; the next one follows soon anyway.
+    /// Requests a lease once. There is no retry, because the next request follows soon.
     pub(crate) async fn lease(&self, report: &MemberReport) -> Result<Grant, ReadError> {
         let leader = self.present()?;
         if leader.node == self.me {
@@ -64,12 +64,13 @@ impl LeaderClient {
         self.lease_of(leader.node, &leader.peer, report).await
     }
 
-    /// This process must not go on.
+    /// Signals that this node was removed from the cluster, so the process must exit.
     pub(crate) fn be_removed(&self) {
         self.peers.be_removed();
     }
 
-    /// Whether any other member says that this node was removed: whoever was away meanwhile knows no leader that could.
+    /// Whether any other member reports that this node was removed. A node that was offline during its removal knows no
+    /// leader to ask.
     pub(crate) async fn is_removed(&self, report: &MemberReport) -> bool {
         let others = self
             .peers
@@ -87,7 +88,7 @@ impl LeaderClient {
         let question = self.peers.request(node, question_to(self.me, report));
         let asking = async {
             let answer = client.lease(question).await;
-            // Of all questions this one is asked without end: it learns that this process must not go on.
+            // Only lease requests are sent continuously, so they are used to detect that this process must exit.
             answer.inspect_err(|status| self.peers.heard(status))
         };
         let answer = within(ANSWER, asking).await?;
@@ -104,7 +105,7 @@ impl LeaderClient {
         })
     }
 
-    /// The term and the index that a linearizable read must have applied.
+    /// Returns the term and the index that must be applied before a linearizable read.
     pub(crate) async fn read_index(&self, deadline: Instant) -> Result<(u64, LogIndex), ReadError> {
         self.until(deadline, |leader| async move {
             if leader.node == self.me {
@@ -122,7 +123,7 @@ impl LeaderClient {
         .await
     }
 
-    /// Waits until the owner of `shard` starts nothing on terms older than `index`.
+    /// Waits until the owner of `shard` can no longer start attempts on a state older than `index`.
     pub(crate) async fn await_fence(
         &self,
         shard: ShardId,
@@ -137,7 +138,7 @@ impl LeaderClient {
                     return fenced.map_err(|error| error.into_read_error());
                 }
                 let mut client = self.client(&leader)?;
-                // The leader knows which owner is silent: its answer must be here before this node's own time is over.
+                // Only the leader knows which owner has not reported, so its response must arrive before our deadline.
                 let waits = left.saturating_sub(ROUND_TRIP);
                 let request = proto::AwaitFenceRequest {
                     shard: u32::from(shard.number()),
@@ -157,7 +158,7 @@ impl LeaderClient {
         }
     }
 
-    /// The leader's view of all members.
+    /// Returns the leader's view of all members.
     pub(crate) async fn cluster_status(&self, deadline: Instant) -> Result<ClusterStatus, ReadError> {
         self.until(deadline, |leader| async move {
             if leader.node == self.me {
@@ -174,7 +175,7 @@ impl LeaderClient {
         .await
     }
 
-    /// Asks again, whoever leads by then, while nobody could answer and time is left.
+    /// Retries a request against the current leader until a leader responds or the deadline passes.
     async fn until<T, F>(
         &self,
         deadline: Instant,
@@ -198,7 +199,8 @@ impl LeaderClient {
             };
             match result {
                 Err(ReadError::NoLeader { .. }) if Instant::now() + PAUSE < deadline => {
-                    // Whichever comes first; an end of the channel shows in the next round.
+                    // Wait for a new leader or the delay, whichever comes first. The next iteration handles a closed
+                    // channel.
                     timeout(PAUSE, leader.changed()).await.ok();
                 }
                 other => return other,
@@ -265,7 +267,7 @@ fn question_to(node: NodeId, report: &MemberReport) -> proto::LeaseQuestion {
     }
 }
 
-/// What a member reports, from its question.
+/// Extracts a member's report from its lease request.
 pub(crate) fn question_from(question: &proto::LeaseQuestion) -> MemberReport {
     MemberReport {
         boot: BootId(question.boot),
@@ -295,7 +297,7 @@ fn build_from(proto::Build { version, commit }: proto::Build) -> Build {
     Build { version, commit }
 }
 
-/// The leader's view of all members, as a message.
+/// Converts the cluster status to its protobuf message.
 pub(crate) fn status_to(status: ClusterStatus) -> proto::ClusterStatusResponse {
     let members = status.members.into_iter().map(|member| {
         let (report, ago) = match member.report {

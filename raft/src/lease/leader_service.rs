@@ -30,31 +30,31 @@ use crate::time::timekeeper::Timekeeper;
 
 /// How long a majority may take to confirm the leader.
 const CONFIRM: Duration = Duration::from_millis(1_200);
-/// How often someone who waits for a fence looks whether a lease is over.
+/// How often a wait for a fence checks whether a lease has expired.
 const LOOK: Duration = Duration::from_millis(50);
 
-/// The leader's service; every node has one, and turns callers away while it does not lead.
+/// The leader's service. Every node has one, which rejects requests while the node is not the leader.
 pub(crate) struct LeaderService {
     state: OwnState,
     lease_table: Arc<LeaseTable>,
     time: Arc<Timekeeper>,
-    // What this node itself was told, by the leader before.
+    // This node's own lease, which has the time announced by the previous leader.
     told: Arc<LeaseKeeper>,
     clock: Arc<dyn Clock>,
     peers: Arc<Peers>,
 }
 
-/// Why a question has no answer.
+/// The reason that a request to the leader failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum LeaderError {
-    /// This node does not lead, or cannot show that it does.
+    /// This node is not the leader, or cannot confirm that it is.
     NotLeading {
-        /// Why.
+        /// The reason.
         why: String,
     },
-    /// The node that asks was removed from the cluster.
+    /// The requesting node was removed from the cluster.
     Removed,
-    /// Something else went wrong here.
+    /// Another error occurred on this node.
     Failed(ReadError),
 }
 
@@ -65,7 +65,7 @@ impl From<ReadError> for LeaderError {
 }
 
 impl LeaderError {
-    /// As the one who asked learns it.
+    /// Converts this error into the one that the caller receives.
     pub(crate) fn into_read_error(self) -> ReadError {
         match self {
             Self::NotLeading { why } => ReadError::NoLeader { why },
@@ -75,12 +75,12 @@ impl LeaderError {
     }
 }
 
-/// How a wait for a fence ended.
+/// The result of waiting for a fence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fenced {
-    /// Nothing starts on older terms any more.
+    /// No attempt can start on an older state any more.
     Yes,
-    /// This owner has not said so in time.
+    /// This owner did not report the fence in time.
     SilentOwner(NodeId),
 }
 
@@ -103,7 +103,7 @@ impl LeaderService {
         }
     }
 
-    /// The term of this leadership and the index that a read must have applied, once a majority has confirmed it.
+    /// Confirms leadership with a majority. Returns the term and the index that must be applied before a read.
     pub(crate) async fn confirm(&self) -> Result<(u64, LogIndex), LeaderError> {
         let confirming = self.state.raft().get_read_linearizer(ReadPolicy::ReadIndex);
         let linearizer = match timeout(CONFIRM, confirming).await {
@@ -119,20 +119,20 @@ impl LeaderService {
         Ok((id.leader_id.term, LogIndex(id.index)))
     }
 
-    /// Grants `node` a lease, if a majority confirms this leader now, and the clocks of a majority agree.
+    /// Grants `node` a lease if a majority confirms this leader and a majority of the clocks agree.
     ///
-    /// Without a time nothing can be recorded, so nothing may be sent either. A node that is behind is told the time and
-    /// what is committed, and granted nothing: whoever holds a lease is given shards, and waited for.
+    /// Without an agreed time no attempt can be recorded, so none may be sent. A node that is behind receives the time
+    /// and the commit index but no lease, because lease holders are assigned shards and fences wait for them.
     pub(crate) async fn lease(&self, node: NodeId, report: MemberReport) -> Result<Grant, LeaderError> {
-        // Whether this node leads or not: what is committed stays true.
+        // This check is valid even if this node is not the leader, because a committed removal is final.
         if self.has_removed(node)? {
             return Err(LeaderError::Removed);
         }
-        // Order: heard before anything is waited for, which would make the clock look slow.
+        // Order: record the clock reading before any wait, which would make the member's clock appear slow.
         self.time.hear(node, report.clock, self.clock.monotonic());
         let taken = self.lease_table.take_up();
         let (term, commit) = self.confirm().await?;
-        // Order: known whatever becomes of the question. Who could lead in this node's place is found among these.
+        // Order: record the report even if the request fails below, because successors are chosen from these reports.
         self.lease_table
             .note(term, node, report.clone(), self.clock.monotonic());
         self.begin_time(term, commit).await?;
@@ -182,7 +182,7 @@ impl LeaderService {
         disk::reserve_reached(&reports, awaited)
     }
 
-    /// Whether `node` was a member, and has left for good.
+    /// Whether `node` has been permanently removed from the cluster.
     fn has_removed(&self, node: NodeId) -> Result<bool, LeaderError> {
         let membership = membership::present(self.state.raft());
         let is_member = membership.get_node(&node.0).is_some();
@@ -194,11 +194,11 @@ impl LeaderService {
         Ok(wishes.get(&node).is_some_and(MemberWish::is_retired))
     }
 
-    /// Whether `node` has answered this leader lately. One that asks, but that nothing comes to, would hold its shards and
-    /// never hear of what is due there.
+    /// Whether `node` has recently responded to this leader. A node that can send but not receive would hold shards
+    /// without ever learning of their due deliveries.
     fn reaches(&self, node: NodeId) -> bool {
         let answered = self.peers.since_answer(node);
-        // This leadership may have begun a moment ago.
+        // This node may have become the leader only a moment ago.
         let led = self
             .lease_table
             .leading()
@@ -210,7 +210,7 @@ impl LeaderService {
                 .any(|ago| ago < REACHED_WITHIN)
     }
 
-    /// Once a term: no time is said that lies before the state's, or before what the last leader said.
+    /// Starts the clock once per term, no earlier than the state's time or the time announced by the previous leader.
     async fn begin_time(&self, term: u64, commit: LogIndex) -> Result<(), LeaderError> {
         if self.time.has_begun(term) {
             return Ok(());
@@ -223,7 +223,7 @@ impl LeaderService {
         Ok(())
     }
 
-    /// Waits until the owner of `shard` starts nothing on terms older than `index`, or may start nothing at all.
+    /// Waits until the owner of `shard` can no longer start attempts on a state older than `index`, or has no lease.
     pub(crate) async fn await_fence(
         &self,
         shard: ShardId,
@@ -238,21 +238,22 @@ impl LeaderService {
             return Ok(Fenced::Yes);
         };
         loop {
-            // Whoever may start anything is asked, not the owner alone: a lease that was renewed while its shards
-            // were being given away belongs to a node that still takes itself for their owner.
+            // Check every lease holder, not only the owner. A node whose lease was renewed while its shards were being
+            // reassigned still believes that it owns them.
             if !self.may_start_before(index, first.owner).await? {
                 return Ok(Fenced::Yes);
             }
             if tokio::time::Instant::now() >= deadline {
                 return Ok(Fenced::SilentOwner(first.owner));
             }
-            // Time alone may end a lease, so this looks again by itself; a closed channel only means the same.
+            // A lease can expire without any notification, so poll as well. A closed channel also just causes a
+            // recheck.
             let look = (tokio::time::Instant::now() + LOOK).min(deadline);
             timeout_at(look, changes.changed()).await.ok();
         }
     }
 
-    /// Whether the owner, or any node that holds a lease, may still start something on terms older than `index`.
+    /// Whether the owner or any other lease holder may still start an attempt on a state older than `index`.
     async fn may_start_before(&self, index: LogIndex, owner: NodeId) -> Result<bool, LeaderError> {
         let mut nodes: BTreeSet<NodeId> = self.lease_table.members().into_keys().collect();
         nodes.insert(owner);
@@ -265,11 +266,11 @@ impl LeaderService {
         Ok(false)
     }
 
-    /// Whether `node` certainly may start nothing. A majority must confirm that this node still leads: an earlier
-    /// leader hears from nobody, and would believe every lease to be over.
+    /// Whether `node` definitely cannot start attempts. A majority must confirm this leader, because a deposed leader
+    /// gets no requests and would consider every lease expired.
     async fn is_silenced(&self, node: NodeId) -> Result<bool, LeaderError> {
-        // Order: the term, then the lease, then the confirmation. Where both terms are the same, nobody else led in
-        // between who could have granted another lease.
+        // Order: read the term, check the lease, then confirm leadership. If both terms match, no other leader can have
+        // granted a lease in between.
         let led = self.lease_table.leading().map(|(term, _)| term);
         if !self.lease_table.is_over(node, self.clock.monotonic()) {
             return Ok(false);
@@ -286,9 +287,10 @@ impl LeaderService {
         }))
     }
 
-    /// The leader's view of all members.
+    /// Returns the leader's view of all members.
     pub(crate) async fn cluster_status(&self) -> Result<ClusterStatus, LeaderError> {
-        // Order: the time, then the confirmation. An earlier leader that was suspended would believe all leases to be over.
+        // Order: read the time, then confirm leadership. A deposed leader that was suspended would otherwise consider
+        // all leases expired.
         let led = self.lease_table.leading().map(|(term, _)| term);
         let now = self.clock.monotonic();
         let (term, _) = self.confirm().await?;
@@ -338,7 +340,7 @@ impl LeaderService {
     }
 }
 
-/// An ownership; a shard that is only asked to move has the same.
+/// A shard's owner and epoch. A pending request to move the shard does not change them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Owned {
     owner: NodeId,

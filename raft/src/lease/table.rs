@@ -16,12 +16,12 @@ use tokio::sync::watch;
 use crate::config::{LEASE, LEASE_MARGIN};
 use crate::status::MemberReport;
 
-/// Reports and leases of one leadership after another.
+/// The members' reports and leases in the current term of leadership.
 pub(crate) struct LeaseTable {
     leading: Mutex<Option<Leading>>,
-    // Moves whenever a report came or a leadership began or ended.
+    // Changes whenever a report arrives or this node gains or loses leadership.
     changes: watch::Sender<u64>,
-    // How often giving shards away began or ended, in whatever term; moved under the lock.
+    // Counts the starts and ends of shard reassignments across all terms. It is only modified under the lock.
     givings: AtomicU64,
 }
 
@@ -29,22 +29,23 @@ struct Leading {
     term: u64,
     since: Instant,
     members: BTreeMap<NodeId, Granted>,
-    // Whose shards are being given away.
+    // The nodes whose shards are being reassigned.
     losing: BTreeSet<NodeId>,
 }
 
-/// How far giving away had come when a question was taken up: a grant is refused where it has moved since.
+/// The reassignment counter at the time a request arrived. If the counter has changed since, an expired lease is not
+/// renewed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Taken(u64);
 
-/// What is known of one member.
+/// The leader's record of one member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Granted {
-    /// What it said.
+    /// The member's last report.
     pub report: MemberReport,
-    /// When.
+    /// When the report was received.
     pub at: Instant,
-    /// When its lease is certainly over.
+    /// The time by which the member's lease has definitely expired.
     pub over_at: Instant,
 }
 
@@ -57,7 +58,7 @@ impl LeaseTable {
         }
     }
 
-    /// This node leads in `term`, since `now` at the latest.
+    /// Records that this node is the leader in `term`, since `now` at the latest.
     pub(crate) fn lead(&self, term: u64, now: Instant) {
         let mut leading = self.lock();
         if leading.as_ref().is_some_and(|present| present.term == term) {
@@ -73,7 +74,7 @@ impl LeaseTable {
         self.moved();
     }
 
-    /// This node does not lead.
+    /// Records that this node is no longer the leader.
     pub(crate) fn resign(&self) {
         let led = self.lock().take().is_some();
         if led {
@@ -81,22 +82,22 @@ impl LeaseTable {
         }
     }
 
-    /// In which term it leads, and since when.
+    /// Returns the term and start time of this node's leadership, if it is the leader.
     pub(crate) fn leading(&self) -> Option<(u64, Instant)> {
         let leading = self.lock();
         leading.as_ref().map(|present| (present.term, present.since))
     }
 
-    /// Takes a question up. Order: before the leadership is confirmed for it.
+    /// Marks the arrival of a lease request. Order: call this before confirming leadership for the request.
     pub(crate) fn take_up(&self) -> Taken {
         Taken(self.givings.load(Ordering::Acquire))
     }
 
-    /// From now on none of these is granted a lease, until what is returned is dropped. `None`: one of them may hold
-    /// a lease by now, or this node does not lead in `term` any more.
+    /// Blocks leases for `owners` until the returned guard is dropped. Returns `None` if one of them may hold a lease
+    /// or this node is no longer the leader in `term`.
     ///
-    /// Order: before their shards are given away, and until that is applied here: then a grant brings a commit index
-    /// that holds it, and whoever comes back applies that first.
+    /// Order: call this before reassigning their shards, and hold the guard until the reassignment is applied here. Any
+    /// later grant then has a commit index that includes it, which a returning node applies first.
     pub(crate) fn give_away(
         self: &Arc<Self>,
         term: u64,
@@ -128,11 +129,10 @@ impl LeaseTable {
         self.leading.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Notes a report, and that a lease is granted for it. `false`: no lease may be granted, since the leadership of
-    /// `term` is over, the report comes from a start of the node that has passed, or shards were being given away
-    /// after the question was taken up.
+    /// Records a report and grants a lease for it. Returns `false` if this node no longer leads in `term`, the report
+    /// is from an earlier boot of the node, or a shard reassignment overlapped with the request.
     ///
-    /// Order: noted before the answer leaves, else a lease could be running that nobody knows of.
+    /// Order: call this before sending the response, or a node could hold a lease that the leader does not know about.
     pub(crate) fn grant(
         &self,
         term: u64,
@@ -145,7 +145,7 @@ impl LeaseTable {
         let Some(present) = leading.as_mut().filter(|present| present.term == term) else {
             return false;
         };
-        // Who holds a lease goes on: nothing of it is given away.
+        // A valid lease can be renewed, because its holder's shards are not being reassigned.
         let moved = self.givings.load(Ordering::Acquire) != taken.0;
         if present.losing.contains(&node) || (moved && present.is_over(node, now)) {
             return false;
@@ -168,13 +168,13 @@ impl LeaseTable {
         true
     }
 
-    /// Notes a report for which no lease is granted; what was granted before runs on.
+    /// Records a report without granting a lease. An existing lease remains valid.
     pub(crate) fn note(&self, term: u64, node: NodeId, report: MemberReport, now: Instant) {
         let mut leading = self.lock();
         let Some(present) = leading.as_mut().filter(|present| present.term == term) else {
             return;
         };
-        // A lease of an earlier leader may still run.
+        // A lease from a previous leader may still be valid.
         let earlier = present.since + LEASE + LEASE_MARGIN;
         let before = present.members.get(&node);
         if before.is_some_and(|before| before.report.boot > report.boot) {
@@ -193,7 +193,7 @@ impl LeaseTable {
         self.moved();
     }
 
-    /// What is known of each member that reported.
+    /// Returns the record of each member that has reported.
     pub(crate) fn members(&self) -> BTreeMap<NodeId, Granted> {
         let leading = self.lock();
         leading
@@ -202,20 +202,20 @@ impl LeaseTable {
             .unwrap_or_default()
     }
 
-    /// Whether `node` certainly holds no lease: its last one is over, or it asked for none since leases of an
-    /// earlier leader must have run out.
+    /// Whether `node` definitely holds no lease. Either its last lease has expired, or it has none from this leader and
+    /// all leases from previous leaders have expired.
     pub(crate) fn is_over(&self, node: NodeId, now: Instant) -> bool {
         let leading = self.lock();
         leading.as_ref().is_some_and(|present| present.is_over(node, now))
     }
 
-    /// Whether the leadership has lasted longer than any lease of an earlier leader.
+    /// Whether this node has been the leader long enough for all leases from previous leaders to expire.
     pub(crate) fn is_settled(&self, now: Instant) -> bool {
         self.leading()
             .is_some_and(|(_, since)| now >= since + LEASE + LEASE_MARGIN)
     }
 
-    /// The fence that `node` last reported to this leader.
+    /// Returns the fence that `node` last reported to this leader.
     pub(crate) fn fence(&self, node: NodeId) -> Option<LogIndex> {
         let leading = self.lock();
         leading
@@ -224,7 +224,7 @@ impl LeaseTable {
             .map(|granted| granted.report.fence)
     }
 
-    /// Tells when something here has changed.
+    /// Returns a receiver that is notified whenever the table changes.
     pub(crate) fn changes(&self) -> watch::Receiver<u64> {
         self.changes.subscribe()
     }
@@ -244,7 +244,7 @@ impl Leading {
     }
 }
 
-/// That shards of some nodes are being given away; it ends when this is dropped.
+/// A guard that blocks leases for nodes whose shards are being reassigned, until it is dropped.
 pub struct GivingAway {
     lease_table: Arc<LeaseTable>,
     term: u64,

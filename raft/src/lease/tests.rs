@@ -1,4 +1,4 @@
-//! What a lease allows, from when until when, and what the time is meanwhile.
+//! Tests when a lease is valid, and how a node tracks time between the leader's responses.
 
 use super::*;
 use crate::config::{LEASE, LEASE_MARGIN};
@@ -82,7 +82,7 @@ fn a_lease_that_ended_while_all_clocks_stood_still_ends_with_the_first_answer() 
     keeper.take(&grant(10, noon), clock.monotonic());
     assert!(keeper.view(LogIndex(10), 0).is_held());
 
-    // A virtual machine was paused: none of its clocks shows the minute that has passed at the leader.
+    // Simulate a paused virtual machine, whose clocks miss the minute that has passed on the leader.
     let later = noon.plus(Span::from_secs(60));
     keeper.take(&grant(50, later), clock.monotonic());
 
@@ -134,7 +134,7 @@ fn a_node_asks_for_no_lease_before_it_has_applied_what_it_was_told_of() {
     assert!(!keeper.view(LogIndex(10), 0).is_held());
     assert!(keeper.is_behind(LogIndex(9)));
     assert!(!keeper.is_behind(LogIndex(10)));
-    // More was committed by the time that it is let in: it is waited for, and the lease goes on.
+    // More entries were committed before the grant. Attempts wait for them, but the lease remains valid.
     keeper.take(&grant(12, Timestamp(1)), clock.monotonic());
     assert!(!keeper.view(LogIndex(11), 0).is_held());
     assert!(!keeper.is_behind(LogIndex(11)));
@@ -186,7 +186,7 @@ fn the_states_time_is_counted_on_and_never_falls() {
     let before = keeper.view(LogIndex(0), 0).state_now();
     assert!(before >= hour.plus(Span::from_secs(60)));
 
-    // Another leader's time is behind.
+    // A new leader announces an earlier time.
     keeper.take(&grant(0, hour), clock.monotonic());
 
     assert!(keeper.view(LogIndex(0), 0).state_now() >= before);

@@ -8,10 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use pushrail_model::ids::NodeId;
 
-/// How far a wall clock is ahead of the leader's counting clock, in microseconds.
+/// How far a wall clock is ahead of the leader's monotonic clock, in microseconds.
 pub(crate) type Offset = i64;
 
-/// The clocks that a leader knows of, its own among them.
+/// The clock offsets that a leader knows, including its own.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Clocks {
     pub(crate) leader: NodeId,
@@ -21,14 +21,15 @@ pub(crate) struct Clocks {
     pub(crate) bound: u64,
 }
 
-/// What the clocks say.
+/// Whether the members' clocks agree.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Agreement {
-    /// Not yet known: the clocks of less than a majority have been heard.
+    /// The result is not known yet, because fewer than a majority have reported their clocks.
     Unheard { heard: usize, needed: usize },
     /// The leader's own clock and those of a majority agree.
     Agreed { median: Offset },
-    /// They do not: nothing may be proposed here. `transfer_candidates` are those whose clock does agree with a majority's.
+    /// The leader's clock does not agree with a majority, so it must not propose. `transfer_candidates` are the members
+    /// whose clocks do.
     Apart {
         median: Offset,
         transfer_candidates: BTreeSet<NodeId>,
@@ -36,7 +37,7 @@ pub(crate) enum Agreement {
 }
 
 impl Agreement {
-    /// The lower middle of the clocks of a majority, where one was heard.
+    /// Returns the lower median of the clocks, if a majority has reported.
     pub(crate) fn median(&self) -> Option<Offset> {
         match self {
             Self::Unheard { .. } => None,
@@ -46,7 +47,7 @@ impl Agreement {
 }
 
 impl Clocks {
-    /// What they say.
+    /// Determines whether the leader's clock agrees with a majority.
     pub(crate) fn agreement(&self) -> Agreement {
         let known = self.known();
         let needed = self.voters.len() / 2 + 1;
@@ -74,7 +75,8 @@ impl Clocks {
         }
     }
 
-    /// Members whose clock is off: further from the median than the bound. By how much each, in microseconds.
+    /// Returns the members whose clocks differ from the median by more than the bound, with the difference in
+    /// microseconds.
     pub(crate) fn off(&self) -> BTreeMap<NodeId, i64> {
         let Some(median) = self.agreement().median() else {
             return BTreeMap::new();
@@ -86,7 +88,7 @@ impl Clocks {
             .collect()
     }
 
-    /// Clocks of voters; of others nobody asks the time.
+    /// Returns the voters' offsets. The clocks of other members are ignored.
     fn known(&self) -> BTreeMap<NodeId, Offset> {
         let voting = |node: &NodeId| self.voters.contains(node);
         let known = self.offsets.iter().filter(|(node, _)| voting(node));
@@ -98,7 +100,7 @@ impl Clocks {
     }
 }
 
-/// The lower middle.
+/// Returns the lower median.
 fn median(offsets: impl Iterator<Item = Offset>) -> Option<Offset> {
     let mut sorted: Vec<Offset> = offsets.collect();
     sorted.sort_unstable();
@@ -117,7 +119,7 @@ mod tests {
     const YEAR: i64 = 365 * 24 * HOUR;
     const BOUND: u64 = 10_000_000;
 
-    /// Node 1 leads; `None`: not heard of.
+    /// Returns clocks with node 1 as the leader. `None` means that a node has not reported.
     fn clocks(offsets: &[Option<Offset>]) -> Clocks {
         let nodes = (1..).map(NodeId);
         Clocks {
@@ -229,7 +231,7 @@ mod tests {
     }
 
     proptest! {
-        /// Whatever a minority says: the median is what somebody of the majority says, or between two of them.
+        /// Whatever a minority reports, the median stays within the range of the majority's clocks.
         #[test]
         fn no_minority_moves_the_median_out_of_the_majoritys_range(
             good in prop::collection::vec(0..BOUND as i64, 2..5),
@@ -250,8 +252,8 @@ mod tests {
             }
         }
 
-        /// A leader that may propose is never further from the median than the bound; one that may not has candidates
-        /// wherever anybody could do better.
+        /// A leader that may propose is within the bound of the median. Otherwise, every transfer candidate could
+        /// propose.
         #[test]
         fn who_agrees_is_near_the_median_and_who_does_not_gives_way(
             offsets in prop::collection::vec(prop::option::of(any_offset()), 1..8),

@@ -7,13 +7,14 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use pushrail_model::time::{Span, Timestamp};
 use rustix::time::{ClockId, clock_gettime};
 
-/// What time it is, on the wall and since whenever.
+/// A source of wall clock time and monotonic time.
 pub trait Clock: Send + Sync + 'static {
-    /// The wall clock; may jump either way.
+    /// Returns the wall clock time, which may jump in either direction.
     fn wall(&self) -> Timestamp;
 
-    /// A clock that only counts, also while the machine is suspended; leases are measured by it. What it shows is
-    /// compared with its own readings alone: [`Instant::now`] stands still during a suspension.
+    /// Returns a monotonic time that keeps running while the machine is suspended. Leases are measured with it.
+    ///
+    /// Compare it only with other readings of this clock, because [`Instant::now`] stops during a suspension.
     fn monotonic(&self) -> Instant;
 }
 
@@ -34,9 +35,9 @@ impl Clock for SystemClock {
     }
 }
 
-/// How long ago the machine was started, suspensions included.
+/// Returns the time since the machine booted, including suspensions.
 fn since_boot() -> Duration {
-    // Linux's `Monotonic` stands still during a suspension, that of others goes on.
+    // `Monotonic` stops during a suspension on Linux, but keeps running on other systems.
     #[cfg(target_os = "linux")]
     let clock = ClockId::Boottime;
     #[cfg(not(target_os = "linux"))]
@@ -46,9 +47,10 @@ fn since_boot() -> Duration {
     Duration::new(seconds, u32::try_from(time.tv_nsec).unwrap_or_default())
 }
 
-/// The machine's clocks, moved at will: hours of waiting pass in no time, and wall clocks go wrong.
+/// The machine's clocks with adjustable offsets, so that tests can skip hours of waiting or simulate a wrong wall
+/// clock.
 ///
-/// Time goes on by itself between moves, so that leases and timers keep working.
+/// Time keeps running between adjustments, so that leases and timers still work.
 #[derive(Debug, Default)]
 pub struct TestClock {
     ahead: Mutex<Ahead>,
@@ -56,31 +58,31 @@ pub struct TestClock {
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Ahead {
-    // In microseconds; below zero: it was turned back.
+    // In microseconds. A negative value means that the clock was turned back.
     wall: i64,
     monotonic: Duration,
 }
 
 impl TestClock {
-    /// A clock that shows the machine's time.
+    /// Creates a clock that shows the machine's time.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Lets `by` pass, on the wall and by the counting clock.
+    /// Advances both the wall clock and the monotonic clock.
     pub fn advance(&self, by: Duration) {
         let mut ahead = self.lock();
         ahead.wall = ahead.wall.saturating_add(micros(by));
         ahead.monotonic += by;
     }
 
-    /// Sets the wall clock forward alone, as an operator or a time server might.
+    /// Moves only the wall clock forward, as an operator or a time server might.
     pub fn jump_wall(&self, by: Duration) {
         let mut ahead = self.lock();
         ahead.wall = ahead.wall.saturating_add(micros(by));
     }
 
-    /// Turns the wall clock back alone.
+    /// Moves only the wall clock back.
     pub fn turn_wall_back(&self, by: Duration) {
         let mut ahead = self.lock();
         ahead.wall = ahead.wall.saturating_sub(micros(by));

@@ -14,18 +14,18 @@ use crate::metrics;
 use crate::time::agreement::Agreement;
 use crate::time::timekeeper::{Sight, Timekeeper, signed};
 
-/// How often the clocks are looked at.
+/// The interval between checks of the clocks.
 const LOOK: Duration = Duration::from_millis(200);
 
-/// The watch of one node.
+/// The task that monitors the members' clocks.
 pub(crate) struct ClockWatch {
     time: Arc<Timekeeper>,
     leadership_transfer: LeadershipTransfer,
     stop: CancellationToken,
-    // Whose clocks had a figure, and whose were off, at the last look.
+    // The members whose offset was exported at the last check (`shown`), and those whose clock was skewed (`off`).
     shown: BTreeSet<NodeId>,
     off: BTreeSet<NodeId>,
-    // Whether it was said that nothing is accepted and nobody could do better.
+    // Whether it was already logged that writes are blocked and no other node can take over.
     stuck: bool,
 }
 
@@ -45,7 +45,7 @@ impl ClockWatch {
         }
     }
 
-    /// Watches until it is stopped.
+    /// Checks the clocks periodically until the node stops.
     pub(crate) async fn run(mut self) {
         let mut tick = tokio::time::interval(LOOK);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -83,7 +83,7 @@ impl ClockWatch {
         ::metrics::gauge!(metrics::CLOCKS_APART).set(if apart { 1.0 } else { 0.0 });
     }
 
-    /// Says once that a clock is off, and once that it is right again.
+    /// Logs once when a clock becomes skewed, and once when it recovers.
     fn warn(&mut self, sight: &Sight) {
         for (node, ahead) in &sight.off {
             if self.off.insert(*node) {

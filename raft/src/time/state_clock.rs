@@ -5,24 +5,24 @@
 
 use pushrail_model::time::{Span, Timestamp};
 
-/// Where a majority's clocks are ahead, a thousandth is added: a window of a day ends 86 s early at most.
+/// If the majority's clocks are ahead, time runs 0.1% faster, so a one-day window ends at most 86 s early.
 const GAIN: u64 = 1000;
-/// Where they are behind, a tenth is left out: retries come a little later, but they come.
+/// If the majority's clocks are behind, time runs 10% slower, so retries are slightly late but still happen.
 const LOSS: u64 = 10;
-/// The count is begun anew this often, so that fractions of a microsecond are not lost between two looks.
+/// The reference point moves at most this often, so that frequent reads do not round the correction down to zero.
 const STRETCH: Span = Span::from_millis(100);
 
-/// A count under way.
+/// The running clock of the state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct StateClock {
     from: Timestamp,
-    // By the counting clock, in microseconds.
+    // The monotonic time that corresponds to `from`, in microseconds.
     since: u64,
     last: Timestamp,
 }
 
 impl StateClock {
-    /// Begins at `time`, when the counting clock shows `now`.
+    /// Starts the clock at `time`, at monotonic time `now`.
     pub(crate) fn begin(time: Timestamp, now: u64) -> Self {
         Self {
             from: time,
@@ -31,7 +31,7 @@ impl StateClock {
         }
     }
 
-    /// The time when the counting clock shows `now`; the clocks of a majority show `clocks`, where that is known.
+    /// Returns the state's time at monotonic time `now`. `clocks` is the majority's wall clock time, if known.
     pub(crate) fn at(&mut self, now: u64, clocks: Option<Timestamp>) -> Timestamp {
         let passed = now.saturating_sub(self.since);
         let uncorrected = self.from.plus(Span(passed));
@@ -49,10 +49,10 @@ impl StateClock {
     }
 }
 
-/// Where a new leader begins.
+/// Returns the time at which a new leader starts its clock.
 ///
-/// Who has followed the time of the leader before goes on from there: by whatever it jumped, retries would come early
-/// and windows end early. Who has followed none takes the clocks' word. Neither begins before the state's clock.
+/// A node that followed the previous leader's time continues from it, because a forward jump would make retries come
+/// early and windows end early. Otherwise it uses the majority's clocks. The result is never before the state's clock.
 pub(crate) fn beginning(state: Timestamp, clocks: Timestamp, followed: Option<Timestamp>) -> Timestamp {
     followed.unwrap_or(clocks).max(state)
 }
@@ -125,7 +125,7 @@ mod tests {
     }
 
     proptest! {
-        /// However the clocks of the majority are set meanwhile, and however often one looks.
+        /// This holds however the majority's clocks are adjusted, and however often the time is read.
         #[test]
         fn it_never_falls_never_stands_and_never_jumps(
             steps in prop::collection::vec((1_u64..5_000_000, any::<i32>()), 1..200),
@@ -140,12 +140,12 @@ mod tests {
                 last = time;
             }
             let (passed, counted) = (now - 7, last.since(noon()).0);
-            // What one stretch gained at most may stand out over the next.
+            // Allow for the maximum gain of one additional stretch.
             prop_assert!(counted <= passed + passed / GAIN + STRETCH.0 / GAIN, "{counted} of {passed}");
             prop_assert!(counted + STRETCH.0 >= passed - passed / LOSS, "{counted} of {passed}");
         }
 
-        /// It comes to what the clocks say, and stays there.
+        /// The state's time converges to the majority's clocks and stays with them.
         #[test]
         fn it_comes_to_the_clocks_of_the_majority(ahead in -50_000_i64..50_000) {
             let clocks = |now: u64| Timestamp(noon().0.saturating_add_signed(ahead) + now);

@@ -17,18 +17,18 @@ use crate::time::agreement::{Agreement, Clocks, Offset};
 use crate::time::clock::Clock;
 use crate::time::state_clock::{self, StateClock};
 
-/// A clock that was heard before this node led is believed for so long: its offset is as true as one heard since.
+/// A clock reading from this long before the election is still used, because its offset is as accurate as a newer one.
 const HEARD_LATELY: Duration = Duration::from_secs(3);
 
-/// The leader's sense of time; every node has one, which says nothing while that node does not lead.
+/// The leader's source of time. Every node has one, which provides no time while the node is not the leader.
 pub(crate) struct Timekeeper {
     me: NodeId,
     clock: Arc<dyn Clock>,
     bound: Span,
-    // What counting begins at.
+    // The zero point of the monotonic times used here.
     origin: Instant,
     kept: Mutex<Kept>,
-    // Moves when something may have become sayable, or unsayable.
+    // Changes whenever the time may have become available or unavailable.
     changes: watch::Sender<u64>,
 }
 
@@ -47,22 +47,22 @@ struct Heard {
     at: Instant,
 }
 
-/// What a new leader found.
+/// The times that a new leader inherits from earlier terms.
 #[derive(Clone, Copy, Debug)]
 struct Predecessors {
     state: Timestamp,
-    // How far the time that this node followed until now is ahead of its counting clock.
+    // The offset of the previous leader's time from this node's monotonic clock.
     followed: Option<Offset>,
 }
 
-/// Why there is no time to say.
+/// The reason that no time is available.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum NoTime {
-    /// This node does not lead, or not in the term asked for.
+    /// This node is not the leader, or not in the requested term.
     NotLeading,
-    /// It has just begun to lead.
+    /// This node has only just become the leader.
     NotYet { why: String },
-    /// Its clock and those of a majority differ too far.
+    /// This node's clock differs too much from the majority's.
     Apart { why: String },
 }
 
@@ -75,28 +75,28 @@ impl std::fmt::Display for NoTime {
     }
 }
 
-/// The time of one term.
+/// A timestamp that is valid in one term.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Stamp {
     pub(crate) term: u64,
-    /// The state's.
+    /// The state's time.
     pub(crate) time: Timestamp,
-    /// What the clocks of a majority show: the state's may be ahead of that, or behind.
+    /// The majority's wall clock time. The state's time may be ahead of it or behind it.
     pub(crate) time_of_day: Timestamp,
 }
 
-/// What the leader knows of the clocks.
+/// The leader's view of the members' clocks.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Sight {
     pub(crate) term: u64,
     pub(crate) agreement: Agreement,
     /// How far each member's clock is ahead of the majority's median, in microseconds.
     pub(crate) ahead: BTreeMap<NodeId, i64>,
-    /// Those that are further off than the bound.
+    /// The members whose clocks differ from the median by more than the bound.
     pub(crate) off: BTreeMap<NodeId, i64>,
     /// How far the state's time is ahead of the median, in microseconds.
     pub(crate) time_ahead: Option<i64>,
-    /// Why nothing may be proposed, where the clocks are the reason.
+    /// If clock skew is blocking proposals, a description of it.
     pub(crate) apart: Option<String>,
 }
 
@@ -112,7 +112,7 @@ impl Timekeeper {
         }
     }
 
-    /// This node leads in `term`, with these voters.
+    /// Records that this node is the leader in `term`, with these voters.
     pub(crate) fn lead(&self, term: u64, voters: BTreeSet<NodeId>) {
         let now = self.clock.monotonic();
         let mut kept = self.lock();
@@ -128,7 +128,7 @@ impl Timekeeper {
         self.moved();
     }
 
-    /// This node does not lead.
+    /// Records that this node is no longer the leader.
     pub(crate) fn resign(&self) {
         let led = self.lock().term.take().is_some();
         if led {
@@ -136,7 +136,7 @@ impl Timekeeper {
         }
     }
 
-    /// `node` said that its wall clock shows `wall`; its words came at `at`.
+    /// Records that `node` reported the wall clock time `wall`, in a message received at `at`.
     pub(crate) fn hear(&self, node: NodeId, wall: Timestamp, at: Instant) {
         let offset = offset(wall, self.counted(at));
         self.lock().heard.insert(node, Heard { offset, at });
@@ -149,8 +149,8 @@ impl Timekeeper {
         kept.term == Some(term) && kept.predecessors.is_some()
     }
 
-    /// All entries before `term` are applied: the state's clock shows `state`, and by the time that this node has
-    /// followed until now it is `followed`.
+    /// Records that all entries before `term` are applied. `state` is the state's clock, and `followed` is the current
+    /// time according to the previous leader.
     pub(crate) fn begin(&self, term: u64, state: Timestamp, followed: Option<Timestamp>) {
         let now = self.now();
         let mut kept = self.lock();
@@ -164,7 +164,7 @@ impl Timekeeper {
         self.moved();
     }
 
-    /// The state's time, if it can be said now; in `term`, if one is given.
+    /// Returns the state's time if it is available now. If `term` is set, this node must be the leader in that term.
     pub(crate) fn stamp(&self, term: Option<u64>) -> Result<Stamp, NoTime> {
         let now = self.now();
         let mut kept = self.lock();
@@ -216,7 +216,7 @@ impl Timekeeper {
         StateClock::begin(time, now)
     }
 
-    /// As [`Timekeeper::stamp`], but a leader that has just begun is given a moment.
+    /// Like [`Timekeeper::stamp`], but waits up to `within` for a new leader to become ready.
     pub(crate) async fn stamp_within(&self, term: Option<u64>, within: Duration) -> Result<Stamp, NoTime> {
         let deadline = tokio::time::Instant::now() + within;
         let mut changes = self.changes.subscribe();
@@ -224,7 +224,7 @@ impl Timekeeper {
             changes.borrow_and_update();
             match self.stamp(term) {
                 Err(NoTime::NotYet { why }) => {
-                    // The sender lives as long as this.
+                    // The channel cannot close, because `self` owns the sender.
                     if tokio::time::timeout_at(deadline, changes.changed())
                         .await
                         .is_err()
@@ -237,7 +237,7 @@ impl Timekeeper {
         }
     }
 
-    /// What is known of the clocks; `None` where this node does not lead.
+    /// Returns the leader's view of the clocks, or `None` if this node is not the leader.
     pub(crate) fn sight(&self) -> Option<Sight> {
         let now = self.now();
         let mut kept = self.lock();
@@ -266,7 +266,7 @@ impl Timekeeper {
         })
     }
 
-    /// All clocks that are known, this node's own as it shows now.
+    /// Returns all known clocks, with a fresh reading of this node's own.
     fn clocks(&self, kept: &Kept, now: u64) -> Clocks {
         let mut offsets: BTreeMap<NodeId, Offset> = kept
             .heard
@@ -299,18 +299,18 @@ impl Timekeeper {
     }
 }
 
-/// How far a time is ahead of the counting clock.
+/// Returns how far `time` is ahead of the monotonic time `counted`.
 fn offset(time: Timestamp, counted: u64) -> Offset {
     let apart = i64::try_from(time.0.abs_diff(counted)).unwrap_or(i64::MAX);
     if time.0 >= counted { apart } else { -apart }
 }
 
-/// What a clock of this offset shows.
+/// Returns the time of a clock with this offset at monotonic time `counted`.
 fn shown(offset: Offset, counted: u64) -> Timestamp {
     Timestamp(counted.saturating_add_signed(offset))
 }
 
-/// Whose clocks differ, and by how much.
+/// Describes how far each clock is from the median.
 fn apart(clocks: &Clocks) -> String {
     let median = clocks.agreement().median().unwrap_or_default();
     let told: Vec<String> = clocks
@@ -325,7 +325,7 @@ fn apart(clocks: &Clocks) -> String {
     )
 }
 
-/// With its sign, to a millisecond.
+/// Formats an offset with its sign, to millisecond precision.
 pub(crate) fn signed(micros: i64) -> String {
     let length = Duration::from_millis(micros.unsigned_abs() / 1000);
     let sign = if micros < 0 { '-' } else { '+' };

@@ -102,7 +102,7 @@ fn a_lease_that_is_asked_for_while_shards_are_given_away_is_refused() {
     let (lost, other) = (NodeId(2), NodeId(3));
     assert!(lease_table.grant(3, other, report(1, 0), lease_table.take_up(), start));
     let grant = |node, taken| lease_table.grant(3, node, report(1, 0), taken, later);
-    // Its leadership was confirmed before the shards were given away, its answer comes after.
+    // This request confirms leadership before the shards are reassigned, but gets its response afterwards.
     let before = lease_table.take_up();
 
     let giving = lease_table.give_away(3, &BTreeSet::from([lost]), later).unwrap();

@@ -13,7 +13,7 @@ struct World {
 }
 
 impl World {
-    /// Node 1 leads two others in term 5, of whom nothing was heard.
+    /// Creates a world in which node 1 leads in term 5, and the two other nodes have not reported.
     fn led() -> Self {
         let clock = Arc::new(TestClock::new());
         let shared: Arc<dyn Clock> = Arc::<TestClock>::clone(&clock);
@@ -22,7 +22,7 @@ impl World {
         Self { clock, keeper }
     }
 
-    /// As `led`; node 2's clock was heard, and all before this term is applied.
+    /// Like `led`, but node 2 has reported its clock and all entries of earlier terms are applied.
     fn begun() -> Self {
         let world = Self::led();
         world.hear(2, Duration::ZERO);
@@ -30,7 +30,7 @@ impl World {
         world
     }
 
-    /// `node` tells its clock, which is `ahead` of this one's before any of the test's turns.
+    /// Reports a clock for `node` that is `ahead` of the system clock, regardless of the test clock's adjustments.
     fn hear(&self, node: u64, ahead: Duration) {
         let right = crate::time::clock::SystemClock.wall();
         let wall = right.plus(Span::from_duration(ahead));
@@ -71,7 +71,7 @@ fn the_time_begins_at_the_median_and_is_counted_on_whatever_the_wall_clocks_do()
     let world = World::begun();
     let first = world.time();
 
-    // All walls are set forward by a year at once: no jump.
+    // Move all wall clocks forward by a year. The state's time must not jump.
     world.clock.jump_wall(YEAR);
     world.hear(2, YEAR);
     world.hear(3, YEAR);
@@ -119,7 +119,7 @@ fn a_leader_whose_own_clock_jumps_says_nothing_more_and_names_everybody() {
         panic!("{sight:?}");
     };
     assert_eq!(transfer_candidates.len(), 2);
-    // Said a moment later, so to the microsecond it may be another figure.
+    // This message is created slightly later, so its exact offset may differ.
     let apart = sight.apart.unwrap_or_default();
     assert!(apart.contains("node 1 +3"), "{apart}");
 
@@ -132,7 +132,7 @@ fn a_clock_heard_once_still_bears_witness_when_its_node_is_gone() {
     let world = World::begun();
     world.clock.advance(HOUR);
 
-    // Node 2 is dead; node 3 comes with a clock that is a year off.
+    // Node 2 is down, and node 3 reports a clock that is off by a year.
     world.keeper.hear(
         NodeId(3),
         world.clock.wall().plus(Span::from_duration(YEAR)),
