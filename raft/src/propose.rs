@@ -1,7 +1,7 @@
-//! Taking commands to the batcher, where they gather into numbered batches while earlier ones are on their way.
+//! Submits commands to the batcher, which groups them into numbered batches while earlier batches are in flight.
 //!
-//! A lone command leaves at once. A batch keeps its number: after a change of leader, or where its outcome is
-//! unknown, the same number goes to whoever leads now, and a copy that arrives second finds the first.
+//! A single command is sent immediately. After a leader change or an unknown outcome, a batch is resent to the current
+//! leader with the same number, so that the state recognizes a duplicate and returns the first copy's responses.
 
 pub mod announcements;
 pub(crate) mod batcher;
@@ -30,16 +30,16 @@ use crate::propose::load::Load;
 use crate::propose::transport::{LeaderSeen, Transport};
 use crate::replica::Proposed;
 
-/// Commands that wait at the batcher.
+/// The maximum number of commands in each of the batcher's queues.
 const QUEUE: usize = 4096;
-/// KiB of events that wait at the batcher or are on their way.
+/// The limit, in KiB, on event commands that are queued or in flight.
 const EVENTS_KIB: usize = 64 * 1024;
-/// KiB of all else: what a node brings back from receivers must not wait for a crowd of callers.
+/// The limit, in KiB, on all other commands. It is separate so that recording attempts never waits behind publishers.
 const OTHERS_KIB: usize = 16 * 1024;
-/// How long after its deadline a command may still hear from the batcher, which knows better what became of it.
+/// How long past its deadline a command waits for the batcher, which has more precise information about the outcome.
 const GRACE: Duration = Duration::from_millis(100);
 
-/// Takes commands to the batcher.
+/// A handle for submitting commands to the batcher.
 #[derive(Clone, Debug)]
 pub(crate) struct BatcherHandle {
     events: Queue,
@@ -47,7 +47,7 @@ pub(crate) struct BatcherHandle {
     announcements: Announcements,
 }
 
-/// Where commands of a sort wait until the batcher takes them.
+/// The queue for one class of commands.
 #[derive(Clone, Debug)]
 struct Queue {
     waiters: mpsc::Sender<Waiter>,
@@ -62,14 +62,14 @@ impl Queue {
     }
 }
 
-/// What comes to the batcher, events after all else.
+/// The batcher's side of the queues. Events have lower priority than all other commands.
 pub(crate) struct Arrivals {
     events: mpsc::Receiver<Waiter>,
     others: mpsc::Receiver<Waiter>,
 }
 
 impl Arrivals {
-    /// The next one; `None` once no more can come. Nothing is lost where the wait is given up.
+    /// Waits for the next command. Returns `None` once the queues are closed. This method is cancel safe.
     pub(crate) async fn recv(&mut self) -> Option<Waiter> {
         tokio::select! {
             biased;
@@ -79,42 +79,42 @@ impl Arrivals {
         }
     }
 
-    /// The next one that is there.
+    /// Returns the next command if one is queued.
     pub(crate) fn try_recv(&mut self) -> Option<Waiter> {
         self.others.try_recv().or_else(|_| self.events.try_recv()).ok()
     }
 
-    /// Takes no more.
+    /// Closes the queues to new commands.
     pub(crate) fn close(&mut self) {
         self.events.close();
         self.others.close();
     }
 }
 
-/// What became of a command.
+/// The result of proposing a command.
 pub(crate) type Answer = Result<Proposed, ProposeError>;
 
-/// A command at the batcher.
+/// A command waiting in the batcher.
 #[derive(Debug)]
 pub(crate) struct Waiter {
-    /// Encoded by whoever brought it, as it will stand in a batch.
+    /// The command, already encoded by the caller as it will appear in a batch.
     pub command: Bytes,
-    /// The number of further commands in `command`. Nobody waits for their responses.
+    /// The number of additional commands in `command`. Their responses are discarded.
     pub followers: usize,
-    /// How much work it is.
+    /// An estimate of the work needed to apply the command.
     pub weight: usize,
-    /// Only in this term, or not at all.
+    /// If set, the command may only be proposed in this term.
     pub pinned: Option<u64>,
-    /// When it has waited long enough.
+    /// The time at which the caller stops waiting.
     pub deadline: Instant,
-    /// Who waits.
+    /// The channel for the result.
     pub reply: oneshot::Sender<Answer>,
-    /// Held until the answer: bounds what waits.
+    /// A permit that is held until the result is sent, which bounds the size of pending commands.
     pub _room: OwnedSemaphorePermit,
 }
 
 impl Waiter {
-    /// What it adds to a batch.
+    /// Returns the size and weight that this command adds to a batch.
     pub(crate) fn load(&self) -> Load {
         Load {
             bytes: self.command.len(),
@@ -124,12 +124,12 @@ impl Waiter {
 }
 
 impl BatcherHandle {
-    /// Says that a command is about to come.
+    /// Announces that a command will be proposed soon.
     pub(crate) fn announce(&self) -> Announcement {
         self.announcements.add()
     }
 
-    /// Has a command carried out, in term `pinned` alone if one is given. An answer comes by `deadline`.
+    /// Proposes a command and returns its result by `deadline`. If `pinned` is set, it is proposed only in that term.
     pub(crate) async fn propose(&self, command: Command, pinned: Option<u64>, deadline: Instant) -> Answer {
         self.propose_together(command, Vec::new(), pinned, deadline).await
     }
@@ -195,7 +195,7 @@ impl BatcherHandle {
             Ok(Err(_)) => return Err(not_accepted("the node is stopping")),
             Err(_) => return Err(not_accepted("too many commands wait at this node")),
         }
-        // The batcher answers by then; this is for the case that it cannot.
+        // The batcher normally responds by the deadline. This timeout covers the case that it is stuck.
         let unknown = |why: &str| ProposeError::Unknown { why: why.to_owned() };
         match timeout_at(deadline + GRACE, answer).await {
             Ok(Ok(answer)) => answer,
@@ -205,11 +205,11 @@ impl BatcherHandle {
     }
 }
 
-/// What a batch needs beside its commands, at most.
+/// The maximum size of a batch's header.
 const BATCH_HEAD_BYTES: usize = 64;
 
-/// Commands as they stand inside a batch: protobuf messages that are put together are one message, so a batch is
-/// its head and its commands, each encoded by whoever brought it.
+/// Encodes commands as they appear inside a batch. Concatenated protobuf messages form one message, so each caller can
+/// encode its own commands and the batcher only prepends a header.
 fn encode_commands(commands: Vec<Command>) -> Bytes {
     codec::encode_batch(&Batch {
         node: NodeId(0),
@@ -224,7 +224,7 @@ pub(crate) fn not_accepted(why: impl Into<String>) -> ProposeError {
     ProposeError::NotAccepted { why: why.into() }
 }
 
-/// The batcher; ends when `stop` is called, leaving no command without an answer.
+/// Returns a handle and the batcher's task. The task runs until `stop` is cancelled, and gives every command a result.
 pub(crate) fn spawn(
     node: NodeId,
     boot: BootId,

@@ -18,7 +18,8 @@ impl Announcements {
     }
 }
 
-/// Says that a command is about to come, until it is dropped. Dropping it wakes nobody: the command itself does.
+/// A guard that announces an upcoming command until it is dropped. Dropping it does not wake the batcher, but the
+/// command's arrival does.
 #[derive(Debug)]
 #[must_use]
 pub struct Announcement(Announcements);

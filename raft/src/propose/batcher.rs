@@ -25,20 +25,21 @@ use crate::propose::{Arrivals, Waiter, not_accepted};
 
 mod open;
 
-/// Batches in flight at a time. The fewer there are, the more commands share the cost of one.
+/// The maximum number of batches in flight. With fewer batches, more commands share the cost of each.
 pub(crate) const BATCHES_IN_FLIGHT: usize = 2;
-/// The same while enough waits for a large one: more only buys latency.
+/// The limit while enough commands are waiting to fill a large batch. A higher one would only add latency.
 const LARGE_BATCHES_IN_FLIGHT: usize = 6;
-/// How often unanswered batches are looked at.
+/// How often the deadlines of pending batches are checked.
 const LOOK: Duration = Duration::from_millis(50);
-/// How long a leader is left alone after a refusal: twice as long after each in a row, since all that is open goes again.
+/// The backoff after the leader rejects a batch. It doubles with each consecutive rejection, because every retry
+/// resends all pending batches.
 const PAUSE_MIN: Duration = Duration::from_millis(25);
 const PAUSE_MAX: Duration = Duration::from_millis(500);
 
 const _: () = assert!(BATCHES_IN_FLIGHT > 1, "an announcement keeps one place");
 const _: () = assert!(LARGE_BATCHES_IN_FLIGHT as u64 <= limits::SESSION_BATCHES_OPEN_MAX);
 
-/// What waits, what is in flight, and to whom.
+/// The queued commands, the pending batches, and the sessions with leaders.
 pub(crate) struct Batcher {
     node: NodeId,
     boot: BootId,
@@ -48,10 +49,10 @@ pub(crate) struct Batcher {
     announcements: Announcements,
     open: BTreeMap<BatchNumber, Open>,
     sessions: BTreeMap<u64, Session>,
-    // The session that batches go to now.
+    // The session on which batches are currently sent.
     current: Option<u64>,
     next_session: u64,
-    // After a refusal or a loss the leader is given a moment; after the next one in a row, so long.
+    // The end of the backoff after a rejection or a lost link. `pause` is the length of the next backoff.
     retry_at: Instant,
     pause: Duration,
     leader: watch::Receiver<Option<LeaderSeen>>,
@@ -93,7 +94,7 @@ impl Batcher {
         }
     }
 
-    /// Serves until `stop` is called, and leaves no command without an answer.
+    /// Runs until `stop` is cancelled, and gives every command a result.
     pub(crate) async fn run(mut self, mut arrivals: Arrivals, stop: CancellationToken) {
         let mut look = tokio::time::interval(LOOK);
         look.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -129,7 +130,7 @@ impl Batcher {
         self.abandon();
     }
 
-    /// Whether more may wait here; beyond that they wait in the channel.
+    /// Whether the batcher can take more commands. If not, they wait in the channel.
     fn has_room(&self) -> bool {
         self.waiting_bytes < limits::ENTRY_BYTES_MAX
     }
@@ -146,7 +147,8 @@ impl Batcher {
         self.waiting.push_back(waiter);
     }
 
-    /// Sends what has no copy in flight to the present leader, then new batches while there is a place.
+    /// Sends the pending batches that have no copy in flight to the current leader, then new batches while slots are
+    /// free.
     fn send_all(&mut self) {
         if self.retry_at > Instant::now() {
             return;
@@ -176,7 +178,7 @@ impl Batcher {
         let places = if self.waiting_bytes >= limits::ENTRY_BYTES_WANTED / 4 {
             LARGE_BATCHES_IN_FLIGHT
         } else if self.announcements.any() {
-            // If a small batch took the last place now, those that are about to come would wait a whole round trip.
+            // If a small batch took the last slot now, the announced commands would wait a whole round trip.
             BATCHES_IN_FLIGHT - 1
         } else {
             BATCHES_IN_FLIGHT
@@ -184,7 +186,7 @@ impl Batcher {
         self.open.len() < places && !self.waiting.is_empty()
     }
 
-    /// The session to the present leader, opened if need be.
+    /// Returns the session with the current leader, opening it if necessary.
     fn session(&mut self) -> Option<u64> {
         let leader = self.leader.borrow_and_update().clone()?;
         if let Some(current) = self.current
@@ -210,9 +212,9 @@ impl Batcher {
         Some(number)
     }
 
-    /// Puts waiting commands together under a new number; `None`: none of them has time left.
+    /// Forms a new batch from the waiting commands. Returns `None` if none of them has enough time left.
     fn form(&mut self) -> Option<BatchNumber> {
-        // What ends within a look would end its wait on the way: it is told now, and certainly.
+        // Commands that are about to expire would time out in flight. Reject them now, while the outcome is certain.
         self.turn_away(
             Instant::now() + LOOK,
             "no time was left for the way to the leader",
@@ -233,7 +235,7 @@ impl Batcher {
         Some(number)
     }
 
-    /// Sends a copy. `false`: the link takes no more for now.
+    /// Sends a copy of a batch. Returns `false` if the link cannot accept more for now.
     fn send(&mut self, number: BatchNumber, session: u64) -> bool {
         let (Some(open), Some(to)) = (self.open.get_mut(&number), self.sessions.get_mut(&session)) else {
             return false;
@@ -263,7 +265,7 @@ impl Batcher {
         open.copies.retain(|session| *session != reply.session);
         match reply.outcome {
             Outcome::Answered { answers, term } => self.settle(reply.number, answers, term),
-            // A copy sent again would only be retired again, and so would every other batch.
+            // A resent copy would be retired too, as would every other batch of this process.
             Outcome::Retired => {
                 self.transport.superseded();
                 self.give_up(reply.number, "its session has ended".to_owned());
@@ -298,7 +300,8 @@ impl Batcher {
         }
     }
 
-    /// Gives the leader, or its election, a moment. Copies that went together come back together: one refusal.
+    /// Starts a backoff to give the leader or an election time. Rejections of copies that were sent together count as
+    /// one.
     fn pause(&mut self) {
         let now = Instant::now();
         if self.retry_at <= now {
@@ -328,8 +331,8 @@ impl Batcher {
         open.refuse(&error);
     }
 
-    /// Ends the waits that are over, each at its own time. A batch goes on while somebody waits for it; one that is
-    /// certainly in no log is dissolved, and those who have time left wait for another.
+    /// Fails the commands whose deadline has passed. A batch stays pending while any caller waits for it. If it is
+    /// definitely not in any log, it is dissolved and its remaining commands are queued again.
     fn expire(&mut self) {
         let now = Instant::now();
         let late: Vec<BatchNumber> = self
@@ -361,12 +364,12 @@ impl Batcher {
         self.turn_away(now, why);
     }
 
-    /// Ends the waits at the batcher that are over by `until`.
+    /// Rejects the queued commands whose deadline is at or before `until`.
     fn turn_away(&mut self, until: Instant, why: &str) {
         if self.waiting.iter().all(|waiter| waiter.deadline > until) {
             return;
         }
-        // Each has a time of its own: one that has long stands before one that has not.
+        // Each command has its own deadline, so the queue is not sorted by deadline.
         let (late, left): (VecDeque<Waiter>, VecDeque<Waiter>) = std::mem::take(&mut self.waiting)
             .into_iter()
             .partition(|waiter| waiter.deadline <= until);
@@ -377,7 +380,7 @@ impl Batcher {
         }
     }
 
-    /// Lets go of sessions to earlier leaders that hold no copy any more.
+    /// Closes the sessions with previous leaders that have no copies in flight.
     fn close_old_sessions(&mut self) {
         let (open, current) = (&self.open, self.current);
         self.sessions.retain(|number, _| {

@@ -20,12 +20,12 @@ use crate::peer::wire::proto;
 use crate::propose::proposer::{Arrival, Outcome, ProposerHandle, Reply, ReplyTo};
 use crate::propose::transport::{LeaderSeen, Link, Lost, LostTo, Transport};
 
-/// How long the call may take to open.
+/// The timeout for opening the stream.
 const OPEN: Duration = Duration::from_secs(1);
-/// How often a call looks whether it still may speak.
+/// How often a stream checks that the peer filter still allows it.
 const LOOK: Duration = Duration::from_millis(250);
 
-/// Opens links to whoever leads.
+/// Opens links to the current leader.
 pub(crate) struct LeaderTransport {
     peers: Arc<Peers>,
     proposer: ProposerHandle,
@@ -67,7 +67,7 @@ impl Transport for LeaderTransport {
     }
 }
 
-/// This node leads: no wire between.
+/// The link to the local proposer, used when this node is the leader.
 struct LocalLink {
     proposer: ProposerHandle,
     reply: ReplyTo,
@@ -87,7 +87,7 @@ impl Link for LocalLink {
     }
 }
 
-/// Another node leads.
+/// The link to a leader on another node.
 struct Forwarded {
     outbound: mpsc::Sender<proto::ForwardBatch>,
 }
@@ -102,7 +102,7 @@ impl Link for Forwarded {
     }
 }
 
-/// One open call to a leader; ends when the batcher lets go of its link, or the connection breaks.
+/// An open stream to a leader. It ends when the batcher drops its link or the connection breaks.
 struct Call {
     peers: Arc<Peers>,
     leader: LeaderSeen,
@@ -110,8 +110,10 @@ struct Call {
     left: Arc<Left>,
 }
 
-/// Batches that the connection has taken and that have no answer: they may have arrived. Others certainly have not. Once
-/// it has been read, `None`: the connection, which may outlive its call for a moment, takes no more.
+/// The batches that were passed to the connection and have no response. Only these may have reached the leader.
+///
+/// The list becomes `None` once it has been read, so that the connection, which may briefly outlive its call, sends no
+/// more.
 struct Left(Mutex<Option<Vec<BatchNumber>>>);
 
 impl Left {
@@ -119,7 +121,7 @@ impl Left {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Notes a batch that is about to leave, unless it is too late for that.
+    /// Records a batch that is about to be sent. Returns `false` if the list is already closed.
     fn leaves(&self, number: BatchNumber) -> bool {
         let mut left = self.lock();
         left.as_mut().map(|left| left.push(number)).is_some()
@@ -190,9 +192,10 @@ impl Call {
     }
 }
 
-/// How much work a batch of `sender`'s node is; or why it must not be proposed. What is committed and cannot be applied
-/// ends every node, and again at each start: so a batch is read before, by whoever receives it. A newer node's command
-/// that this leader does not know is met here, too.
+/// Validates a batch from `sender` and returns its weight, or the reason that it must not be proposed.
+///
+/// A committed entry that cannot be applied would stop every node, again at each restart, so the receiver decodes each
+/// batch first. This also catches commands from a newer node that this leader does not know.
 pub(crate) fn weigh(sender: NodeId, message: &proto::ForwardBatch) -> Result<usize, String> {
     let bytes = message.batch.len();
     if bytes > limits::ENTRY_BYTES_MAX {
@@ -209,7 +212,7 @@ pub(crate) fn weigh(sender: NodeId, message: &proto::ForwardBatch) -> Result<usi
     Ok(batch.weight())
 }
 
-/// An outcome as a message.
+/// Converts an outcome to protobuf.
 pub(crate) fn outcome_to(outcome: Outcome) -> proto::forward_answer::Outcome {
     use proto::forward_answer::Outcome as Message;
     match outcome {
@@ -226,7 +229,7 @@ pub(crate) fn outcome_to(outcome: Outcome) -> proto::forward_answer::Outcome {
     }
 }
 
-/// An outcome from a message; what cannot be read is unknown.
+/// Converts an outcome from protobuf. A malformed message becomes an unknown outcome.
 fn outcome_from(outcome: Option<proto::forward_answer::Outcome>) -> Outcome {
     use proto::forward_answer::Outcome as Message;
     match outcome {

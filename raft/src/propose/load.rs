@@ -3,17 +3,17 @@
 
 use pushrail_model::limits;
 
-/// Bytes and weight.
+/// The size and weight of a set of commands.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Load {
-    /// Of the encoded commands.
+    /// The size of the encoded commands.
     pub(crate) bytes: usize,
-    /// By `Command::weight`.
+    /// The sum of `Command::weight`.
     pub(crate) weight: usize,
 }
 
 impl Load {
-    /// Both together.
+    /// Returns the sum of both loads.
     pub(crate) fn and(self, other: Self) -> Self {
         Self {
             bytes: self.bytes.saturating_add(other.bytes),
@@ -21,7 +21,7 @@ impl Load {
         }
     }
 
-    /// Whether it is no more than an entry should hold. What one command alone makes of it is beyond reach here.
+    /// Whether the load is within the target limits for an entry. A single command may exceed them on its own.
     pub(crate) fn is_wanted(self) -> bool {
         self.bytes <= limits::ENTRY_BYTES_WANTED && self.weight <= limits::ENTRY_WEIGHT_WANTED
     }

@@ -26,63 +26,63 @@ use crate::propose::load::Load;
 use crate::time::timekeeper::{NoTime, Timekeeper};
 use crate::types::{LeaderId, Payload, Raft, TypeConfig};
 
-/// Entries proposed and not answered: more only buys latency.
+/// The maximum number of proposed entries without a response. A higher limit would only add latency.
 const ENTRIES_IN_FLIGHT: u32 = 8;
 /// How long an entry that is not full waits for those in flight: this bounds the cost of a slow disk or network.
 const FILL_WAIT: Duration = Duration::from_millis(5);
-/// Batches that may wait to be proposed, each of about 1 MiB at most; the open batches of five nodes fit.
+/// The maximum number of batches waiting to be proposed, each up to about 1 MiB. The pending batches of five nodes fit.
 const QUEUE: usize = 64;
-/// How long a new leader may take to hear the clocks of a majority before batches are refused.
+/// How long a new leader may wait for clock readings from a majority before it rejects batches.
 const CLOCKS_WAIT: Duration = Duration::from_secs(1);
 
-/// What became of one copy of a batch.
+/// The outcome of one copy of a batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
-    /// Applied, by this copy or an earlier one.
+    /// The batch was applied, from this copy or an earlier one.
     Answered {
-        /// The answers to its commands.
+        /// The responses to its commands.
         answers: Answers,
         /// The term of the entry.
         term: u64,
     },
-    /// Its node has given it up or started anew: this copy changed nothing.
+    /// The sending node has abandoned the batch or has restarted, so this copy changed nothing.
     Retired,
-    /// This copy is certainly in no log and never will be.
+    /// This copy is definitely not in any log and never will be.
     Refused {
-        /// Who leads, where that is known.
+        /// The current leader, if known.
         leader: Option<NodeId>,
-        /// Why.
+        /// The reason.
         why: String,
     },
-    /// This copy may be in the log or not.
+    /// This copy may or may not be in the log.
     Unknown {
-        /// Why.
+        /// The reason.
         why: String,
     },
 }
 
-/// Where the outcome goes.
+/// The return address for an outcome.
 #[derive(Clone, Debug)]
 pub(crate) struct ReplyTo {
-    /// Which of the receiver's conversations this belongs to.
+    /// The batcher's session that sent the batch.
     pub session: u64,
-    /// Who waits.
+    /// The channel for replies.
     pub sender: mpsc::UnboundedSender<Reply>,
 }
 
 /// The outcome of one copy of a batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Reply {
-    /// Which of the receiver's conversations this belongs to.
+    /// The batcher's session that sent the batch.
     pub session: u64,
-    /// Which batch.
+    /// The batch's number.
     pub number: BatchNumber,
-    /// What became of it.
+    /// The outcome.
     pub outcome: Outcome,
 }
 
 impl Arrival {
-    /// What it adds to an entry.
+    /// Returns the size and weight that this batch adds to an entry.
     fn load(&self) -> Load {
         Load {
             bytes: self.batch.len(),
@@ -98,43 +98,43 @@ impl ReplyTo {
             number,
             outcome,
         };
-        // Whoever asked may have left; its batch number is its own affair.
+        // The receiver may have stopped waiting. Tracking the batch is its own responsibility.
         self.sender.send(reply).ok();
     }
 }
 
-/// A batch at the leader's node.
+/// A batch that has arrived at the leader.
 #[derive(Debug)]
 pub(crate) struct Arrival {
-    /// Its node's number of it.
+    /// The number that the sending node gave the batch.
     pub number: BatchNumber,
-    /// As it will stand in the log.
+    /// The encoded batch, as it will be stored in the log.
     pub batch: Bytes,
-    /// How much work it is.
+    /// An estimate of the work needed to apply the batch.
     pub weight: usize,
-    /// Only in this term, or not at all.
+    /// If set, the batch may only be proposed in this term.
     pub pinned: Option<u64>,
-    /// Who waits for its outcome.
+    /// Where to send the outcome.
     pub reply: ReplyTo,
-    /// When it came.
+    /// When the batch arrived.
     pub at: Instant,
 }
 
-/// Where batches are left for the proposer.
+/// A handle for submitting batches to the proposer.
 #[derive(Clone, Debug)]
 pub(crate) struct ProposerHandle {
     arrivals: mpsc::Sender<Arrival>,
 }
 
 impl ProposerHandle {
-    /// Leaves a batch; waits while too many are waiting. Refused if the proposer has stopped.
+    /// Submits a batch, waiting while the queue is full. The batch is rejected if the proposer has stopped.
     pub(crate) async fn send(&self, arrival: Arrival) {
         if let Err(mpsc::error::SendError(arrival)) = self.arrivals.send(arrival).await {
             refuse_stopped(&arrival);
         }
     }
 
-    /// Leaves a batch at once, or refuses it.
+    /// Submits a batch without waiting. The batch is rejected if the queue is full or the proposer has stopped.
     pub(crate) fn try_send(&self, arrival: Arrival) {
         match self.arrivals.try_send(arrival) {
             Ok(()) => {}
@@ -158,7 +158,7 @@ fn refuse_stopped(arrival: &Arrival) {
     arrival.reply.send(arrival.number, outcome);
 }
 
-/// Proposes what arrives until every handle is gone.
+/// Returns a handle and the proposer's task, which runs until all handles are dropped.
 pub(crate) fn spawn(
     raft: Raft,
     time: Arc<Timekeeper>,
@@ -177,14 +177,14 @@ struct Proposer {
     raft: Raft,
     time: Arc<Timekeeper>,
     arrivals: mpsc::Receiver<Arrival>,
-    // Did not fit into the last entry.
+    // A batch that did not fit in the previous entry.
     retained: Option<Arrival>,
 }
 
 impl Proposer {
     async fn run(mut self) {
         let places = Arc::new(Semaphore::new(ENTRIES_IN_FLIGHT as usize));
-        // Order: first a place, then the batches. While all places are taken, batches gather.
+        // Order: acquire a slot before taking batches, so that batches accumulate while all slots are in use.
         while let Ok(place) = Arc::clone(&places).acquire_owned().await {
             let Some(first) = self.next().await else { return };
             let gathered = self.gather(first, &places).await;
@@ -204,7 +204,7 @@ impl Proposer {
         }
     }
 
-    /// What fits into one entry with `first`, of all that arrives until no other entry is in flight.
+    /// Collects batches after `first` until the entry is full, no other entry is in flight, or `FILL_WAIT` has passed.
     async fn gather(&mut self, first: Arrival, places: &Semaphore) -> Vec<Arrival> {
         let others_answered = places.acquire_many(ENTRIES_IN_FLIGHT - 1);
         let mut waited = pin!(tokio::time::timeout_at(first.at + FILL_WAIT, others_answered));
@@ -239,7 +239,7 @@ impl Proposer {
         let payload = codec::encode_entry_payload(stamp.time, &batches);
         record_size(batches.len(), payload.len());
         let (responder, answer) = ProgressResponder::complete_only();
-        // Only in the term that the time is of: another leader may have said a later one since.
+        // Propose only in the timestamp's term, because another leader may have announced a later time since.
         let leader = LeaderId {
             term: stamp.term,
             node_id: *self.raft.node_id(),
@@ -264,7 +264,7 @@ impl Proposer {
 }
 
 impl Proposer {
-    /// What has no time cannot be proposed.
+    /// Rejects batches for which no timestamp is available.
     fn refuse(&self, gathered: Vec<Arrival>, why: &NoTime) {
         let me = *self.raft.node_id();
         let known = self.raft.metrics().borrow_watched().current_leader;
@@ -279,8 +279,8 @@ impl Proposer {
     }
 }
 
-/// While the leader has no majority batches gather that their nodes have given up long since. They are refused
-/// instead of proposed: what was answered *unknown* minutes ago must not happen now, nor hold up what is new.
+/// Rejects a batch that has waited past the proposal deadline, as happens while the leader has no majority. A command
+/// whose outcome was reported as *unknown* minutes ago must not take effect now or delay new commands.
 fn in_time(arrival: Arrival) -> Option<Arrival> {
     if arrival.at.elapsed() < PROPOSE_DEADLINE {
         return Some(arrival);
@@ -293,7 +293,7 @@ fn in_time(arrival: Arrival) -> Option<Arrival> {
 }
 
 fn record_size(batches: usize, bytes: usize) {
-    // Both are far below what a float holds exactly.
+    // Both values are far below the largest integer that a float represents exactly.
     let float = |count: usize| f64::from(u32::try_from(count).unwrap_or(u32::MAX));
     ::metrics::histogram!(metrics::ENTRY_BATCHES).record(float(batches));
     ::metrics::histogram!(metrics::ENTRY_BYTES).record(float(bytes));
@@ -331,7 +331,7 @@ fn answered(batch: BatchAnswer, term: u64) -> Outcome {
 
 fn not_answered(error: ClientWriteError<TypeConfig>) -> Outcome {
     match error {
-        // The core says this before it appends anything.
+        // The Raft core returns this error before it appends anything.
         ClientWriteError::ForwardToLeader(forward) => Outcome::Refused {
             leader: forward.leader_id.map(NodeId),
             why: match forward.reason {
@@ -345,7 +345,7 @@ fn not_answered(error: ClientWriteError<TypeConfig>) -> Outcome {
         discarded @ ClientWriteError::LogEntryDiscarded(_) => Outcome::Unknown {
             why: discarded.to_string(),
         },
-        // Neither is asked for by a plain write.
+        // A plain write never causes these errors.
         other @ (ClientWriteError::ChangeMembershipError(_) | ClientWriteError::PreconditionFailed(_)) => {
             Outcome::Unknown {
                 why: other.to_string(),

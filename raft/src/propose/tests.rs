@@ -1,4 +1,4 @@
-//! The batcher against leaders of our own making.
+//! Tests the batcher against fake leaders.
 
 mod fake_leader;
 mod outcomes;
@@ -53,7 +53,7 @@ impl World {
 
     async fn elect(&mut self, node: u64, term: u64) -> FakeLeader {
         self.see(node, term);
-        // The way is opened with the next command; nudge it.
+        // Wait until the batcher opens a link to the new leader.
         let leader = self.leaders.recv().await.unwrap();
         assert_eq!(leader.seen.node, NodeId(node));
         leader
@@ -67,12 +67,12 @@ impl World {
         }));
     }
 
-    /// Two commands are at the batcher, and no leader is there to take them.
+    /// Waits until two commands are queued in the batcher, with no leader to send them to.
     async fn both_wait(&self) {
         self.all_wait(2).await;
     }
 
-    /// So many small commands are.
+    /// Waits until this many small commands are in the batcher.
     async fn all_wait(&self, commands: usize) {
         let all = OTHERS_KIB;
         while self.batcher.others.waiters.capacity() < QUEUE
@@ -171,7 +171,7 @@ async fn commands_gather_while_earlier_batches_are_on_their_way() {
     for _ in 0..10 {
         waiting.push(world.propose(LONG));
     }
-    // All ten are at the batcher before a place becomes free.
+    // Wait until all ten are in the batcher before freeing a slot.
     while world.batcher.others.waiters.capacity() < QUEUE
         || world.batcher.others.room.available_permits() > OTHERS_KIB - BATCHES_IN_FLIGHT - 10
     {
@@ -283,7 +283,7 @@ async fn a_command_has_an_answer_in_time_even_where_the_batcher_is_stuck() {
 #[tokio::test]
 async fn one_command_without_time_does_not_drag_its_batch_along() {
     let mut world = World::new();
-    // They wait together: there is no leader yet.
+    // Both commands wait together, because there is no leader yet.
     let hasty = world.propose(MEDIUM);
     let patient = world.propose(LONG);
     world.both_wait().await;

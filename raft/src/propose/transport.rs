@@ -7,48 +7,48 @@ use tokio::sync::mpsc;
 
 use crate::propose::proposer::ReplyTo;
 
-/// Who leads, as far as this node knows.
+/// The current leader, as known to this node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct LeaderSeen {
-    /// Who.
+    /// The leader's node ID.
     pub node: NodeId,
-    /// Where it is reached by its peers.
+    /// The leader's peer address.
     pub peer: String,
-    /// In which term.
+    /// The leader's term.
     pub term: u64,
 }
 
-/// A link for batches to one leader. Copies that it took are answered through its [`ReplyTo`], until it ends.
+/// A link that sends batches to one leader. Until it closes, the outcome of each accepted copy goes to its [`ReplyTo`].
 pub(crate) trait Link: Send + 'static {
-    /// Takes a copy of a batch, which is so much work; `false`: it was not taken.
+    /// Sends a copy of a batch with the given weight. Returns `false` if the link did not accept it.
     fn send(&mut self, number: BatchNumber, batch: Bytes, weight: usize, pinned: Option<u64>) -> bool;
 }
 
-/// Opens links to leaders: directly to the proposer for this node itself, over one open call to another.
+/// Opens links to leaders: directly to the local proposer, or over a stream to another node.
 pub(crate) trait Transport: Send + 'static {
-    /// A link to `leader`. Its end is told through `lost`, with the numbers that may have left this node.
+    /// Opens a link to `leader`. When it closes, it reports through `lost` which batches may have been sent.
     fn open(&self, leader: &LeaderSeen, reply: ReplyTo, lost: LostTo) -> Box<dyn Link>;
 
-    /// A batch that is still open was not applied, since the cluster knows a later start of this node.
+    /// Reports that a pending batch was not applied because the cluster knows a later start of this node.
     fn superseded(&self);
 }
 
-/// Where the end of a link is told.
+/// The address to notify when a link closes.
 #[derive(Clone, Debug)]
 pub(crate) struct LostTo {
-    /// Which conversation.
+    /// The batcher's session that uses the link.
     pub session: u64,
-    /// Who wants to know.
+    /// The channel for the notification.
     pub sender: mpsc::UnboundedSender<Lost>,
 }
 
-/// A link has ended.
+/// The notification that a link has closed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Lost {
-    /// Which conversation.
+    /// The batcher's session that used the link.
     pub session: u64,
-    /// Copies that may have arrived; all others have certainly not.
+    /// The batches that may have reached the leader. All others definitely have not.
     pub left: Vec<BatchNumber>,
-    /// Why.
+    /// The reason that the link closed.
     pub why: String,
 }

@@ -18,31 +18,31 @@ use crate::propose::Waiter;
 use crate::propose::load::Load;
 use crate::replica::Proposed;
 
-/// Commands in one batch.
+/// The maximum number of commands in one batch.
 const BATCH_COMMANDS_MAX: usize = 512;
 
-/// A batch on its way.
+/// A pending batch.
 pub(super) struct Open {
-    /// As it stands in the log.
+    /// The encoded batch, as stored in the log.
     pub(super) bytes: Bytes,
-    /// How much work it is.
+    /// An estimate of the work needed to apply the batch.
     pub(super) weight: usize,
-    /// Only in this term, or not at all.
+    /// If set, the batch may only be proposed in this term.
     pub(super) pinned: Option<u64>,
-    /// Sessions that hold a copy without an outcome.
+    /// The sessions that have a copy in flight.
     pub(super) copies: Vec<u64>,
-    /// A copy may have entered the log.
+    /// Whether a copy with an unknown outcome may have entered the log.
     pub(super) unknown: bool,
     /// Whether any copy was ever sent.
     pub(super) sent_before: bool,
-    /// What happened last.
+    /// A description of the batch's latest status, for error messages.
     pub(super) last_why: String,
-    // One for each command, in their order; `None`: its wait is over, or it follows another command.
+    // One slot per command, in order. A slot is `None` if the command has timed out or accompanies another command.
     waiters: Vec<Option<Waiter>>,
 }
 
 impl Open {
-    /// Takes from the front what fits into one batch; `None`: nothing waits.
+    /// Takes as many commands from the front of the queue as fit in one batch. Returns `None` if the queue is empty.
     pub(super) fn gather(waiting: &mut VecDeque<Waiter>) -> Option<Self> {
         let first = waiting.front()?;
         let pinned = first.pinned;
@@ -71,7 +71,7 @@ impl Open {
         })
     }
 
-    /// Bytes of its commands, for whom somebody waits.
+    /// Returns the size of the commands that still have a waiting caller.
     pub(super) fn command_bytes(&self) -> usize {
         self.waiters
             .iter()
@@ -80,7 +80,7 @@ impl Open {
             .sum()
     }
 
-    /// Its bytes are this head and its commands.
+    /// Encodes the batch as this header followed by the commands.
     pub(super) fn under(mut self, head: &Batch) -> Self {
         let mut bytes = BytesMut::from(codec::encode_batch(head).as_ref());
         for waiter in self.waiters.iter().flatten() {
@@ -90,22 +90,22 @@ impl Open {
         self
     }
 
-    /// Whether somebody's wait is over.
+    /// Whether any caller's deadline has passed.
     pub(super) fn is_late(&self, now: Instant) -> bool {
         self.waiters.iter().flatten().any(|waiter| waiter.deadline <= now)
     }
 
-    /// Whether somebody still waits.
+    /// Whether any caller is still waiting.
     pub(super) fn is_awaited(&self) -> bool {
         self.waiters.iter().any(Option::is_some)
     }
 
-    /// Whether it is certainly in no log, as far as it was sent.
+    /// Whether all copies sent so far are definitely not in any log.
     pub(super) fn is_certain(&self) -> bool {
         !self.unknown && self.copies.is_empty()
     }
 
-    /// What those who wait are told where it comes to nothing now.
+    /// Returns the error that callers receive if the batch is abandoned now.
     pub(super) fn error(&self, why: String) -> ProposeError {
         if self.is_certain() {
             ProposeError::NotAccepted { why }
@@ -114,23 +114,23 @@ impl Open {
         }
     }
 
-    /// Tells those whose wait is over.
+    /// Sends an error to the callers whose deadline has passed.
     pub(super) fn end_waits(&mut self, now: Instant) {
         let error = self.error(self.last_why.clone());
         for waiter in &mut self.waiters {
             if let Some(late) = waiter.take_if(|waiter| waiter.deadline <= now) {
-                // Whoever asked may have left.
+                // The caller may have stopped waiting.
                 late.reply.send(Err(error.clone())).ok();
             }
         }
     }
 
-    /// Gives those who still wait back, to be sent in another batch. Only where it is certainly in no log.
+    /// Returns the waiting commands, to be sent in another batch. Call this only if the batch is definitely in no log.
     pub(super) fn dissolve(self) -> Vec<Waiter> {
         self.waiters.into_iter().flatten().collect()
     }
 
-    /// Tells everybody what came of it.
+    /// Sends each caller its response.
     pub(super) fn settle(self, number: BatchNumber, answers: Answers, token: Token) {
         if answers.responses.len() != self.waiters.len() {
             let why = format!(
@@ -149,16 +149,16 @@ impl Open {
                 token,
             };
             if let Some(waiter) = waiter {
-                // Whoever asked may have left.
+                // The caller may have stopped waiting.
                 waiter.reply.send(Ok(proposed)).ok();
             }
         }
     }
 
-    /// Tells everybody that it comes to nothing, or that nobody knows.
+    /// Sends `error` to all callers.
     pub(super) fn refuse(self, error: &ProposeError) {
         for waiter in self.waiters.into_iter().flatten() {
-            // Whoever asked may have left.
+            // The caller may have stopped waiting.
             waiter.reply.send(Err(error.clone())).ok();
         }
     }

@@ -1,15 +1,15 @@
-//! A leader that answers, refuses or breaks off as a test says.
+//! A fake leader that responds, rejects or disconnects as a test directs.
 
 use super::*;
 
-/// A copy as a leader sees it.
+/// A copy of a batch, as a leader receives it.
 pub(super) struct Copy {
     pub(super) number: BatchNumber,
     pub(super) batch: Batch,
     pub(super) pinned: Option<u64>,
 }
 
-/// A leader that the batcher has opened a way to.
+/// A leader to which the batcher has opened a link.
 pub(super) struct FakeLeader {
     pub(super) seen: LeaderSeen,
     pub(super) copies: mpsc::UnboundedReceiver<Copy>,

@@ -1,4 +1,4 @@
-//! What becomes of a command whose copies were refused, lost, or met a change of leader.
+//! Tests the result of a command whose copies were rejected, lost, or in flight during a leader change.
 
 use super::*;
 
