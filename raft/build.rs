@@ -1,4 +1,4 @@
-//! Compiles the peers' protocol; protox does it in Rust, so that no protoc is needed.
+//! Compiles the peer protocol with protox, so that `protoc` is not needed.
 
 use std::error::Error;
 
@@ -6,7 +6,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-changed=proto");
     let files = protox::compile(["proto/raft.proto"], ["proto"])?;
     tonic_prost_build::configure()
-        // Payloads stay slices of the message they came in.
+        // Decode byte fields as `Bytes`, so that payloads share the message's buffer.
         .bytes(".")
         .compile_fds(files)?;
     Ok(())

@@ -1,7 +1,9 @@
-//! What a node costs that has run for long: `ENTRIES` (5,000,000 unless it says otherwise) small entries go through its
-//! log, and at ten points it is killed and started again. Start-up time, memory and disk must not rise with them.
-//! No entry changes more than the state's clock, so that what grows is the log's doing. A process of its own is the node.
-//! `LIMIT` is how many the log may hold; a week of a slow machine is one with both numbers smaller.
+//! Measures the cost of a long-running node. It writes `ENTRIES` small entries (default 5,000,000), and kills and
+//! restarts the node ten times along the way. Startup time, memory and disk use must not grow with the number of
+//! entries.
+//!
+//! Entries change only the state's clock, so any growth is due to the log. The node runs in a child process. `LIMIT`
+//! sets the log's maximum number of entries. To simulate a week on a slow machine, reduce both numbers.
 
 #![allow(
     clippy::print_stdout,
@@ -31,14 +33,14 @@ use tokio::task::JoinSet;
 
 const POINTS: u64 = 10;
 const NODE: NodeId = NodeId(1);
-/// Who propose and wait for each answer: few, since the commands of many would share an entry.
+/// The number of concurrent proposers. It is small, because the commands of many would share entries.
 const PROPOSERS: u64 = 16;
 const MIB: f64 = 1024.0 * 1024.0;
 
 fn main() {
     let arguments: Vec<String> = std::env::args().collect();
     match arguments.iter().position(|argument| argument == "--node") {
-        // A test runner asks every program for its tests: here are none.
+        // Test runners ask every binary to list its tests, and this one has none.
         None if arguments.iter().any(|argument| argument == "--list") => {}
         None => measure(),
         Some(at) => {
@@ -80,7 +82,7 @@ fn measure() {
     }
 }
 
-/// The node: starts, takes entries until its log has come to `upto`, says how that went, and waits to be killed.
+/// Runs the node: proposes entries until the log reaches `upto`, prints the measurements, and waits to be killed.
 async fn run(data: &Path, upto: u64) {
     let peer = SocketAddr::from(([127, 0, 0, 1], 23_571));
     let begun = Instant::now();
@@ -119,7 +121,7 @@ async fn run(data: &Path, upto: u64) {
     std::future::pending().await
 }
 
-/// Resident memory of this process in MiB.
+/// Returns the resident memory of this process in MiB.
 fn memory() -> f64 {
     let status = fs::read_to_string("/proc/self/status").unwrap();
     let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
@@ -127,7 +129,7 @@ fn memory() -> f64 {
     kib.unwrap() / 1024.0
 }
 
-/// What a directory takes on the disk; a file with several names counts once.
+/// Returns a directory's disk usage. A file with several hard links counts once.
 fn bytes(root: &Path) -> u64 {
     let (mut left, mut seen, mut bytes) = (vec![root.to_path_buf()], BTreeSet::new(), 0);
     while let Some(dir) = left.pop() {

@@ -1,4 +1,4 @@
-//! What a replica is told at its start, and what follows from it for the consensus core.
+//! A replica's configuration, and the configuration of the Raft core (openraft) that is derived from it.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -13,60 +13,60 @@ use crate::error::StartError;
 use crate::status::Build;
 use crate::tls::PeerTls;
 
-/// How long a lease runs from when it was asked for.
+/// How long a lease lasts, measured from when it was requested.
 pub const LEASE: Duration = Duration::from_secs(2);
-/// What the leader adds to a lease before it believes it to be over: clocks may count at different speeds.
+/// Extra time that the leader waits before it treats a lease as expired, because clocks may run at different rates.
 pub const LEASE_MARGIN: Duration = Duration::from_millis(200);
-/// For how long a leader may hear no answer from a node and still grant it leases: far longer than a slow disk takes.
+/// How long the leader keeps granting leases to a node that does not respond to it. This is far longer than a slow disk
+/// would delay a response.
 pub(crate) const REACHED_WITHIN: Duration = Duration::from_secs(5);
-/// How often a node asks for its lease.
+/// How often a node requests a lease.
 pub const LEASE_INTERVAL: Duration = Duration::from_millis(300);
-/// How long a command may wait for its answer before it is said to have none.
+/// How long a proposed command waits for its response before it times out.
 pub const PROPOSE_DEADLINE: Duration = Duration::from_millis(4_800);
-/// How far the wall clocks of members may differ, where nothing else is said.
+/// The default limit on the difference between the members' wall clocks.
 pub const CLOCK_BOUND: Duration = Duration::from_secs(10);
 
-/// Bytes of snapshots that a node sends in a second, where nothing else is said: a disk and a network that also serve
-/// callers hardly notice.
+/// The default rate limit for sending snapshots. It is low enough to have little effect on client traffic.
 pub const SNAPSHOT_BYTES_PER_SECOND: u64 = 32 * 1024 * 1024;
 
-/// How soon erased data leaves a node's disk by default.
+/// The default time within which erased data is removed from a node's disk.
 pub const ERASE_WITHIN: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// All that a replica is told.
+/// The configuration of a replica.
 #[derive(Clone)]
 pub struct ReplicaConfig {
-    /// Who this is; never changes and is never given again.
+    /// This node's ID. It never changes and is never reused.
     pub node: NodeId,
-    /// Where log and state lie.
+    /// The directory that stores the log and the state.
     pub data_dir: PathBuf,
-    /// Where peers are awaited.
+    /// The address to listen on for peer connections.
     pub peer_listen: SocketAddr,
-    /// The paces of the consensus core.
+    /// The heartbeat interval and election timeouts.
     pub timings: Timings,
-    /// How far the wall clocks of members may differ: beyond it, a leader whose clock a majority does not share
-    /// proposes nothing.
+    /// The maximum difference between the members' wall clocks. A leader proposes nothing unless its clock is within
+    /// this bound of a majority's.
     pub clock_bound: Duration,
-    /// How the state is read through in the background, to find damage that nobody met.
+    /// The policy for the background scrub, which reads the whole state to detect corruption.
     pub scrub: ScrubPolicy,
-    /// How long the log may become.
+    /// The size limits of the log.
     pub log: LogLimits,
-    /// Bytes of snapshots that it sends in a second, to all others together.
+    /// The rate limit for sending snapshots, shared by all transfers from this node.
     pub snapshot_bytes_per_second: u64,
-    /// How soon erased data leaves the log, the snapshots and the state's files.
+    /// The time within which erased data is removed from the log, the snapshots and the state's files.
     pub erase_within: Duration,
-    /// Free bytes that this node wants to keep on its disk.
+    /// The number of bytes to keep free on this node's disk.
     pub disk_reserve_bytes: u64,
-    /// How nodes prove themselves to each other; `None`: connections between nodes are in plain text.
+    /// The TLS configuration for peer connections. If `None`, they use plain text.
     pub tls: Option<PeerTls>,
-    /// Which peers may be spoken to: all, but in tests of faults.
+    /// Decides which peers can communicate. Only fault tests block any.
     pub filter: Arc<dyn PeerFilter>,
     /// The binary that this node runs, which it reports to the leader.
     pub build: Option<Build>,
 }
 
 impl ReplicaConfig {
-    /// With the usual timings.
+    /// Creates a configuration with default settings.
     pub fn new(node: NodeId, data_dir: PathBuf, peer_listen: SocketAddr) -> Self {
         Self {
             node,
@@ -86,20 +86,20 @@ impl ReplicaConfig {
     }
 }
 
-/// How the state is read through in the background.
+/// The policy for the background scrub of the state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ScrubPolicy {
-    /// Not at all.
+    /// The scrub is disabled.
     Never,
-    /// So many bytes a second, again and again.
+    /// The scrub runs continuously at a limited rate.
     Paced {
-        /// Bytes a second.
+        /// The read rate.
         bytes_per_second: u64,
     },
 }
 
 impl Default for ScrubPolicy {
-    /// Gentle: a gigabyte takes a quarter of an hour, and a disk hardly notices.
+    /// Returns a low rate that has little effect on the disk: a gigabyte takes about 15 minutes.
     fn default() -> Self {
         Self::Paced {
             bytes_per_second: 1024 * 1024,
@@ -107,12 +107,13 @@ impl Default for ScrubPolicy {
     }
 }
 
-/// How long a node's log may become before its beginning goes. Three quarters of it stay, for nodes that were away.
+/// The log size above which the oldest entries are purged. A purge keeps three quarters of each limit, so that nodes
+/// that were offline can catch up from the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogLimits {
-    /// Bytes on disk.
+    /// The maximum size on disk.
     pub bytes: u64,
-    /// Entries; each takes some hundred bytes of memory.
+    /// The maximum number of entries. Each uses a few hundred bytes of memory.
     pub entries: u64,
 }
 
@@ -125,14 +126,14 @@ impl Default for LogLimits {
     }
 }
 
-/// The paces of the consensus core.
+/// The heartbeat interval and election timeouts of the Raft core.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timings {
-    /// How often a leader lets its followers hear from it.
+    /// How often a leader sends heartbeats to its followers.
     pub heartbeat: Duration,
-    /// A follower that hears nothing waits at least so long before it asks for votes.
+    /// The minimum time that a follower waits without hearing from a leader before it starts an election.
     pub election_min: Duration,
-    /// And less than so long.
+    /// The exclusive upper bound of the election timeout.
     pub election_max: Duration,
 }
 
@@ -146,13 +147,13 @@ impl Default for Timings {
     }
 }
 
-/// Says which node may speak to which; the tests cut nodes off with it.
+/// Decides which nodes can communicate. Tests use it to simulate network partitions.
 pub trait PeerFilter: Send + Sync + 'static {
     /// Whether a message from one node may reach the other.
     fn allows(&self, from: NodeId, to: NodeId) -> bool;
 }
 
-/// Everybody speaks to everybody.
+/// A filter that allows all messages.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct OpenFilter;
 
@@ -162,14 +163,14 @@ impl PeerFilter for OpenFilter {
     }
 }
 
-/// Cuts chosen nodes off from all others, for tests of faults. One is shared by all nodes of a test.
+/// A filter that isolates selected nodes in fault tests. All nodes of a test share one instance.
 #[derive(Debug, Default)]
 pub struct CutFilter {
     cut_off: Mutex<BTreeSet<NodeId>>,
 }
 
 impl CutFilter {
-    /// Nothing from or to `node` passes any more.
+    /// Blocks all messages to and from `node`.
     pub fn cut(&self, node: NodeId) {
         self.cut_off
             .lock()
@@ -177,7 +178,7 @@ impl CutFilter {
             .insert(node);
     }
 
-    /// `node` is reached again.
+    /// Allows messages to and from `node` again.
     pub fn heal(&self, node: NodeId) {
         self.cut_off
             .lock()
@@ -193,32 +194,32 @@ impl PeerFilter for CutFilter {
     }
 }
 
-/// The consensus core's own configuration.
+/// Builds the openraft configuration.
 pub(crate) fn core_config(timings: &Timings) -> Result<openraft::Config, StartError> {
     let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
     openraft::Config {
         cluster_name: "pushrail".to_owned(),
         heartbeat_interval: millis(timings.heartbeat),
-        // A follower that acknowledged entries just now needs no heartbeat beside them.
+        // A follower that has just acknowledged entries does not also need a heartbeat.
         heartbeat_min_interval: Some(millis(timings.heartbeat) / 2),
         election_timeout_min: millis(timings.election_min),
         election_timeout_max: millis(timings.election_max),
-        // A node that comes back does not depose a healthy leader.
+        // Pre-vote stops a returning node from deposing a healthy leader.
         enable_pre_vote: Some(true),
-        // A leader that was restarted may have an older state: it must be elected again.
+        // A restarted leader may have an older state, so it must be elected again.
         enable_leader_restore: Some(false),
         allow_log_reversion: Some(false),
-        // Where a leader lost its majority but still reaches some, these must get a chance to elect another.
+        // If a leader has lost its majority but still reaches some nodes, they need a chance to elect a new one.
         quorum_loss_probe_interval: Some(millis(timings.election_max) * 4),
-        // Snapshots are made and the log is purged where its limits want it (`trim.rs`).
+        // `trim.rs` triggers snapshots and purges when the log exceeds its limits.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: u64::MAX,
         install_snapshot_timeout: 600_000,
-        // Bytes bound a message before this does (`limited_get_log_entries`).
+        // The byte limit in `limited_get_log_entries` normally applies before this one.
         max_payload_entries: 512,
         api_batch_capacity: 4096,
         api_batch_linger_ms: 0,
-        // Soon again: a node that comes back is wanted in the majority.
+        // Retry quickly, because a returning node may be needed for a majority.
         backoff: "50ms 100ms 200ms ..500ms".to_owned(),
         ..openraft::Config::default()
     }

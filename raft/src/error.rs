@@ -1,4 +1,4 @@
-//! What this node could not do, as callers of the replica learn it.
+//! The errors that a replica returns to its callers.
 
 use std::io;
 use std::path::PathBuf;
@@ -6,12 +6,12 @@ use std::path::PathBuf;
 use pushrail_machine::store::StoreError;
 use pushrail_model::ids::{LogIndex, NodeId};
 
-/// What to do about a data directory that does not hold any more what it must.
+/// The recovery advice for a data directory that has lost data.
 pub const RECOVERY: &str = "the other nodes hold what is missing: put this directory aside, start the node on an empty \
                             one, and where `pushrail cluster status` does not show it live within a minute, restart \
                             the leader: the next one fills it";
 
-/// What to do with a node that was removed from its cluster.
+/// The advice for a node that was removed from its cluster.
 pub const REMOVED: &str = "the cluster has removed this node for good, and its number is never used again: to add this \
                            machine anew, start a node with a new number on an empty directory, and run `pushrail cluster \
                            add`";
@@ -22,40 +22,40 @@ pub enum StartError {
     /// The data directory could not be used.
     #[error("use data directory {path}")]
     Directory {
-        /// Which.
+        /// The data directory.
         path: PathBuf,
-        /// Why not.
+        /// The underlying error.
         #[source]
         source: io::Error,
     },
     /// The data directory is not this node's, is in use, or is damaged.
     #[error("data directory {path}: {why}")]
     Refused {
-        /// Which.
+        /// The data directory.
         path: PathBuf,
-        /// Why, and what to do.
+        /// The reason and the suggested fix.
         why: String,
     },
-    /// The data directory does not hold what was written there.
+    /// The data directory is corrupt or has lost data.
     #[error("data directory {path}: {why}")]
     Damaged {
-        /// Which.
+        /// The data directory.
         path: PathBuf,
-        /// What is damaged and where, and what to do.
+        /// A description of the damage, its location and the suggested fix.
         why: String,
     },
-    /// Another version of this program wrote what lies in the data directory.
+    /// The data directory was written by an incompatible version of this program.
     #[error("data directory {path}: {why}")]
     Version {
-        /// Which.
+        /// The data directory.
         path: PathBuf,
-        /// What, and which version fits.
+        /// The affected file and the version that can read it.
         why: String,
     },
     /// The node was removed from its cluster.
     #[error("data directory {path}: {REMOVED}")]
     Removed {
-        /// Which.
+        /// The data directory.
         path: PathBuf,
     },
     /// The state could not be opened.
@@ -64,54 +64,54 @@ pub enum StartError {
     /// The log could not be opened.
     #[error("open the log")]
     Log(#[source] io::Error),
-    /// The address for peers could not be bound.
+    /// The peer address could not be bound.
     #[error("listen for peers on {address}")]
     Listen {
-        /// Which.
+        /// The address.
         address: std::net::SocketAddr,
-        /// Why not.
+        /// The underlying error.
         #[source]
         source: io::Error,
     },
-    /// A setting cannot be.
+    /// A setting is invalid.
     #[error("{0}")]
     Setting(String),
-    /// The consensus core did not start.
+    /// The Raft core failed to start.
     #[error("start the consensus core: {0}")]
     Core(String),
 }
 
-/// What keeps a node from going on, as whoever supervises it should know.
+/// The category of a fatal error, for the process's supervisor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause {
-    /// The disk refused to write, to sync or to read.
+    /// A disk write, sync or read failed.
     Disk,
-    /// Bytes on the disk are not what was written.
+    /// Data on the disk is corrupt.
     Damage,
-    /// What it holds is whole, and is not what the other nodes hold.
+    /// The node's data is intact but has diverged from the other nodes' data.
     Parted,
     /// The data directory is an older copy of this node's directory.
     Outdated,
-    /// A background task or thread ended that must not: a defect of this program.
+    /// A background task or thread exited unexpectedly, which is a bug.
     Internal,
-    /// The cluster has removed the node for good.
+    /// The cluster has permanently removed the node.
     Removed,
-    /// Anything else.
+    /// Any other cause.
     Other,
 }
 
-/// A node cannot go on.
+/// A fatal error that stops the node.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{why}")]
 pub struct Failure {
-    /// What sort of thing it is.
+    /// The category of the error.
     pub cause: Cause,
-    /// What happened, with all its causes.
+    /// The error message, including all its causes.
     pub why: String,
 }
 
 impl Failure {
-    /// Neither the disk nor what lies on it.
+    /// Creates a failure that is unrelated to the disk and the stored data.
     pub fn other(why: impl Into<String>) -> Self {
         Self {
             cause: Cause::Other,
@@ -119,7 +119,7 @@ impl Failure {
         }
     }
 
-    /// A defect of this program.
+    /// Creates a failure that indicates a bug.
     pub(crate) fn internal(why: impl Into<String>) -> Self {
         Self {
             cause: Cause::Internal,
@@ -127,7 +127,7 @@ impl Failure {
         }
     }
 
-    /// The state's.
+    /// Creates a failure from an error of the state store.
     pub(crate) fn of_store(error: &StoreError) -> Self {
         let cause = match error {
             StoreError::Io { source, .. } => Cause::of_io(source),
@@ -142,7 +142,7 @@ impl Failure {
 }
 
 impl Cause {
-    /// An error of a file.
+    /// Classifies a file I/O error.
     pub(crate) fn of_io(error: &io::Error) -> Self {
         if error.kind() == io::ErrorKind::InvalidData {
             Self::Damage
@@ -153,7 +153,7 @@ impl Cause {
 }
 
 impl StartError {
-    /// What sort of thing it is.
+    /// Returns the category of this error.
     pub fn cause(&self) -> Cause {
         match self {
             Self::Damaged { .. } => Cause::Damage,
@@ -170,7 +170,7 @@ impl StartError {
     }
 }
 
-/// Whether the directory is the wrong one, and the disk as it should be.
+/// Whether the error indicates a wrong path or wrong permissions rather than a faulty disk.
 fn is_misplaced(error: &io::Error) -> bool {
     matches!(
         error.kind(),
@@ -178,7 +178,7 @@ fn is_misplaced(error: &io::Error) -> bool {
     )
 }
 
-/// Which program fits a file of format `found`, where this one writes `known`: its data are whole.
+/// Explains which program version can read an intact file of format `found`, given that this one writes `known`.
 pub(crate) fn fitting(found: u8, known: u8) -> String {
     let version = if found > known { "a later" } else { "an earlier" };
     format!(
@@ -187,7 +187,7 @@ pub(crate) fn fitting(found: u8, known: u8) -> String {
     )
 }
 
-/// An error and all its causes.
+/// Formats an error with all its causes.
 pub(crate) fn in_full(error: &dyn std::error::Error) -> String {
     let causes = std::iter::successors(error.source(), |cause| cause.source());
     causes.fold(error.to_string(), |text, cause| format!("{text}: {cause}"))
@@ -196,16 +196,16 @@ pub(crate) fn in_full(error: &dyn std::error::Error) -> String {
 /// The cluster could not be formed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InitError {
-    /// This node belongs to a cluster of other members already.
+    /// This node already belongs to a cluster with different members.
     #[error("this node belongs to a cluster already")]
     AlreadyInitialised,
-    /// The members make no cluster.
+    /// The list of members is invalid.
     #[error("{0}")]
     Members(String),
-    /// Some members are not there, or are not what they should be; nothing was formed.
+    /// Some members are unreachable or unsuitable, so no cluster was formed.
     #[error("nothing was formed: {}", in_words(.0))]
     Unfit(Vec<Unfit>),
-    /// The cluster was formed, but its first command had no answer yet: ask again.
+    /// The cluster was formed, but its first command has no response yet. Retry the request.
     #[error("the cluster is formed, but its first command has no answer yet: {0}")]
     Unfinished(String),
     /// The node has stopped.
@@ -213,15 +213,15 @@ pub enum InitError {
     Stopped(String),
 }
 
-/// A member that cannot be one.
+/// A requested member that cannot join the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("node {node} at {address} {why}")]
 pub struct Unfit {
-    /// Which was asked for.
+    /// The requested node ID.
     pub node: NodeId,
-    /// Where it was asked.
+    /// The address that was contacted.
     pub address: String,
-    /// What it answered, and what helps.
+    /// The problem and the suggested fix.
     pub why: String,
 }
 
@@ -230,25 +230,25 @@ fn in_words(unfit: &[Unfit]) -> String {
     words.join("; ")
 }
 
-/// A command has no answer.
+/// A proposed command got no response.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
-    /// It was certainly not accepted and never will be.
+    /// The command was definitely not accepted and never will be.
     #[error("not accepted: {why}")]
     NotAccepted {
-        /// Why.
+        /// The reason.
         why: String,
     },
-    /// It may have been accepted, or may yet be.
+    /// The command may have been accepted, or may still be accepted later.
     #[error("it is unknown whether it was accepted: {why}")]
     Unknown {
-        /// Why.
+        /// The reason.
         why: String,
     },
 }
 
 impl ProposeError {
-    /// Whether the command has certainly not happened.
+    /// Whether the command was definitely not accepted.
     pub fn is_certain(&self) -> bool {
         match self {
             Self::NotAccepted { .. } => true,
@@ -257,32 +257,32 @@ impl ProposeError {
     }
 }
 
-/// A read or a wait could not be done.
+/// A read or a wait failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
     /// No leader confirmed the read in time.
     #[error("no leader confirmed the read: {why}")]
     NoLeader {
-        /// Why.
+        /// The reason.
         why: String,
     },
-    /// This node's state has not come as far as was asked.
+    /// This node has not yet applied the requested index.
     #[error("the state has applied {applied}, asked for was {wanted}")]
     Behind {
-        /// How far it has come.
+        /// The applied index.
         applied: LogIndex,
-        /// How far it should have.
+        /// The requested index.
         wanted: LogIndex,
     },
     /// The owner of the shard did not report in time.
     #[error("node {owner} has not reported a fence at {wanted}")]
     Fence {
-        /// Who owns the shard.
+        /// The shard's owner.
         owner: NodeId,
-        /// What it should have reported.
+        /// The fence index that the owner had to report.
         wanted: LogIndex,
     },
-    /// The token was given by another group.
+    /// The token was issued by another Raft group.
     #[error("the token belongs to another group")]
     ForeignToken,
     /// The state could not be read.

@@ -5,23 +5,23 @@ mod boast;
 
 pub(crate) use boast::boast;
 
-/// A bug.
+/// A deliberate bug.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Bug {
-    /// The leader counts an entry as kept by a node that it has only sent it to.
+    /// The leader treats an entry as stored on a node as soon as it has sent it.
     AckBeforeCommit,
-    /// An entry counts as kept that was written and not synced.
+    /// An entry is treated as durable when it is written but not yet synced.
     AckBeforeFsync,
-    /// What some attempts brought is never put on record.
+    /// The outcomes of some attempts are never recorded.
     LoseOutcome,
-    /// A node sends although its lease is over.
+    /// A node keeps delivering after its lease has expired.
     NoLease,
     /// A node sends to paused destinations.
     IgnorePause,
 }
 
 impl Bug {
-    /// Each of them, by the name that it is asked for with.
+    /// All bugs, with the names that select them.
     pub const ALL: [(&'static str, Self); 5] = [
         ("ack-before-commit", Self::AckBeforeCommit),
         ("ack-before-fsync", Self::AckBeforeFsync),
@@ -33,7 +33,7 @@ impl Bug {
 
 static PRESENT: std::sync::OnceLock<Bug> = std::sync::OnceLock::new();
 
-/// Gives this process a bug, for good. The first one counts.
+/// Permanently enables a bug in this process. Only the first call has an effect.
 #[cfg(feature = "faulty")]
 pub fn give(bug: Bug) {
     PRESENT.set(bug).ok();

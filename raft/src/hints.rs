@@ -1,15 +1,16 @@
-//! Hints from applied entries to those who deliver: bounded, and dropped under pressure rather than waited for.
+//! Passes hints from applied entries to the delivery loops. The channel is bounded, and drops hints instead of
+//! blocking.
 //!
-//! Invariant: whoever missed one is told so, and looks for itself.
+//! Invariant: a listener that missed a hint is notified, so that it can check the state itself.
 
 use pushrail_model::hint::Hint;
 
 use tokio::sync::broadcast;
 
-/// Hints kept for a listener that is slow.
+/// The number of hints buffered for a slow listener.
 const KEPT: usize = 8192;
 
-/// Where the applier puts hints.
+/// The sending side of the hint channel, used by the applier.
 #[derive(Clone, Debug)]
 pub struct HintSender {
     channel: broadcast::Sender<Hint>,
@@ -24,18 +25,18 @@ impl Default for HintSender {
 }
 
 impl HintSender {
-    /// Tells every listener; never waits.
+    /// Sends hints to every listener without blocking.
     pub fn send(&self, hints: impl IntoIterator<Item = Hint>) {
         if self.channel.receiver_count() == 0 {
             return;
         }
         for hint in hints {
-            // An error only says that the last listener left in between.
+            // An error only means that the last listener has just been dropped.
             self.channel.send(hint).ok();
         }
     }
 
-    /// Listens from now on.
+    /// Subscribes to all hints that are sent from now on.
     pub fn listen(&self) -> HintStream {
         HintStream {
             channel: self.channel.subscribe(),
@@ -43,23 +44,23 @@ impl HintSender {
     }
 }
 
-/// What a listener learns.
+/// A notification that a listener receives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Notice {
-    /// Something may deserve attention here.
+    /// A hint that there may be work to do.
     Hint(Hint),
-    /// Hints were dropped: look everywhere.
+    /// Some hints were dropped, so the listener must check everything.
     Missed,
 }
 
-/// Hints as they come.
+/// A subscription to hints.
 #[derive(Debug)]
 pub struct HintStream {
     channel: broadcast::Receiver<Hint>,
 }
 
 impl HintStream {
-    /// The next one; `None` once the replica has stopped. Safe to cancel.
+    /// Waits for the next notice. Returns `None` once the replica has stopped. This method is cancel safe.
     pub async fn next(&mut self) -> Option<Notice> {
         match self.channel.recv().await {
             Ok(hint) => Some(Notice::Hint(hint)),
@@ -68,7 +69,7 @@ impl HintStream {
         }
     }
 
-    /// The next one, if it is here already.
+    /// Returns the next notice if one is ready.
     pub fn try_next(&mut self) -> Option<Notice> {
         match self.channel.try_recv() {
             Ok(hint) => Some(Notice::Hint(hint)),

@@ -1,4 +1,4 @@
-//! Replication: the ordered log between the nodes, and the state that each of them makes of it.
+//! Replicates the log between the nodes and applies it to each node's copy of the state.
 
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test may fail loudly"))]
 

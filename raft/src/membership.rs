@@ -1,4 +1,4 @@
-//! Forming a cluster, and who its members are. `steward.rs` changes them.
+//! Forms a cluster and reads its membership. `steward.rs` changes the membership.
 
 pub(crate) mod bootstrap;
 pub(crate) mod steward;
@@ -17,7 +17,7 @@ use crate::log::store::LogStore;
 use crate::state::machine::StateMachine;
 use crate::types::{NodeAddresses, Raft, StoredMembership, TypeConfig};
 
-/// Makes these the first members; harmless where they are already.
+/// Initializes the cluster with these members. Does nothing if it already has the same members.
 pub(crate) async fn form(raft: &Raft, members: &BTreeMap<NodeId, NodeAddresses>) -> Result<(), InitError> {
     let wanted: BTreeMap<u64, NodeAddresses> = members
         .iter()
@@ -29,7 +29,7 @@ pub(crate) async fn form(raft: &Raft, members: &BTreeMap<NodeId, NodeAddresses>)
             "this node is not among the members".to_owned(),
         )),
         Err(RaftError::APIError(InitializeError::NotAllowed(_))) => {
-            // A node that only follows a cluster made through another one is initialised as well.
+            // A node is also initialized if it follows a cluster that was formed through another node.
             let now = present(raft);
             let same = now
                 .nodes()
@@ -45,7 +45,7 @@ pub(crate) async fn form(raft: &Raft, members: &BTreeMap<NodeId, NodeAddresses>)
     }
 }
 
-/// All members and where they are reached, as this node knows them.
+/// Returns all members and their addresses, as known to this node.
 pub(crate) fn members(raft: &Raft) -> Vec<(NodeId, NodeAddresses)> {
     let now = present(raft);
     now.nodes()
@@ -53,12 +53,12 @@ pub(crate) fn members(raft: &Raft) -> Vec<(NodeId, NodeAddresses)> {
         .collect()
 }
 
-/// The membership in force, committed or not.
+/// Returns the effective membership, which may not be committed yet.
 pub(crate) fn present(raft: &Raft) -> Arc<StoredMembership> {
     Arc::clone(&raft.metrics().borrow_watched().membership_config)
 }
 
-/// The members as a node that is about to start knows them: those of its state, or later ones in its log.
+/// Returns the latest membership in the state or the log, for use before the Raft core starts.
 pub(crate) async fn last_known(
     log: &mut LogStore,
     machine: &mut StateMachine,
@@ -67,7 +67,7 @@ pub(crate) async fn last_known(
     Ok(known.effective().as_ref().clone())
 }
 
-/// Whether these make a cluster at all.
+/// Checks that there is at least one member and that each has a unique peer address.
 pub(crate) fn check(members: &BTreeMap<NodeId, NodeAddresses>) -> Result<(), InitError> {
     if members.is_empty() {
         return Err(InitError::Members("a cluster needs a member".to_owned()));

@@ -1,4 +1,4 @@
-//! Watches the core: who leads, whether it still runs, and the figures that operators see.
+//! Monitors the Raft core: tracks the leader, detects fatal errors and updates the metrics.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -26,10 +26,10 @@ use crate::time::clock::Clock;
 use crate::time::timekeeper::Timekeeper;
 use crate::types::TypeConfig;
 
-/// How often figures are taken and the core's pulse is felt.
+/// The interval at which metrics are sampled and the Raft core's health is checked.
 const SAMPLE: Duration = Duration::from_millis(200);
 
-/// What a watcher looks at and tells.
+/// The components that the monitoring tasks observe and notify.
 #[derive(Clone)]
 pub(crate) struct Watcher {
     pub(crate) state: OwnState,
@@ -45,7 +45,7 @@ pub(crate) struct Watcher {
 }
 
 impl Watcher {
-    /// Follows who leads, until the core ends.
+    /// Tracks leadership changes until the Raft core stops.
     pub(crate) async fn leadership(self, seen: watch::Sender<Option<LeaderSeen>>) {
         let mut server = self.state.raft().server_metrics();
         loop {
@@ -83,7 +83,8 @@ impl Watcher {
         }
     }
 
-    /// The first reason stays; but where the log or the state has one, that is the reason whatever the core says.
+    /// Reports a fatal error, unless one was already reported. A failure of the log or the state takes precedence over
+    /// the Raft core's error.
     fn fail(&self, failure: Failure) {
         if self.stop.is_cancelled() {
             return;
@@ -94,7 +95,7 @@ impl Watcher {
         tell_first(&self.failed, failure);
     }
 
-    /// Takes figures, notes the cluster's name once the state knows it, and tells when the core has failed.
+    /// Periodically updates the metrics, records the cluster ID once the state has it, and reports fatal errors.
     pub(crate) async fn pulse(self) {
         let mut tick = tokio::time::interval(SAMPLE);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -107,7 +108,7 @@ impl Watcher {
                 _ = tick.tick() => {}
                 Ok(()) = failure.changed() => {}
                 Ok(()) = log_failure.changed() => {}
-                // Its name is among the first that a cluster's log tells.
+                // The cluster ID is in one of the first log entries.
                 Ok(()) = progress.changed(), if !named => {}
                 () = self.stop.cancelled() => return,
             }
@@ -147,7 +148,7 @@ impl Watcher {
         }
     }
 
-    /// The cluster has removed this node: the data directory knows it before anybody is told.
+    /// Records this node's removal in the data directory, and then returns the failure to report.
     fn removed(&self) -> Failure {
         let mut dir = self.dir.lock().unwrap_or_else(PoisonError::into_inner);
         match dir.as_mut().map(DataDir::retire).transpose() {
@@ -159,7 +160,8 @@ impl Watcher {
         }
     }
 
-    /// Why this node can never be part of its cluster: another one runs at all addresses of the others.
+    /// Returns an error message if a different cluster runs at the addresses of all other members, so that this node
+    /// can never reach its own.
     fn misplaced(&self, core: &RaftMetrics<TypeConfig>) -> Option<String> {
         let members = core.membership_config.membership().nodes();
         let others: Vec<NodeId> = members
@@ -174,8 +176,8 @@ impl Watcher {
         ))
     }
 
-    /// Notes the cluster's name and format once the state knows them, and that this node votes once it has been level
-    /// with the leader. `true`: the name is on disk.
+    /// Records the cluster's ID and data format once the state has them, and enables voting once this node has caught
+    /// up. Returns whether the cluster ID is on disk.
     fn join(&self) -> Result<bool, String> {
         let mut dir = self.dir.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(dir) = dir.as_mut() else { return Ok(true) };
@@ -188,7 +190,7 @@ impl Watcher {
         }
         let format = query::format(&self.state.view()).map_err(|error| error.to_string())?;
         dir.raise(format).map_err(text)?;
-        // A lease counts once this node has applied what was committed when the leader let it in.
+        // A lease is usable only once this node has applied everything that was committed when it was granted.
         let lease = self.lease.view(self.state.applied(), self.state.generation());
         if !dir.votes() && lease.valid_until.is_some() {
             dir.allow_voting().map_err(text)?;

@@ -1,4 +1,4 @@
-//! The one handle through which the rest of the process speaks to replication. Cheap to clone.
+//! Defines `Replica`, the handle through which the rest of the process uses replication. It is cheap to clone.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
@@ -36,29 +36,29 @@ use crate::types::NodeAddresses;
 
 /// How long a read may wait for the leader and for the state.
 const READ_DEADLINE: Duration = Duration::from_secs(4);
-/// How long a leader is looked for that can say how the cluster stands: an election, but no longer. Whoever asks wants to
-/// see soon that there is none.
+/// How long a cluster status request waits for a leader. It covers one election but no more, so that the caller learns
+/// quickly if there is no leader.
 const STATUS_DEADLINE: Duration = Duration::from_millis(1_500);
 
-/// What the state answered to a command.
+/// The result of an applied command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Proposed {
-    /// The answer.
+    /// The state machine's response.
     pub response: Response,
-    /// The entry that brought it about; an earlier one where the command was a repeat.
+    /// The index of the entry that applied the command. For a duplicate, this is the earlier entry.
     pub index: LogIndex,
-    /// A receipt: whoever reads at least this sees what the command did.
+    /// A consistency token. A read that is at least as new as this token sees the command's effects.
     pub token: Token,
 }
 
-/// This node's part of the cluster.
+/// A handle to this node's replica of the log and the state.
 #[derive(Clone)]
 pub struct Replica {
     parts: Arc<Parts>,
 }
 
 impl Replica {
-    /// Opens log and state, listens for peers, and takes its place in the cluster where it has one.
+    /// Opens the log and the state, listens for peers, and rejoins the cluster if this node belongs to one.
     pub fn start(
         config: ReplicaConfig,
         clock: Arc<dyn Clock>,
@@ -72,9 +72,10 @@ impl Replica {
         })
     }
 
-    /// Forms the cluster of these members, of whom this node is one; harmless where it stands already. Nothing is
-    /// formed unless each of them answers at its address and agrees. Returns once this node's state carries the
-    /// cluster's name, all within five seconds.
+    /// Forms a cluster of these members, which must include this node. It is safe to call again if that cluster exists.
+    ///
+    /// No cluster is formed unless every member responds at its address and agrees. Returns within five seconds, once
+    /// this node's state has the cluster ID.
     pub async fn init(&self, members: BTreeMap<NodeId, NodeAddresses>) -> Result<(), InitError> {
         let deadline = Instant::now() + PROPOSE_DEADLINE;
         membership::check(&members)?;
@@ -102,37 +103,37 @@ impl Replica {
         self.await_applied(proposed.index, left)
             .await
             .map_err(|error| InitError::Unfinished(error.to_string()))?;
-        // From now on strangers are refused.
+        // Load the cluster ID, so that nodes of other clusters are rejected from now on.
         self.parts.cluster();
         Ok(())
     }
 
-    /// Whether `node` answers its peers at this address, and can be a member of this cluster, whose data have `format`.
+    /// Checks that `node` responds at this peer address and can join this cluster, which uses data format `format`.
     pub async fn fits(&self, node: NodeId, peer: &str, format: u32) -> Result<(), Unfit> {
         self.parts.bootstrapper.fits(node, peer, format).await
     }
 
-    /// Says that a command will be proposed in a moment, right after the result is dropped. Until then others wait to
-    /// share its batch, but no longer than for the batch that is on its way.
+    /// Announces that a command will be proposed right after the returned guard is dropped. Until then, other commands
+    /// wait to share its batch, but only as long as an earlier batch is in flight.
     pub fn announce(&self) -> Announcement {
         self.parts.batcher.announce()
     }
 
-    /// Has the cluster carry out a command, through whichever node leads. An answer comes within five seconds.
+    /// Proposes a command through the current leader and returns its result within five seconds.
     ///
-    /// A command larger than [`pushrail_model::limits::ENTRY_BYTES_MAX`] is refused.
+    /// A command larger than [`pushrail_model::limits::ENTRY_BYTES_MAX`] is rejected.
     pub async fn propose(&self, command: Command) -> Result<Proposed, ProposeError> {
         self.propose_by(command, Instant::now() + PROPOSE_DEADLINE).await
     }
 
-    /// As [`Replica::propose`], with an answer by `deadline`, where that comes earlier.
+    /// Like [`Replica::propose`], but returns by `deadline` if that is earlier.
     pub async fn propose_by(&self, command: Command, deadline: Instant) -> Result<Proposed, ProposeError> {
         let deadline = deadline.min(Instant::now() + PROPOSE_DEADLINE);
         self.parts.batcher.propose(command, None, deadline).await
     }
 
-    /// As [`Replica::propose_by`], with further commands in the same entry, so that no reader sees a state between
-    /// them. They are applied even if `command` is rejected, and their responses are dropped.
+    /// Like [`Replica::propose_by`], but adds `followers` to the same entry, so that no reader sees a state between the
+    /// commands. They are applied even if `command` is rejected, and their responses are discarded.
     pub async fn propose_together(
         &self,
         command: Command,
@@ -146,13 +147,14 @@ impl Replica {
             .await
     }
 
-    /// As [`Replica::propose`], but only while this node leads in `term`: a leader's decision dies with its term.
+    /// Like [`Replica::propose`], but only while this node leads in `term`, so that a leader's decision cannot outlive
+    /// its term.
     pub async fn propose_leading(&self, term: u64, command: Command) -> Result<Proposed, ProposeError> {
         let deadline = Instant::now() + PROPOSE_DEADLINE;
         self.parts.batcher.propose(command, Some(term), deadline).await
     }
 
-    /// Runs a query, on a thread that may block, over one view that is as fresh as asked.
+    /// Runs a query on a blocking thread, against a consistent view with the requested freshness.
     pub async fn read<T: Send + 'static>(
         &self,
         freshness: Freshness,
@@ -162,7 +164,7 @@ impl Replica {
             .await
     }
 
-    /// As [`Replica::read`], waiting no longer than until `deadline`.
+    /// Like [`Replica::read`], but waits only until `deadline`.
     pub async fn read_by<T: Send + 'static>(
         &self,
         freshness: Freshness,
@@ -172,7 +174,7 @@ impl Replica {
         self.read_prepared(freshness, deadline, async { query }).await
     }
 
-    /// As [`Replica::read_by`], but awaits `prepare` for the query once the state is fresh enough.
+    /// Like [`Replica::read_by`], but awaits `prepare` to get the query once the state is fresh enough.
     pub async fn read_prepared<T: Send + 'static, Q: FnOnce(&View) -> T + Send + 'static>(
         &self,
         freshness: Freshness,
@@ -200,7 +202,7 @@ impl Replica {
         .map_err(|error| ReadError::State(error.to_string()))
     }
 
-    /// Waits until this node's state is as fresh as asked. `true`: the leader has confirmed it.
+    /// Waits until this node's state has the requested freshness. Returns whether the leader confirmed it.
     async fn catch_up(&self, freshness: Freshness, deadline: Instant) -> Result<bool, ReadError> {
         match freshness {
             Freshness::Local => Ok(false),
@@ -219,7 +221,7 @@ impl Replica {
         }
     }
 
-    /// This node's present state, at once.
+    /// Returns a view of this node's current state without waiting.
     pub fn view(&self) -> View {
         self.parts.state.view()
     }
@@ -229,30 +231,30 @@ impl Replica {
         self.parts.state.await_applied(index, within).await
     }
 
-    /// Whether this node may start attempts, and what time it is in the state.
+    /// Returns this node's lease, which tells whether attempts may start, and the state's time.
     pub fn lease(&self) -> LeaseView {
         let state = &self.parts.state;
         self.parts.lease.view(state.applied(), state.generation())
     }
 
-    /// Whether an attempt may be started that was decided upon a view of `index`. A lease that was let in again asks
-    /// for what was committed by then, and it is the view that must hold it: this node may have applied more since.
+    /// Returns the lease for an attempt that was selected from a view at `index`. After a gap between leases, that view
+    /// must include everything committed at the new grant. It is not enough that this node has applied more since.
     pub fn lease_at(&self, index: LogIndex) -> LeaseView {
         self.parts.lease.view(index, self.parts.state.generation())
     }
 
-    /// The delivery loops say: from now on nothing starts on terms older than `index`. Until they first do, nobody
-    /// who waits for a fence of this node is let go.
+    /// Reports that the delivery loops will start no more attempts on a state older than `index`. Until the first such
+    /// report, callers that wait for this node's fence keep waiting.
     pub fn report_fence(&self, index: LogIndex) {
         self.parts.lease.report_fence(index);
     }
 
-    /// The delivery loops say what is before them.
+    /// Reports the pending work of the delivery loops.
     pub fn report_work(&self, work: Work) {
         self.parts.lease.report_work(work);
     }
 
-    /// Waits until the owner of `shard` starts nothing on terms older than `index`, or may start nothing at all.
+    /// Waits until the owner of `shard` can no longer start attempts on a state older than `index`, or has no lease.
     pub async fn await_fence(
         &self,
         shard: ShardId,
@@ -265,12 +267,12 @@ impl Replica {
             .await
     }
 
-    /// Hints from now on.
+    /// Subscribes to all hints that are sent from now on.
     pub fn hints(&self) -> HintStream {
         self.parts.hints.listen()
     }
 
-    /// This node.
+    /// Returns this node's ID.
     pub fn node(&self) -> NodeId {
         self.parts.node
     }
@@ -280,12 +282,12 @@ impl Replica {
         self.parts.build.as_ref()
     }
 
-    /// Its present start.
+    /// Returns the boot number of this start.
     pub fn boot(&self) -> BootId {
         self.parts.boot
     }
 
-    /// What this node knows by itself.
+    /// Returns this node's local status, without contacting other nodes.
     pub fn status(&self) -> Status {
         let core = self.parts.state.raft().metrics().borrow_watched().clone();
         let index = |id: Option<crate::types::LogId>| LogIndex(id.map_or(0, |id| id.index));
@@ -315,7 +317,7 @@ impl Replica {
         }
     }
 
-    /// The leader's view of the cluster, asked of it wherever it is.
+    /// Requests the cluster status from the current leader.
     pub async fn cluster_status(&self) -> Result<ClusterStatus, ReadError> {
         self.parts
             .questions
@@ -323,14 +325,15 @@ impl Replica {
             .await
     }
 
-    /// Whom this node sees, if it leads. Decide upon it, then use [`Replica::propose_leading`].
+    /// Returns the leader's view of the members, or `None` if this node is not the leader. Propose decisions that are
+    /// based on it with [`Replica::propose_leading`].
     pub fn leadership(&self) -> Option<Leadership> {
         let (term, since) = self.parts.lease_table.leading()?;
         let now = self.parts.clock.monotonic();
         let known = self.parts.lease_table.members();
         let membership = membership::present(self.parts.state.raft());
         let voters: Vec<u64> = membership.voter_ids().collect();
-        // Of a state that cannot be read everybody else hears, too.
+        // If the state is unreadable, the error is reported elsewhere.
         let wishes = query::members::wishes(&self.parts.state.view()).unwrap_or_default();
         let retiring = steward::retiring(&wishes, &known, now);
         let members = membership.nodes().map(|(&id, _)| {
@@ -353,30 +356,32 @@ impl Replica {
         })
     }
 
-    /// Keeps these nodes, whose leases are over, from being granted new ones while their shards are given away in
-    /// `term`, until what is returned is dropped; drop it when that is applied here. `None`: decide anew.
+    /// Blocks new leases for `owners`, whose leases have expired, while their shards are reassigned in `term`.
+    ///
+    /// Drop the guard once the reassignment is applied on this node. Returns `None` if the decision is outdated and
+    /// must be made again.
     pub fn give_away(&self, term: u64, owners: &BTreeSet<NodeId>) -> Option<GivingAway> {
         let now = self.parts.clock.monotonic();
         self.parts.lease_table.give_away(term, owners, now)
     }
 
-    /// This node is about to stop: the leader, which learns it at once, has its shards moved to the others.
+    /// Immediately tells the leader that this node is about to stop, so that it moves the shards to other nodes.
     pub fn leave(&self) {
         self.parts.lease.leave();
     }
 
-    /// Whether it is about to stop: who waits for something here had better ask another node.
+    /// Whether this node is about to stop. Callers that would wait here should use another node instead.
     pub fn is_leaving(&self) -> bool {
         self.parts.lease.reported().leaving
     }
 
-    /// Takes this node out of service: its shards and its leadership go to others, and it is given neither again before
-    /// [`Replica::resume`] or a restart. It goes on answering, voting and keeping its copy.
+    /// Takes this node out of service. Its shards and leadership move to other nodes until [`Replica::resume`] or a
+    /// restart. It keeps serving requests, voting and replicating.
     pub fn drain(&self) {
         self.parts.lease.drain(true);
     }
 
-    /// Takes this node back into service.
+    /// Returns this node to service.
     pub fn resume(&self) {
         self.parts.lease.drain(false);
     }
@@ -386,40 +391,40 @@ impl Replica {
         self.parts.lease.reported().drained
     }
 
-    /// This node is about to stop, and all that its attempts brought back is on record.
+    /// Reports that this stopping node has recorded all its attempts.
     pub fn recorded(&self) {
         self.parts.lease.recorded();
     }
 
-    /// Whether the cluster was restored and is not resumed yet: nothing may reach a destination.
+    /// Whether the cluster was restored and has not been resumed yet. Nothing may be delivered until then.
     pub fn awaits_resume(&self) -> bool {
         self.parts.awaits_resume()
     }
 
-    /// Whether the voters above their disk reserve are no majority, as the leader last said. Until a leader has
-    /// decided, whether this node is below its own reserve.
+    /// Whether fewer than a majority of voters are above their disk reserve, according to the leader. Until a leader
+    /// has decided, returns whether this node is below its own reserve.
     pub fn disk_reserve_reached(&self) -> bool {
         self.parts.lease.disk_reserve_reached()
     }
 
-    /// The latest comparison of the nodes' states since this node's start.
+    /// Returns the latest comparison of the nodes' states since this node started.
     pub fn comparison(&self) -> Option<Comparison> {
         self.parts.verifier.latest()
     }
 
-    /// Makes files of this node's present state, for a backup. It waits for the disk.
+    /// Creates a checkpoint of this node's current state for a backup. This blocks on disk I/O.
     pub fn backup_source(&self) -> Result<BackupSource, StoreError> {
         BackupSource::new(self.parts.snapshots.checkpoint()?)
     }
 
-    /// Figures of the state's database, for metrics. Whoever samples them now and then has a replica that ends soon after a
-    /// write in the background has failed, however little is applied meanwhile.
+    /// Returns the database's metrics. Calling this periodically also detects failed background writes and stops the
+    /// replica, even if it is idle.
     pub fn store_properties(&self) -> Result<Properties, StoreError> {
         self.parts.state.properties()
     }
 
-    /// Resolves when the replica cannot go on, with the reason: the process must end, non-zero. Never, where the
-    /// replica is stopped in order.
+    /// Resolves with the reason if the replica fails. The process must then exit with a non-zero status. Never resolves
+    /// after a graceful stop.
     pub fn failed(&self) -> impl Future<Output = Failure> + Send + 'static {
         let mut failed = self.parts.failed.subscribe();
         async move {
@@ -434,7 +439,7 @@ impl Replica {
         }
     }
 
-    /// Stops in order: no more commands, peers are let go, the core ends, the state is flushed.
+    /// Stops gracefully: rejects new commands, disconnects peers, shuts down the Raft core and flushes the state.
     pub async fn stop(self) {
         self.parts.stop().await;
     }

@@ -1,7 +1,7 @@
-//! Puts a replica together, in order.
+//! Creates and starts the components of a replica in the required order.
 //!
-//! The core, its timers, the peers' service and the lease run on a runtime of their own: a busy node must not look
-//! like a dead node. The batcher and the proposer run on the caller's.
+//! The Raft core, its timers, the peer service and the lease client run on a dedicated runtime, so that a busy node is
+//! not mistaken for a dead one. The batcher and the proposer run on the caller's runtime.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -56,10 +56,10 @@ use crate::types::{Raft, StoredMembership};
 
 mod stop;
 
-/// The core's threads.
+/// The number of worker threads in the Raft core's runtime.
 const CORE_THREADS: usize = 2;
 
-/// Everything that a replica consists of.
+/// All components of a replica.
 pub(crate) struct Parts {
     pub(crate) node: NodeId,
     pub(crate) boot: BootId,
@@ -75,15 +75,15 @@ pub(crate) struct Parts {
     pub(crate) hints: HintSender,
     pub(crate) snapshots: Snapshots,
     pub(crate) verifier: Arc<Verifier>,
-    // Set once the cluster is known to await no resume, which never changes again.
+    // Set once the cluster is known not to be awaiting a resume, which is permanent.
     in_service: AtomicBool,
     pub(crate) failed: watch::Sender<Option<Failure>>,
-    // Both are let go when it stops: another process may use them then.
+    // The log and the directory are released on stop, so that another process can use them.
     log: Mutex<Option<LogStore>>,
     dir: Arc<Mutex<Option<DataDir>>>,
     stop: CancellationToken,
     tasks: TaskTracker,
-    // Taken when it is shut down: a runtime may not be dropped where tasks run.
+    // Taken for shutdown, because a runtime must not be dropped in an async context.
     runtime: Mutex<Option<Runtime>>,
 }
 
@@ -96,7 +96,7 @@ impl Parts {
             .build()
             .map_err(|error| StartError::Core(error.to_string()))?;
         let core = runtime.handle().clone();
-        // Held from here on, so that it is shut down rightly where the start fails.
+        // The guard shuts the runtime down correctly if the start fails.
         let runtime = Guarded(Some(runtime));
         let caller = Handle::current();
         let starting = Self::assemble(config, clock, core.clone(), caller);
@@ -141,7 +141,7 @@ impl Parts {
         let (mut log, mut machine) = (opened.log.clone(), opened.machine);
         let snapshots = machine.snapshots().clone();
         let not_started = |error: &dyn std::fmt::Display| {
-            // What could not be read at the start, log and state know better.
+            // Prefer the error from the log or the state, which is more specific than the Raft core's.
             let known = opened.log.failure().borrow().clone();
             let known = known.or_else(|| opened.state.failure().borrow().clone());
             match known {
@@ -172,7 +172,7 @@ impl Parts {
         ));
         let lease_table = Arc::new(LeaseTable::new());
         let lease = Arc::new(LeaseKeeper::new(Arc::clone(&clock)));
-        // Order: before the first lease request and the first publish.
+        // Order: measure the disk before the first lease request and the first publish.
         disk::measure(config.data_dir.clone(), config.disk_reserve_bytes, &lease).await;
         let failed = watch::Sender::new(None);
         let dir = Arc::new(Mutex::new(Some(opened.dir)));
@@ -219,7 +219,7 @@ impl Parts {
             Arc::clone(&dir),
             opened.state.clone(),
         ));
-        // Order: whoever answers peers is ready before the core can campaign.
+        // Order: start the peer service before the Raft core can campaign.
         let service = Service {
             peers: Arc::clone(&peers),
             raft: raft.clone(),
@@ -234,7 +234,7 @@ impl Parts {
         let tls = config.tls.as_ref().map(PeerTls::port);
         let serving = service::serve(service, listener, tls);
         tasks.spawn_on(supervisor.task("the listener for peers", serving), &core);
-        // Order: nothing is said as this node while another process may be it.
+        // Order: check for another process with this node ID before sending any Raft message.
         if let Err(error) = alone(&bootstrapper, &members, &config, &dir).await {
             stop.cancel();
             return Err(error);
@@ -351,8 +351,8 @@ impl Parts {
         })
     }
 
-    /// The cluster's name, once this node's state knows it. Strangers are refused from then on, not from the next
-    /// look of whoever brings the name to disk.
+    /// Returns the cluster ID once this node's state has it. This also starts rejecting other clusters immediately,
+    /// without waiting for the task that persists the ID.
     pub(crate) fn cluster(&self) -> Option<u128> {
         self.peers.cluster().or_else(|| {
             let row = query::cluster(&self.state.view()).ok()??;
@@ -361,28 +361,28 @@ impl Parts {
         })
     }
 
-    /// Whether the cluster was restored and is not resumed yet. An unreadable state counts as such.
+    /// Whether the cluster was restored and has not been resumed yet. Also true if the state is unreadable.
     pub(crate) fn awaits_resume(&self) -> bool {
         if self.in_service.load(Ordering::Relaxed) {
             return false;
         }
         let view = self.state.view();
         let awaits = !matches!(query::restored(&view), Ok(None));
-        // An empty node may yet join a restored cluster.
+        // An empty node may still join a restored cluster.
         if !awaits && matches!(query::cluster(&view), Ok(Some(_))) {
             self.in_service.store(true, Ordering::Relaxed);
         }
         awaits
     }
 
-    /// Bytes and entries of this node's log.
+    /// Returns the log's size in bytes and its number of entries.
     pub(crate) fn log_size(&self) -> (u64, u64) {
         let log = self.log.lock().unwrap_or_else(PoisonError::into_inner);
         log.as_ref().map_or((0, 0), |log| (log.bytes(), log.count()))
     }
 }
 
-/// Refuses to start where another process lives at the address that the cluster knows for this node.
+/// Fails if another process runs as this node at the address that the cluster has for it.
 async fn alone(
     bootstrapper: &Bootstrapper,
     members: &StoredMembership,
@@ -404,7 +404,7 @@ async fn alone(
     Err(StartError::Damaged { path, why })
 }
 
-/// A runtime that is shut down without waiting where its owner is dropped.
+/// A guard that shuts a runtime down in the background when it is dropped.
 struct Guarded(Option<Runtime>);
 
 impl Guarded {

@@ -1,4 +1,4 @@
-//! What a replica knows about itself and, on the leader, about the others.
+//! Defines the status of a replica, and the leader's view of the other members.
 
 use std::time::{Duration, Instant};
 
@@ -8,135 +8,136 @@ use pushrail_model::time::Timestamp;
 use crate::directory::disk::DiskSpace;
 use crate::types::NodeAddresses;
 
-/// What this node knows by itself.
+/// This node's local status.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Status {
-    /// This node.
+    /// This node's ID.
     pub node: NodeId,
-    /// Its present start.
+    /// The boot number of the current start.
     pub boot: BootId,
-    /// The cluster it belongs to, once that has a name.
+    /// The cluster ID, once it is known.
     pub cluster: Option<u128>,
-    /// Whether it belongs to a cluster at all.
+    /// Whether this node belongs to a cluster.
     pub initialised: bool,
-    /// Whether it takes part in elections: it founded its cluster, or has once been level with its leader.
+    /// Whether this node takes part in elections. It does if it founded the cluster or has ever caught up with a
+    /// leader.
     pub votes: bool,
-    /// What it is there.
+    /// This node's Raft role.
     pub role: Role,
-    /// The present term.
+    /// The current term.
     pub term: u64,
-    /// Who leads, as far as it knows.
+    /// The current leader, if known.
     pub leader: Option<NodeId>,
-    /// How far it has applied.
+    /// The applied index.
     pub applied: LogIndex,
-    /// How far it knows entries to be committed.
+    /// The commit index, as known to this node.
     pub committed: LogIndex,
-    /// The last entry of its log.
+    /// The index of the last log entry.
     pub last_log: LogIndex,
-    /// Bytes of its log on disk.
+    /// The size of the log on disk.
     pub log_bytes: u64,
-    /// Entries that its log holds.
+    /// The number of entries in the log.
     pub log_entries: u64,
-    /// The last entry of its newest snapshot; it makes one when its log has to become shorter.
+    /// The last index of the newest snapshot. A node takes a snapshot when it needs to purge its log.
     pub snapshot: Option<LogIndex>,
-    /// All members and where they are reached.
+    /// All members and their addresses.
     pub members: Vec<(NodeId, NodeAddresses)>,
-    /// Why the consensus core stopped, if it did.
+    /// The fatal error that stopped the replica, if any.
     pub failed: Option<String>,
 }
 
-/// What a node is in its cluster.
+/// A node's Raft role.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// It orders the log.
+    /// The node orders the log's entries and replicates them.
     Leader,
-    /// It follows, and votes.
+    /// The node replicates the log and votes.
     Follower,
-    /// It asks for votes.
+    /// The node is requesting votes.
     Candidate,
-    /// It follows, and does not vote.
+    /// The node replicates the log but does not vote.
     Learner,
-    /// It has stopped.
+    /// The node has stopped.
     Stopped,
 }
 
 /// The leader's view of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterStatus {
-    /// Who leads.
+    /// The leader's node ID.
     pub leader: NodeId,
-    /// In which term.
+    /// The leader's term.
     pub term: u64,
-    /// How far the leader has applied.
+    /// The leader's applied index.
     pub applied: LogIndex,
-    /// What is committed.
+    /// The commit index.
     pub committed: LogIndex,
-    /// The last entry of the leader's log.
+    /// The index of the leader's last log entry.
     pub last_log: LogIndex,
-    /// Every member, by id.
+    /// All members, sorted by ID.
     pub members: Vec<MemberStatus>,
     /// How far the state's time is ahead of the median of a majority's clocks, in microseconds.
     pub time_ahead: Option<i64>,
-    /// Why nothing is accepted, where the clocks are the reason: which nodes, and by how much.
+    /// If clock skew is blocking writes, a description of which nodes differ and by how much.
     pub clocks_apart: Option<String>,
 }
 
 /// A member as the leader sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberStatus {
-    /// Who.
+    /// The member's node ID.
     pub node: NodeId,
-    /// Where it is reached.
+    /// The member's addresses.
     pub addresses: NodeAddresses,
-    /// Whether it votes.
+    /// Whether the member is a voter.
     pub voter: bool,
-    /// What it last reported to this leader, and how long ago.
+    /// The member's last report to this leader, and its age.
     pub report: Option<(MemberReport, Duration)>,
-    /// Whether it may certainly start no attempt.
+    /// Whether the member definitely holds no lease, and so cannot start attempts.
     pub lease_over: bool,
-    /// What of the leader's log is on its disk, where the leader knows.
+    /// The last index of the leader's log that the member has stored, if known.
     pub matched: Option<LogIndex>,
-    /// How far its wall clock is ahead of the median of a majority's, in microseconds, where it was heard.
+    /// How far the member's wall clock is ahead of the median of a majority's clocks, in microseconds, if known.
     pub clock_ahead: Option<i64>,
-    /// The snapshot that it is sent, where it is.
+    /// The progress of a snapshot transfer to the member, if one is running.
     pub copying: Option<Copying>,
 }
 
-/// How far a snapshot has come that a member is sent.
+/// The progress of a snapshot transfer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Copying {
-    /// Bytes that it has.
+    /// The number of bytes that the member has received.
     pub sent: u64,
-    /// Bytes that it is to have.
+    /// The total size of the snapshot.
     pub bytes: u64,
 }
 
-/// What a member says of itself each time it asks for its lease.
+/// The status that a member sends with each lease request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MemberReport {
-    /// Its present start.
+    /// The boot number of the member's current start.
     pub boot: BootId,
-    /// How far it has applied.
+    /// The member's applied index.
     pub applied: LogIndex,
-    /// Its delivery loops start nothing on terms older than this.
+    /// The member starts no attempts on a state older than this index.
     pub fence: LogIndex,
-    /// Its wall clock.
+    /// The member's wall clock time.
     pub clock: Timestamp,
-    /// The newest format of the state that it reads.
+    /// The newest data format that the member supports.
     pub format: u32,
-    /// What its delivery loops say.
+    /// The pending work of the member's delivery loops.
     pub work: Work,
-    /// It is about to stop, or drained: its shards are wanted elsewhere.
+    /// Whether the member is about to stop or is drained, so that its shards should move.
     pub leaving: bool,
-    /// And all that its attempts brought back is on record.
+    /// Whether the leaving member has recorded all its attempts.
     pub recorded: bool,
-    /// It holds no lease and wants none yet: its state has to catch up first.
+    /// Whether the member holds no lease and must catch up before it gets one.
     pub behind: bool,
-    /// It is out of service until it is resumed or restarted.
+    /// Whether the member is out of service until it is resumed or restarted.
     pub drained: bool,
-    /// The space on its disk, once it is measured.
+    /// The member's disk space, once it has been measured.
     pub disk: Option<DiskSpace>,
-    /// The binary that it runs. Versions before 0.2.0 do not report it.
+    /// The binary that the member runs. Versions before 0.2.0 do not report it.
     pub build: Option<Build>,
 }
 
@@ -149,44 +150,44 @@ pub struct Build {
     pub commit: String,
 }
 
-/// What the delivery loops of a node have before them.
+/// The pending work of a node's delivery loops.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Work {
-    /// Deliveries scheduled in the shards it owns.
+    /// The number of scheduled deliveries in the node's shards.
     pub depth: u64,
-    /// How long its oldest due delivery has been due; zero where none is.
+    /// How long the oldest due delivery has been due, or zero if none is due.
     pub oldest_due_age: Duration,
-    /// Shards it owns, as it sees them.
+    /// The number of shards that the node owns, according to its own state.
     pub shards: u32,
 }
 
-/// That this node leads, and whom it sees: what the balancer decides upon.
+/// The leader's view of its term and the members, on which the shard balancer bases its decisions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Leadership {
-    /// The term; moves are proposed in it or not at all.
+    /// The leader's term. Shard moves are proposed only in this term.
     pub term: u64,
-    /// Since when.
+    /// When this node became the leader.
     pub since: Instant,
-    /// Whether it has led long enough: every lease that an earlier leader may have granted is over, or was
-    /// granted anew by this one. Before that nothing may be moved.
+    /// Whether every lease from a previous leader has expired or been renewed by this one. No shard may move before
+    /// then.
     pub settled: bool,
-    /// Every member, by id.
+    /// All members, sorted by ID.
     pub members: Vec<MemberView>,
 }
 
-/// A member as the balancer needs it.
+/// The information about a member that the shard balancer needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberView {
-    /// Who.
+    /// The member's node ID.
     pub node: NodeId,
-    /// Whether it votes.
+    /// Whether the member is a voter.
     pub voter: bool,
-    /// When it last reported to this leader.
+    /// When the member last reported to this leader.
     pub last_seen: Option<Instant>,
-    /// Whether it may certainly start no attempt: its shards may be given away at once.
+    /// Whether the member definitely holds no lease, so that its shards can be reassigned immediately.
     pub lease_over: bool,
-    /// What it last reported.
+    /// The member's last report.
     pub report: Option<MemberReport>,
-    /// Whether it is leaving the cluster for good, and its shards are wanted elsewhere.
+    /// Whether the member is leaving the cluster permanently, so that its shards should move.
     pub retiring: bool,
 }

@@ -1,7 +1,7 @@
-//! Watches the background tasks and threads that a node cannot do without. One that ends while the node runs, by a panic
-//! or an early return, is a failure of the node, and ends its process.
+//! Supervises a node's essential background tasks and threads. If one panics or returns while the node is running, the
+//! node fails and the process exits.
 //!
-//! The task of one call or of one attempt is not watched: a panic there costs that call alone.
+//! Tasks for a single call or attempt are not supervised, so a panic in one affects only that call.
 
 use std::any::Any;
 use std::future::Future;
@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::error::Failure;
 
-/// Takes the first failure of a part of the node. Cheap to clone.
+/// Records the first failure of any supervised task. It is cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Supervisor {
     failure: watch::Sender<Option<Failure>>,
@@ -28,12 +28,12 @@ impl Default for Supervisor {
 }
 
 impl Supervisor {
-    /// Reports to `failure`. Once `stopping` is cancelled, tasks may return.
+    /// Creates a supervisor that reports to `failure`. Tasks may return once `stopping` is cancelled.
     pub(crate) fn new(failure: watch::Sender<Option<Failure>>, stopping: CancellationToken) -> Self {
         Self { failure, stopping }
     }
 
-    /// Watches a task that must not end before the node stops. What is returned is to be spawned.
+    /// Wraps a task that must not end before the node stops. The caller must spawn the returned future.
     pub fn task<F: Future<Output = ()>>(
         &self,
         name: &'static str,
@@ -42,7 +42,7 @@ impl Supervisor {
         self.fallible_task(name, task.map(|()| "it returned".to_owned()))
     }
 
-    /// As [`Supervisor::task`], for a task that returns the reason where it cannot go on.
+    /// Like [`Supervisor::task`], for a task that returns the reason for its failure.
     pub fn fallible_task<F: Future<Output = String>>(
         &self,
         name: &'static str,
@@ -60,7 +60,7 @@ impl Supervisor {
         }
     }
 
-    /// From now on tasks may return. A panic is still a failure: what waits for that task would wait in vain.
+    /// Allows tasks to return from now on. A panic is still a failure, because others may be waiting for that task.
     pub fn stop(&self) {
         self.stopping.cancel();
     }
@@ -74,7 +74,7 @@ impl Supervisor {
     }
 }
 
-/// Sees the end of a task, also where it is dropped.
+/// A guard that detects the end of a task, even if the task is dropped.
 struct TaskEnd {
     supervisor: Supervisor,
     name: &'static str,
@@ -91,13 +91,13 @@ impl TaskEnd {
 
 impl Drop for TaskEnd {
     fn drop(&mut self) {
-        // Where it returned or panicked, that has been told, and the first failure stays.
+        // If the task returned or panicked, that was already reported, and only the first failure is kept.
         self.tell("it was dropped");
     }
 }
 
-/// What a helper brought to the task that spawned it and waits for it; `None`: the runtime ends. A panic goes on here, so
-/// that it ends a watched task.
+/// Returns a helper task's result, or `None` if the runtime is shutting down. A panic is propagated to the caller, so
+/// that it ends the supervised task.
 pub fn joined<T>(helper: Result<T, JoinError>) -> Option<T> {
     match helper.map_err(JoinError::try_into_panic) {
         Ok(brought) => Some(brought),
@@ -106,7 +106,7 @@ pub fn joined<T>(helper: Result<T, JoinError>) -> Option<T> {
     }
 }
 
-/// Runs blocking work for a watched task.
+/// Runs blocking work for a supervised task.
 pub(crate) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     match joined(tokio::task::spawn_blocking(work).await) {
         Some(done) => done,
@@ -115,12 +115,12 @@ pub(crate) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send 
     }
 }
 
-/// Does the work of a thread. Where that panics, the node has failed.
+/// Runs a thread's work and converts a panic into a failure of the node.
 pub(crate) fn catch_panic<T>(name: &str, work: impl FnOnce() -> T) -> Result<T, Failure> {
     catch_unwind(AssertUnwindSafe(work)).map_err(|panic| panicked(name, panic.as_ref()))
 }
 
-/// Tells a failure; the first one stays.
+/// Reports a failure, unless one was already reported.
 pub(crate) fn tell_first(failure: &watch::Sender<Option<Failure>>, new: Failure) {
     failure.send_if_modified(|known| {
         let first = known.is_none();

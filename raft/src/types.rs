@@ -1,6 +1,6 @@
-//! The only place where openraft's generics are spelled: what an entry carries, what it answers, who a member is.
+//! Defines all of openraft's type parameters in one place: an entry's payload, its response, and a member's identity.
 //!
-//! An entry's payload is bytes with a small header; they are stored and forwarded as they came, never re-encoded.
+//! A payload consists of bytes with a small header. It is stored and forwarded as received, and never re-encoded.
 
 use std::fmt;
 
@@ -13,7 +13,7 @@ pub use pushrail_model::member::NodeAddresses;
 use crate::state::machine::StateMachine;
 
 openraft::declare_raft_types!(
-    /// Pushrail's choice of openraft's types.
+    /// Pushrail's type configuration for openraft.
     pub TypeConfig:
         D = Payload,
         R = EntryAnswers,
@@ -23,30 +23,30 @@ openraft::declare_raft_types!(
         LeaderId = LeaderId,
 );
 
-/// Term and node of a leader.
+/// A leader's term and node ID.
 pub type LeaderId = leader_id_adv::LeaderId<u64, u64>;
-/// A vote, granted or not.
+/// A vote, which is committed once a majority has granted it.
 pub type Vote = openraft::impls::Vote<LeaderId>;
-/// Where an entry stands, and under which leader.
+/// An entry's index and the leader that proposed it.
 pub type LogId = openraft::impls::LogId<LeaderId>;
 /// One entry of the log.
 pub type LogEntry = openraft::Entry<LeaderId, LogPayload>;
-/// What an entry carries: nothing, batches, or a membership.
+/// An entry's payload: blank, batches, or a membership.
 pub type LogPayload = EntryPayload<Payload, u64, NodeAddresses>;
-/// Who votes and who learns.
+/// The cluster's voters and learners.
 pub type Membership = openraft::Membership<u64, NodeAddresses>;
-/// A membership and the entry that made it so.
+/// A membership and the ID of its log entry.
 pub type StoredMembership = openraft::StoredMembership<LeaderId, u64, NodeAddresses>;
 
-/// The core, over our state machine.
+/// The Raft core, with this crate's state machine.
 pub(crate) type Raft = openraft::Raft<TypeConfig, StateMachine>;
-/// What a snapshot is made of.
+/// A snapshot's data.
 pub(crate) type SnapshotData =
     <StateMachine as openraft::storage::RaftStateMachine<TypeConfig>>::SnapshotData;
-/// A snapshot as openraft knows it.
+/// openraft's snapshot type.
 pub(crate) type Snapshot = openraft::storage::Snapshot<LeaderId, u64, NodeAddresses, SnapshotData>;
 
-/// The bytes of one entry: header with the state's time, then the nodes' batches.
+/// The bytes of one entry: a header with the state's time, followed by the nodes' batches.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Payload(pub Bytes);
 
@@ -62,6 +62,6 @@ impl fmt::Display for Payload {
     }
 }
 
-/// What applying one entry answers: one for each batch, in order; none for an entry that carries no batches.
+/// The result of applying an entry: one response per batch, in order. It is empty for an entry without batches.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EntryAnswers(pub Vec<BatchAnswer>);

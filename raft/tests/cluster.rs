@@ -1,4 +1,4 @@
-//! Replicas of one cluster in one process, with real disk and real gRPC on loopback.
+//! Tests a cluster of replicas in one process, with real disks and real gRPC over loopback.
 
 #![allow(clippy::unwrap_used, reason = "a test may fail loudly")]
 

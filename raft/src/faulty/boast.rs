@@ -1,4 +1,5 @@
-//! The bug *acknowledge before commit*: once a node has answered, the leader takes everything that it sends it for kept.
+//! Implements the bug *acknowledge before commit*: after a node's first successful response, the leader treats
+//! everything that it sends to that node as stored.
 
 use std::future::ready;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -11,16 +12,17 @@ use openraft::raft::AppendEntriesRequest;
 use crate::peer::append_responses::Appended;
 use crate::types::TypeConfig;
 
-/// What was answered so far.
+/// The responses seen so far.
 #[derive(Default)]
 struct Answered {
-    /// The node has answered once: it and the leader agree on the log so far.
+    /// Whether the node has responded successfully, so that its log matches the leader's up to that point.
     agreed: bool,
-    /// An answer was given before it came. It speaks for all requests before it, too.
+    /// Whether a fake response has been produced. It also covers all earlier requests.
     boasted: bool,
 }
 
-/// The same requests, with answers that come as they leave; what the node really says goes through `honest`.
+/// Passes the requests through and fakes a response as each is sent. The returned function merges the fake responses
+/// with the node's real ones (`honest`).
 pub(crate) fn boast<S>(
     input: S,
 ) -> (
@@ -43,7 +45,7 @@ where
                     .last()
                     .map(|entry| entry.log_id)
                     .or(request.prev_log_id);
-                // Where nobody reads the answers any more the requests end, too.
+                // If the responses are no longer being read, the request stream ends too.
                 early.unbounded_send(Ok(Ok(last))).ok();
             }
             request

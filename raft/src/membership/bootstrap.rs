@@ -22,43 +22,43 @@ use crate::peer::connections::{Peers, Purpose};
 use crate::peer::wire::{self, proto};
 use crate::types::{NodeAddresses, Raft};
 
-/// How long members may take to answer: they were started just now, perhaps.
+/// The total time that members have to respond, which allows for nodes that have just started.
 const ASK: Duration = Duration::from_millis(1_500);
-/// How long one attempt to ask may take.
+/// The timeout for one request.
 const ANSWER: Duration = Duration::from_millis(700);
-/// Until an unanswered question is asked again.
+/// The delay before a failed request is retried.
 const PAUSE: Duration = Duration::from_millis(100);
-/// How long a promise to found a cluster keeps a node from founding another.
+/// How long a node that agreed to found a cluster refuses to found a different one.
 const PROMISE: Duration = Duration::from_secs(10);
-/// How long a node waits to hear from a cluster that others say it belongs to.
+/// How long a node waits to be contacted by a cluster that other nodes report it as a member of.
 const HEAR: Duration = Duration::from_secs(2);
 
 /// The members of a cluster to form.
 pub(crate) type Members = BTreeMap<NodeId, NodeAddresses>;
 
-/// This node as one who founds a cluster.
+/// Handles this node's part in forming a cluster.
 pub(crate) struct Bootstrapper {
     peers: Arc<Peers>,
     raft: Raft,
     dir: Arc<Mutex<Option<DataDir>>>,
-    // To found a cluster of these members, since then.
+    // The members of the cluster that this node agreed to found, and when it agreed.
     promised: Mutex<Option<(Members, Instant)>>,
 }
 
 /// Another process that runs under this node's id.
 pub(crate) struct Duplicate {
-    /// Whether it has joined this cluster, and so acts as this node.
+    /// Whether the process has joined this cluster, and so acts as this node.
     pub(crate) is_member: bool,
-    /// Where it runs.
+    /// A description of where the process runs.
     pub(crate) why: String,
 }
 
-/// What a member's introduction means for the cluster that is to be formed.
+/// A member's status, according to its introduction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Standing {
-    /// It belongs to no cluster.
+    /// The node belongs to no cluster.
     Free,
-    /// It belongs to one of these very members already.
+    /// The node already belongs to a cluster with exactly these members.
     Formed,
 }
 
@@ -72,7 +72,7 @@ impl Bootstrapper {
         }
     }
 
-    /// Who this is.
+    /// Returns the message with which this node identifies itself.
     pub(crate) fn introduction(&self) -> proto::Introduction {
         let start = self.peers.start();
         proto::Introduction {
@@ -88,7 +88,8 @@ impl Bootstrapper {
         }
     }
 
-    /// The newest format that all members read. One that does not answer may be of the first release.
+    /// Returns the newest data format that all members support. A member that does not respond is assumed to run the
+    /// first release.
     pub(crate) async fn common_format(&self, members: &Members) -> u32 {
         let until = Instant::now() + ASK;
         let asked = members.iter().map(|(node, addresses)| async move {
@@ -102,7 +103,7 @@ impl Bootstrapper {
         formats.into_iter().fold(format::NEWEST, u32::min)
     }
 
-    /// Agrees to be one of these first members, or says why not. Whoever founds a cluster votes in it.
+    /// Agrees to found a cluster with these members, or returns the reason for refusing. Founding members may vote.
     pub(crate) fn agree(&self, members: &Members) -> Result<(), String> {
         let present = membership::members(&self.raft);
         if !present.is_empty() {
@@ -127,14 +128,14 @@ impl Bootstrapper {
         drop(promised);
         let mut dir = self.dir.lock().unwrap_or_else(PoisonError::into_inner);
         let dir = dir.as_mut().ok_or("is stopping")?;
-        // Order: on disk before anybody relies on its vote.
+        // Order: persist the right to vote before any node relies on this node's vote.
         dir.allow_voting().map_err(|error| error.to_string())?;
         self.peers.allow_voting();
         Ok(())
     }
 
-    /// Asks all members, and has each agree. Nothing to do where this node belongs to a cluster already: whether it
-    /// is this one, the core knows.
+    /// Contacts all members and obtains their agreement. Does nothing if this node already belongs to a cluster,
+    /// because the Raft core knows whether it is the requested one.
     pub(crate) async fn gather(&self, members: &Members) -> Result<(), InitError> {
         if self.belongs() {
             return Ok(());
@@ -145,7 +146,7 @@ impl Bootstrapper {
             ));
         }
         if members.len() == 1 {
-            // Nobody ever dials it.
+            // No peer connects to a sole member, so its address is not checked.
             return self.agree(members).map_err(|why| {
                 let address = String::new();
                 InitError::Unfit(vec![Unfit {
@@ -176,7 +177,7 @@ impl Bootstrapper {
         Ok(())
     }
 
-    /// Whether `node` answers its peers at this address, and can be a member of this cluster, whose data have `format`.
+    /// Checks that `node` responds at this peer address and can join this cluster, which uses data format `format`.
     pub(crate) async fn fits(&self, node: NodeId, address: &str, format: u32) -> Result<(), Unfit> {
         let until = Instant::now() + ASK;
         let found = self.introduced(node, address, until).await;
@@ -246,7 +247,7 @@ impl Bootstrapper {
         !membership::members(&self.raft).is_empty()
     }
 
-    /// Asks something of each member; all that went wrong is told at once.
+    /// Sends a request to every member and reports all failures together.
     async fn of_each<'a, T, F>(
         &'a self,
         members: &'a Members,
@@ -331,7 +332,7 @@ impl Bootstrapper {
         in_time(asking).await.map(|proto::FoundResponse {}| ())
     }
 
-    /// Whether who answered at a member's address can be that member.
+    /// Checks that the node that responded at a member's address can be that member.
     fn judge(
         &self,
         wanted: NodeId,
@@ -367,7 +368,7 @@ impl Bootstrapper {
         Err(belongs(found.cluster.clone(), &theirs))
     }
 
-    /// The others have formed this cluster; its leader will tell this node, too.
+    /// Waits until the leader of the cluster, which the other members have already formed, contacts this node.
     async fn hear_from_the_cluster(&self) -> Result<(), InitError> {
         let until = Instant::now() + HEAR;
         let heard = async {

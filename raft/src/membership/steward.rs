@@ -30,14 +30,14 @@ mod step;
 
 pub(crate) use step::retiring;
 
-/// How often it looks.
+/// The interval between checks of the membership.
 const LOOK: Duration = Duration::from_millis(250);
-/// How long a step may take; one that takes longer is looked at anew.
+/// The timeout for one step, after which the membership is evaluated again.
 const STEP: Duration = Duration::from_secs(10);
-/// Another leader that has not taken over by then is asked again.
+/// If the successor has not taken over after this long, the leadership transfer is requested again.
 const HANDED: Duration = Duration::from_secs(2);
 
-/// The steward of one node.
+/// The task that changes the membership while this node is the leader.
 pub(crate) struct Steward {
     pub(crate) state: OwnState,
     pub(crate) lease_table: Arc<LeaseTable>,
@@ -47,7 +47,7 @@ pub(crate) struct Steward {
 }
 
 impl Steward {
-    /// Looks again and again, until it is stopped.
+    /// Checks the membership periodically until the node stops.
     pub(crate) async fn run(self) {
         let mut tick = tokio::time::interval(LOOK);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -58,14 +58,14 @@ impl Steward {
                 _ = tick.tick() => {}
                 () = self.stop.cancelled() => return,
             }
-            // A state that lacks what earlier leaders committed may not know yet what was asked for last.
+            // Until the entries of earlier terms are applied, the state may lack the latest requested membership.
             let led = self.lease_table.leading();
             if !led.is_some_and(|(term, _)| self.time.has_begun(term)) {
                 continue;
             }
             let members = match self.members() {
                 Ok(members) => members,
-                // Whoever reads the state for good stops the node.
+                // If the error is permanent, another reader of the state stops the node.
                 Err(error) => {
                     tracing::warn!(%error, "the members cannot be read");
                     continue;
@@ -84,8 +84,8 @@ impl Steward {
                     let now = self.clock.monotonic();
                     let same = considered.take().filter(|(before, _)| before == voters);
                     let (_, since) = considered.insert(same.unwrap_or_else(|| (voters.clone(), now)));
-                    // One that has just died still counts as ready. With it, the voters may be no majority, and then there is
-                    // no way back.
+                    // A node that has just died still counts as ready. If the new voters then had no live majority, the
+                    // change could not be undone, so wait for fresh reports.
                     if heard_since(&self.lease_table.members(), voters, *since) > voters.len() / 2 {
                         considered = None;
                         self.take(step).await;
@@ -102,7 +102,7 @@ impl Steward {
         let now = self.clock.monotonic();
         let nodes: BTreeMap<_, _> = membership::members(self.state.raft()).into_iter().collect();
         let wishes = query::members::wishes(&view)?;
-        // Only of those who leave it matters what they own.
+        // Shard ownership only matters for members that are leaving.
         let leaving = wishes
             .iter()
             .any(|(node, wish)| wish.is_retired() && nodes.contains_key(node));
@@ -121,14 +121,14 @@ impl Steward {
         })
     }
 
-    /// A leader that leaves first has another one lead.
+    /// Transfers leadership to one of `voters` before this leader leaves the cluster.
     async fn hand_over(&self, voters: &BTreeSet<NodeId>) {
         let raft = self.state.raft();
         let mut others = candidates::others(raft, &self.lease_table, self.clock.monotonic());
         others.retain(|candidate| voters.contains(&candidate.node) && candidate.is_level());
         if let Some(candidate) = candidates::best(&others) {
             tracing::info!(candidate = %candidate.node, "this leader leaves the cluster, and hands over");
-            // The core has ended where it does not take this; others notice that.
+            // This fails only if the Raft core has stopped, which other tasks detect.
             raft.trigger().transfer_leader(candidate.node.0).await.ok();
         }
     }

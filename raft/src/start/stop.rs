@@ -1,4 +1,4 @@
-//! Takes a replica down, in order; one that is dropped ends as by a crash.
+//! Stops a replica gracefully. Dropping a replica without stopping it is equivalent to a crash.
 
 use std::sync::PoisonError;
 use std::time::Duration;
@@ -9,13 +9,14 @@ use tokio::time::timeout;
 use super::Parts;
 use crate::leadership::candidates;
 
-/// How long another node may take to become the leader in our place.
+/// How long to wait for another node to take over leadership.
 const HAND_OVER: Duration = Duration::from_secs(1);
-/// How long peers' open calls may take to end.
+/// How long to wait for open peer calls to finish.
 const LET_GO: Duration = Duration::from_secs(2);
 
 impl Parts {
-    /// Order: the batcher first, so that nobody is promised anything more; the core before the state is flushed.
+    /// Stops the replica. Order: the batcher first, so that no more commands are accepted, and the Raft core before the
+    /// state is flushed.
     pub(crate) async fn stop(&self) {
         self.hand_over().await;
         self.stop.cancel();
@@ -31,7 +32,7 @@ impl Parts {
         let state = self.state.clone();
         let closing = tokio::task::spawn_blocking(move || {
             if let Err(error) = state.flush() {
-                // Harmless: what is lost is applied again from the log.
+                // This is harmless, because unflushed entries are applied again from the log.
                 tracing::warn!(%error, "the state was not flushed");
             }
             state.cancel_rewrites();
@@ -43,15 +44,15 @@ impl Parts {
         if closing.await.is_err() {
             tracing::warn!("closing the state panicked");
         }
-        // The data directory may be used by another process now.
+        // Release the data directory for other processes.
         self.dir.lock().unwrap_or_else(PoisonError::into_inner).take();
     }
 
-    /// A leader gives way to the best of its followers, so that nobody has to find out that it is gone.
+    /// Transfers leadership to the best follower, so that the cluster does not have to wait for an election timeout.
     async fn hand_over(&self) {
         let raft = self.state.raft();
         let mut others = candidates::others(raft, &self.lease_table, self.clock.monotonic());
-        // Whoever is about to stop, too, is no candidate; where all are, nobody leads any more.
+        // Skip nodes that are also stopping. If all are, the cluster is left without a leader.
         others.retain(|candidate| !candidate.leaving);
         let Some(candidate) = candidates::best(&others) else {
             return;
@@ -75,8 +76,8 @@ impl Parts {
 }
 
 impl Drop for Parts {
-    /// A replica that was not stopped ends as by a crash: whatever was not flushed is applied again. It waits for the
-    /// core's threads all the same, since the database must not close while the process already ends.
+    /// Ends the replica as in a crash, so unflushed entries are applied again at the next start. It still waits for the
+    /// Raft core's threads, because the database must not close while the process is exiting.
     fn drop(&mut self) {
         self.stop.cancel();
         let runtime = self
@@ -86,7 +87,7 @@ impl Drop for Parts {
             .take();
         if let Some(runtime) = runtime {
             self.state.cancel_rewrites();
-            // From a thread of its own: where tasks run, a runtime may not be waited for.
+            // Use a separate thread, because waiting for a runtime is not allowed in an async context.
             let ending = std::thread::spawn(move || runtime.shutdown_timeout(LET_GO));
             ending.join().ok();
         }

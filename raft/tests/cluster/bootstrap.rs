@@ -1,4 +1,4 @@
-//! Forming a cluster: with members that are what they are said to be, or not at all; and one process under an id.
+//! Tests that a cluster forms only if all members are as listed, and that only one process can use a node ID.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -32,7 +32,7 @@ fn unformed(world: &World) -> bool {
         .all(|node| !world.replica(node).status().initialised)
 }
 
-/// The members, one of them elsewhere.
+/// Returns the members, with different addresses for `node`.
 fn but(world: &World, node: u64, addresses: NodeAddresses) -> BTreeMap<NodeId, NodeAddresses> {
     let mut members = world.members();
     members.insert(NodeId(node), addresses);
@@ -117,7 +117,7 @@ async fn two_foundings_at_once_make_one_cluster_of_the_same_members_and_never_tw
     );
 }
 
-/// All files under `from`, but for the lock.
+/// Copies all files under `from` to `to`.
 pub(crate) fn copy(from: &Path, to: &Path) {
     fs::create_dir(to).unwrap();
     for entry in fs::read_dir(from).unwrap() {
@@ -131,7 +131,7 @@ pub(crate) fn copy(from: &Path, to: &Path) {
     }
 }
 
-/// A copy of a node's data, to be started at other addresses.
+/// Copies a node's data directory and returns a configuration to start the copy at another address.
 fn copied(world: &World, node: u64) -> ReplicaConfig {
     let mut config = world.config(node);
     let copied = config.data_dir.with_extension("copied");
@@ -205,7 +205,7 @@ async fn a_node_with_a_wiped_directory_counts_again_once_it_has_caught_up() {
     fs::remove_dir_all(world.config(3).data_dir).unwrap();
     world.start(1).await;
     world.start(3).await;
-    // Two of three run, and one of them has forgotten what it promised: that makes no majority.
+    // Two of three nodes are running, but one has lost its votes and entries, so they must not form a majority.
     let wiped = world.replica(3);
     let refused = ask_for_a_vote(&world, 1, 3).await.unwrap_err();
     assert_eq!(refused.code(), Code::FailedPrecondition, "{refused}");
@@ -219,7 +219,7 @@ async fn a_node_with_a_wiped_directory_counts_again_once_it_has_caught_up() {
     assert!(knows(&wiped.view(), "before"));
 }
 
-/// As `from` asks `to`.
+/// Sends a pre-vote request for node `from` to node `to`.
 async fn ask_for_a_vote(world: &World, from: u64, to: u64) -> Result<proto::VoteResponse, Status> {
     let address = world.members()[&NodeId(to)].peer.clone();
     let mut client = PeerClient::connect(format!("http://{address}")).await.unwrap();
@@ -238,7 +238,7 @@ async fn ask_for_a_vote(world: &World, from: u64, to: u64) -> Result<proto::Vote
         leadership_transfer: false,
     });
     let metadata = request.metadata_mut();
-    // A stranger brings it: the node itself speaks in a start that only it knows, and nobody else may in its name.
+    // Send it as an unknown node, because only the real node knows its run ID and any other would be rejected.
     metadata.insert("pushrail-source", 9.into());
     metadata.insert("pushrail-boot", 1.into());
     metadata.insert("pushrail-run", 1.into());

@@ -1,4 +1,4 @@
-//! Nodes that stop, come back, and are cut off.
+//! Tests nodes that stop, restart or are partitioned.
 
 use std::fs;
 use std::path::Path;
@@ -126,7 +126,7 @@ async fn a_leader_that_is_cut_off_loses_its_lease_and_answers_nobody_for_long() 
         "after {:?}",
         begun.elapsed()
     );
-    // By now it knows that it has no majority: nothing is accepted, for certain.
+    // By now the node knows that it has no majority, so it rejects commands with certainty.
     let certain = lone.propose(tenant("refused")).await.unwrap_err();
     assert!(certain.is_certain(), "{certain}");
     let stale = lone.read(Freshness::Linearizable, |_| ()).await;
@@ -214,7 +214,7 @@ async fn a_data_directory_in_use_is_refused() {
     );
 }
 
-/// Puts nodes' directories back to the copies below `aside`, and starts them.
+/// Rolls the nodes' directories back to the copies in `aside`, and starts the nodes.
 async fn put_back(world: &mut World, aside: &Path, nodes: &[u64]) {
     for node in nodes {
         let dir = world.config(*node).data_dir;
@@ -226,7 +226,7 @@ async fn put_back(world: &mut World, aside: &Path, nodes: &[u64]) {
     }
 }
 
-/// The term and who leads in it, by which logs are compared.
+/// Returns the term and its leader, which determine the order of log IDs.
 fn reign(replica: &Replica) -> (u64, Option<NodeId>) {
     let status = replica.status();
     (status.term, status.leader)
@@ -247,19 +247,19 @@ async fn a_node_whose_history_is_not_that_of_the_others_ends_at_every_start() {
     for node in [1, 2, 3] {
         copy(&world.config(node).data_dir, &aside.path().join(node.to_string()));
     }
-    // In both histories one node may lead the same term, so that their entries bear the same ids.
+    // The same node may lead the same term in both histories, so that different entries have the same IDs.
     put_back(&mut world, aside.path(), &[1, 2, 3]).await;
     for number in 0..20 {
         make_tenant(&world.replica(1), &format!("first-{number}")).await;
     }
-    // As it ended: while the nodes stop one after the other, there may be another election.
+    // Read the node's final term, because there may be another election while the nodes stop one by one.
     let stopped = world.replica(1);
     world.stop(1).await;
     let first = reign(&stopped);
     drop(stopped);
     stop_all(&mut world).await;
     put_back(&mut world, aside.path(), &[2, 3]).await;
-    // Never an earlier one, or the others would follow node 1.
+    // The second history must not have an earlier term, or the other nodes would follow node 1.
     while reign(&world.replica(world.leader().await)) < first {
         let leader = world.leader().await;
         world.stop(leader).await;

@@ -1,4 +1,4 @@
-//! Leases, fences, and what the leader knows of the others.
+//! Tests leases, fences, and the leader's view of the members.
 
 use pushrail_machine::command::{AssignShards, Command, MoveKind, ShardMove};
 
@@ -195,7 +195,7 @@ async fn a_move_in_between_does_not_free_the_old_owner_from_its_fence() {
     assert_eq!(late, Ok(()));
 }
 
-/// Every other node says that nothing starts there on old terms.
+/// Reports the highest possible fence on every node except `owner`.
 fn all_but_report_fences(world: &World, owner: u64) {
     for node in (1..=3).filter(|node| *node != owner) {
         world.replica(node).report_fence(LogIndex(u64::MAX));

@@ -1,4 +1,4 @@
-//! Commands through every node, many at a time, and twice.
+//! Tests proposing commands through every node, concurrently, and as duplicates.
 
 use std::time::Duration;
 
@@ -101,12 +101,12 @@ async fn a_leaders_decision_dies_with_its_term() {
     assert!(!knows(&leader.view(), "early"));
 }
 
-/// A batcher of our own making that speaks to the leader.
+/// Forwards batches to node `to`, as another node's batcher would, and returns their outcomes.
 async fn forward(world: &World, to: u64, batches: Vec<proto::ForwardBatch>) -> Vec<Outcome> {
     let count = batches.len();
     let address = world.members()[&NodeId(to)].peer.clone();
     let mut client = PeerClient::connect(format!("http://{address}")).await.unwrap();
-    // The call stays open until all answers are here.
+    // Keep the stream open until all responses have arrived.
     let stream = futures::StreamExt::chain(futures::stream::iter(batches), futures::stream::pending());
     let mut request = Request::new(stream);
     for (name, value) in [
@@ -179,14 +179,14 @@ async fn a_batch_that_no_node_could_apply_is_refused_before_it_is_in_the_log() {
     let leader = world.leader().await;
     let sound = batch(1, 1, 1, "acme");
     let unreadable = Bytes::from_static(b"not a batch at all");
-    // Field 5 of a batch: a command whose one choice has number 99.
+    // Field 5 of the batch holds a command with the unknown field number 99.
     let of_tomorrow = Bytes::from_static(&[0x08, 9, 0x18, 3, 0x2a, 3, 0x9a, 0x06, 0]);
     let too_large = Bytes::from(vec![0; limits::ENTRY_BYTES_MAX + 1]);
     let refused: Vec<_> = [
         (2, unreadable),
         (3, of_tomorrow),
         (4, too_large),
-        // Under another number than it bears.
+        // A valid batch, sent with a different number than it contains.
         (5, sound.batch.clone()),
     ]
     .into_iter()
@@ -198,7 +198,7 @@ async fn a_batch_that_no_node_could_apply_is_refused_before_it_is_in_the_log() {
     for outcome in outcomes {
         assert!(matches!(outcome, Outcome::Refused(_)), "{outcome:?}");
     }
-    // Nobody has met any of them.
+    // The cluster still works, so no node applied any of them.
     answers(&forward(&world, leader, vec![sound]).await[0]);
     make_tenant(&world.replica(world.follower().await), "after").await;
 }
@@ -236,7 +236,7 @@ async fn a_node_of_another_cluster_is_turned_away() {
         request
     };
 
-    // Until the log has told the node its cluster's name, it cannot know a stranger.
+    // The node can recognize another cluster only after it has read its own cluster ID from the log.
     let refused = tokio::time::timeout(Duration::from_secs(10), async {
         loop {
             if let Err(refused) = client.read_index(request()).await {

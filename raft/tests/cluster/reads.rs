@@ -1,4 +1,4 @@
-//! Reads as fresh as they are asked for, through any node.
+//! Tests reads at each freshness level, through any node.
 
 use std::time::Duration;
 

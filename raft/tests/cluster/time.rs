@@ -1,5 +1,5 @@
-//! Wall clocks that are an hour and a year off: on a follower, on the leader, on two of three.
-//! What is stamped on entries decides what expires and what is due, so it is looked at in the state itself.
+//! Tests wall clocks that are off by an hour or a year: on a follower, on the leader, and on two of three nodes. Entry
+//! timestamps determine what expires and what is due, so the tests check the time in the state itself.
 
 use std::time::{Duration, Instant};
 
@@ -14,10 +14,10 @@ use crate::world::{World, eventually, make_tenant, tenant};
 const HOUR: i64 = 3_600_000_000;
 const YEAR: i64 = 365 * 24 * HOUR;
 const WRONG: [i64; 4] = [HOUR, -HOUR, YEAR, -YEAR];
-/// Elections included.
+/// A timeout that allows for elections.
 const SOON: Duration = Duration::from_secs(10);
 
-/// Has a command carried out, and answers what time its entry made it in the state.
+/// Proposes a command and returns the state's time after it is applied.
 async fn stamp(replica: &Replica, id: &str) -> Timestamp {
     let begun = Instant::now();
     loop {
@@ -31,7 +31,7 @@ async fn stamp(replica: &Replica, id: &str) -> Timestamp {
     }
 }
 
-/// The state's time follows the world's, to within what an election may cost.
+/// Asserts that the state's time matches the true time, within the error that an election may cause.
 fn assert_right(world: &World, time: Timestamp) {
     let apart = Span(time.0.abs_diff(world.clock.wall().0)).as_duration();
     assert!(
@@ -40,7 +40,7 @@ fn assert_right(world: &World, time: Timestamp) {
     );
 }
 
-/// Every node holds a lease: deliveries go on.
+/// Waits until every node holds a lease, which means that deliveries can continue.
 async fn leases_are_held(world: &World) {
     eventually("every node holds a lease", || {
         world
@@ -64,7 +64,7 @@ async fn a_follower_with_a_wrong_clock_changes_nothing_and_is_named() {
         assert_right(&world, time);
         assert_eq!(world.leader().await, leader);
         leases_are_held(&world).await;
-        // What it sends is dated by that, not by its own clock.
+        // Outgoing requests are dated with the majority's time, not with the node's own clock.
         assert_right(&world, world.replica(follower).lease().wall_now());
         let mut told = None;
         let asked = world.replica(follower);
@@ -104,7 +104,7 @@ async fn two_wrong_clocks_of_three_that_agree_take_no_time_with_them() {
         let world = World::three().await;
         assert_right(&world, stamp(&world.replica(1), "before").await);
         leases_are_held(&world).await;
-        // The leader is the one that is right, or one of the two.
+        // The first leader is one of the two nodes with a wrong clock.
         let right = world.leader().await % 3 + 1;
         for node in world.running() {
             world.set_wall(node, if node == right { 0 } else { wrong });
@@ -117,7 +117,7 @@ async fn two_wrong_clocks_of_three_that_agree_take_no_time_with_them() {
         for node in world.running() {
             world.set_wall(node, if node == right { wrong } else { 0 });
         }
-        // A change of leader brings no jump either.
+        // A leader change does not make the time jump either.
         let leader = world.leader().await;
         world.filter.cut(NodeId(leader));
         let next = world.leader_without(Some(leader)).await;
@@ -141,7 +141,7 @@ async fn where_no_two_clocks_agree_nothing_is_accepted_and_all_are_named_until_t
         .collect::<Vec<_>>()
         .try_into()
         .unwrap();
-    // The leader's own shows at once, the others' with their next question.
+    // The leader notices its own clock immediately, and the others' with their next lease request.
     world.set_wall(leader, HOUR);
     world.set_wall(one, YEAR);
     world.set_wall(other, -YEAR);

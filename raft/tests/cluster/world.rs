@@ -1,4 +1,4 @@
-//! A cluster to try things on, and the only way to wait.
+//! Provides a test cluster, and `eventually`, which tests use instead of sleeping.
 
 use pushrail_machine::command::{Command, PutTenant};
 
@@ -20,10 +20,10 @@ use pushrail_raft::time::clock::{Clock, TestClock};
 use pushrail_raft::types::NodeAddresses;
 use tempfile::TempDir;
 
-/// The longest that anything here may take.
+/// The timeout for any wait in these tests.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Looks until `condition` holds.
+/// Polls until `condition` holds.
 pub(crate) async fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
     let deadline = Instant::now() + PATIENCE;
     while !condition() {
@@ -32,7 +32,7 @@ pub(crate) async fn eventually(what: &str, mut condition: impl FnMut() -> bool) 
     }
 }
 
-/// Some nodes of one cluster.
+/// The nodes of a test cluster.
 pub(crate) struct World {
     dir: TempDir,
     members: BTreeMap<NodeId, NodeAddresses>,
@@ -42,10 +42,10 @@ pub(crate) struct World {
     clocks: BTreeMap<NodeId, Arc<NodeClock>>,
 }
 
-/// One node's clocks: the world's, with a wall clock that may be wrong.
+/// A node's clocks, which are the shared test clock plus a wall clock error.
 struct NodeClock {
     world: Arc<TestClock>,
-    // In microseconds; below zero: behind.
+    // In microseconds. A negative value means that the clock is behind.
     wrong: AtomicI64,
 }
 
@@ -61,7 +61,7 @@ impl Clock for NodeClock {
 }
 
 impl World {
-    /// Three nodes that form a cluster.
+    /// Starts three nodes and forms a cluster.
     pub(crate) async fn three() -> Self {
         let mut world = Self::unformed(3).await;
         let first = world.replica(1);
@@ -70,7 +70,7 @@ impl World {
         world
     }
 
-    /// Nodes that run and belong to no cluster yet.
+    /// Starts nodes that do not belong to a cluster yet.
     pub(crate) async fn unformed(nodes: u64) -> Self {
         let members = (1..=nodes).map(|node| (NodeId(node), addresses())).collect();
         let clock = Arc::new(TestClock::new());
@@ -114,7 +114,7 @@ impl World {
         self.running.insert(NodeId(node), replica);
     }
 
-    /// Sets one node's wall clock wrong by so many microseconds, or right by none.
+    /// Sets the error of a node's wall clock, in microseconds. Zero makes it correct.
     pub(crate) fn set_wall(&self, node: u64, wrong: i64) {
         self.clocks[&NodeId(node)].wrong.store(wrong, Ordering::Relaxed);
     }
@@ -131,7 +131,7 @@ impl World {
         self.running.keys().map(|node| node.0).collect()
     }
 
-    /// The node that leads, once all that run and are not `cut` agree on one.
+    /// Waits until all running nodes except `cut` agree on a leader, and returns it.
     pub(crate) async fn leader_without(&self, cut: Option<u64>) -> u64 {
         let mut found = None;
         eventually("one leader", || {
@@ -162,7 +162,7 @@ impl World {
         self.running().into_iter().find(|node| *node != leader).unwrap()
     }
 
-    /// Every node knows the leader and the cluster's name.
+    /// Waits until every node knows the leader and the cluster ID.
     pub(crate) async fn all_follow(&mut self) {
         self.leader().await;
         eventually("all know the cluster", || {
@@ -174,7 +174,7 @@ impl World {
     }
 }
 
-/// What still runs is stopped in order: the databases must not close while the process already ends.
+/// Stops the remaining nodes gracefully, because the databases must not close while the process is exiting.
 impl Drop for World {
     fn drop(&mut self) {
         let running = std::mem::take(&mut self.running);
@@ -191,7 +191,7 @@ impl Drop for World {
     }
 }
 
-/// Makes a tenant.
+/// Returns a command that creates a tenant.
 pub(crate) fn tenant(id: &str) -> Command {
     Command::PutTenant(PutTenant {
         quota: Default::default(),
@@ -204,7 +204,7 @@ pub(crate) fn tenant(id: &str) -> Command {
     })
 }
 
-/// Makes a tenant through `replica`.
+/// Creates a tenant through `replica`.
 pub(crate) async fn make_tenant(replica: &Replica, id: &str) -> Proposed {
     let proposed = replica.propose(tenant(id)).await.unwrap();
     assert!(
@@ -214,7 +214,7 @@ pub(crate) async fn make_tenant(replica: &Replica, id: &str) -> Proposed {
     proposed
 }
 
-/// Whether a view knows the tenant.
+/// Whether the tenant exists in `view`.
 pub(crate) fn knows(view: &pushrail_raft::state::view::View, id: &str) -> bool {
     let id: TenantId = id.parse().unwrap();
     pushrail_machine::query::config::tenant(view, &id)
@@ -231,8 +231,7 @@ pub(crate) fn addresses() -> NodeAddresses {
     }
 }
 
-/// A port that nobody listens on, below those that the system gives out by itself; another for each call, and for
-/// each test process.
+/// Returns an unused port below the ephemeral range. Each call, in any test process, gets a different one.
 fn free_port() -> u16 {
     static NEXT: AtomicU16 = AtomicU16::new(0);
     const FIRST: u16 = 20_000;
@@ -240,7 +239,7 @@ fn free_port() -> u16 {
     let own = u16::try_from(std::process::id() % 400).unwrap() * 30;
     for _ in 0..PORTS {
         let port = FIRST + (own + NEXT.fetch_add(1, Ordering::Relaxed)) % PORTS;
-        // Reserves the port against other tests until the process ends, by the name that `jepsen/src/ports.rs` uses.
+        // Reserve the port against other tests until the process exits, under the name that `jepsen/src/ports.rs` uses.
         let name = net::SocketAddr::from_abstract_name(format!("pushrail-port-{port}")).unwrap();
         if let Ok(reservation) = net::UnixDatagram::bind_addr(&name)
             && TcpListener::bind(("127.0.0.1", port)).is_ok()

@@ -9,31 +9,31 @@ use pushrail_model::member::{MemberWish, NodeAddresses, Standing};
 
 use crate::lease::table::Granted;
 
-/// How the members stand, and how they were wanted.
+/// The current and the desired membership.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Members {
-    /// All that the log goes to.
+    /// All nodes that receive the log, including learners.
     pub(super) nodes: BTreeMap<NodeId, NodeAddresses>,
     pub(super) voters: BTreeSet<NodeId>,
-    /// Whether a change of the voters is half done.
+    /// Whether a change of voters is in its joint consensus phase.
     pub(super) joint: bool,
-    /// Who was heard from lately, and has caught up.
+    /// The nodes that have reported recently and have caught up.
     pub(super) ready: BTreeSet<NodeId>,
-    /// Who owns shards.
+    /// The nodes that own shards.
     pub(super) owners: BTreeSet<NodeId>,
     pub(super) wishes: BTreeMap<NodeId, MemberWish>,
 }
 
-/// What is done next.
+/// A membership change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Step {
-    /// Ends a change of the voters that was begun.
+    /// Completes a change of voters that is in progress.
     Finish,
-    /// Has these nodes follow, or be reached elsewhere.
+    /// Adds these nodes as learners, or updates their addresses.
     Place(BTreeMap<NodeId, NodeAddresses>),
-    /// Makes these the voters.
+    /// Replaces the set of voters.
     Vote(BTreeSet<NodeId>),
-    /// Lets go of nodes that never voted.
+    /// Removes nodes that are not voters.
     Forget(BTreeSet<NodeId>),
 }
 
@@ -52,7 +52,7 @@ impl fmt::Display for Step {
     }
 }
 
-/// Those that were heard from lately, and have caught up.
+/// Returns the nodes that have reported recently and have caught up.
 pub(super) fn ready(known: &BTreeMap<NodeId, Granted>, now: Instant) -> BTreeSet<NodeId> {
     let ready = known
         .iter()
@@ -60,7 +60,7 @@ pub(super) fn ready(known: &BTreeMap<NodeId, Granted>, now: Instant) -> BTreeSet
     ready.map(|(node, _)| *node).collect()
 }
 
-/// How many of these have caught up, and were heard from after `since`.
+/// Returns how many of `voters` have caught up and have reported after `since`.
 pub(super) fn heard_since(
     known: &BTreeMap<NodeId, Granted>,
     voters: &BTreeSet<NodeId>,
@@ -72,7 +72,8 @@ pub(super) fn heard_since(
         .count()
 }
 
-/// Those whose shards are to move, since they leave for good: where a successor was named, once that is ready.
+/// Returns the nodes whose shards must move because they are leaving permanently. A node with a named successor is
+/// included only once the successor is ready.
 pub(crate) fn retiring(
     wishes: &BTreeMap<NodeId, MemberWish>,
     known: &BTreeMap<NodeId, Granted>,
@@ -85,7 +86,7 @@ pub(crate) fn retiring(
     leaving.map(|(node, _)| *node).collect()
 }
 
-/// Whether a member leaves, and need not wait for its successor.
+/// Whether a member is leaving and does not have to wait for its successor.
 fn is_due(
     wish: &MemberWish,
     wishes: &BTreeMap<NodeId, MemberWish>,
@@ -101,7 +102,7 @@ fn is_due(
 }
 
 impl Members {
-    /// What is done next, if anything can be.
+    /// Returns the next step, if one is needed and possible.
     pub(super) fn next(&self) -> Option<Step> {
         if self.joint {
             return Some(Step::Finish);
@@ -123,7 +124,7 @@ impl Members {
         (!gone.is_empty()).then_some(Step::Forget(gone))
     }
 
-    /// Members that may go now.
+    /// Returns the members that can be removed now.
     fn leaving(&self) -> impl Iterator<Item = NodeId> {
         let due = |wish| is_due(wish, &self.wishes, |node| self.ready.contains(&node));
         let leaving = self
@@ -135,10 +136,10 @@ impl Members {
             .filter(|node| !self.owners.contains(node))
     }
 
-    /// All changes of the voters at once, or else the first one that can be made.
+    /// Returns the voters after all pending changes if that is safe, and otherwise after the first safe change.
     fn next_voters(&self) -> Option<BTreeSet<NodeId>> {
         let leaving: BTreeSet<NodeId> = self.leaving().filter(|node| self.voters.contains(node)).collect();
-        // Whoever replaces a voter votes when that one goes.
+        // A replacement becomes a voter only when the voter that it replaces leaves.
         let waits = |node: &NodeId| {
             self.voters.iter().any(|voter| {
                 let wish = self.wishes.get(voter).map(|wish| wish.standing);
@@ -209,7 +210,7 @@ mod tests {
         (NodeId(node), wish)
     }
 
-    /// Voters 1 to 3, all ready, and what else is said.
+    /// Returns a cluster with three ready voters, 1 to 3, and the given requested changes.
     fn three(wishes: &[(u64, Standing)]) -> Members {
         Members {
             nodes: [1, 2, 3].map(|node| (NodeId(node), at(node))).into(),
