@@ -1,4 +1,4 @@
-//! Compiles the library that is preloaded into the nodes; the program carries it.
+//! Compiles the library that is preloaded into the nodes. It is embedded in the binary.
 
 use std::env;
 use std::error::Error;

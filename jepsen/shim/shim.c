@@ -1,5 +1,6 @@
-// Preloaded into a node, so that its disk and its wall clock can fail without root. It records how long each file was
-// when it was last synced: a power cut takes what came later. `src/shim.rs` writes the controls and reads the records.
+// A library that is preloaded into a node to inject disk and wall clock faults without root. It records each file's
+// length at its last sync, so that a simulated power failure can discard later writes. `src/shim.rs` writes the
+// controls and reads the records.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
@@ -24,7 +25,7 @@ static struct controls none;
 static volatile struct controls *controls = &none;
 static int records = -1;
 
-// The function of this name that the program would have called.
+// Resolves the original function that this library overrides.
 #define REAL(name)                                             \
   ({                                                           \
     static __typeof__(&name) real;                             \
@@ -49,7 +50,7 @@ __attribute__((constructor)) static void begin(void) {
 
 static void record(const struct stat *file, uint64_t length) {
   uint64_t row[2] = {file->st_ino, length};
-  // Without its record a power cut would take what was synced.
+  // Abort if the record cannot be written, because a power failure would then discard synced data.
   if (records >= 0 && REAL(write)(records, row, sizeof row) != (ssize_t)sizeof row)
     abort();
 }
@@ -66,7 +67,7 @@ static int synced(int fd, int (*real)(int)) {
     return -1;
   }
   int result = real(fd);
-  // As it was before: what is written meanwhile may not be on disk.
+  // Record the length from before the sync, because concurrent writes may not be on disk.
   if (file && result == 0)
     record(&before, before.st_size);
   return result;
@@ -75,7 +76,7 @@ static int synced(int fd, int (*real)(int)) {
 int fsync(int fd) { return synced(fd, REAL(fsync)); }
 int fdatasync(int fd) { return synced(fd, REAL(fdatasync)); }
 
-// A new file may bear the number of one that was removed.
+// Records a new or truncated file as empty, because it may reuse the inode number of a removed file.
 static int opened(int fd, int flags) {
   struct stat file;
   if (fd >= 0 && (flags & (O_CREAT | O_TRUNC)) && is_file(fd, &file) && file.st_size == 0)
@@ -105,7 +106,7 @@ OPEN(open64)
 OPENAT(openat)
 OPENAT(openat64)
 
-// Whether this write finds no room. What a process prints always does.
+// Whether this write fails as on a full disk. Writes to stdout and stderr never fail.
 static int is_refused(int fd) {
   struct stat file;
   if (!controls->disk_is_full || fd <= STDERR_FILENO || fd == records || !is_file(fd, &file))

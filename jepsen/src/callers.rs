@@ -1,4 +1,4 @@
-//! For servers that must know which process called: a listener, and who is at the other end of each connection.
+//! Provides a listener for servers that need to know which process is at the other end of each connection.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -10,8 +10,8 @@ use tokio::sync::OnceCell;
 
 use crate::sockets::process_at;
 
-/// Which process called, found out once for each connection: at its first request and off the accepting loop, since
-/// all of /proc is read for it and a slow look would hold up every other caller.
+/// The client of a connection. Its process is looked up once, at the first request and outside the accept loop, because
+/// the lookup scans all of `/proc` and would delay other clients.
 #[derive(Clone)]
 pub struct Caller {
     address: SocketAddr,
@@ -20,7 +20,7 @@ pub struct Caller {
 }
 
 impl Caller {
-    /// Its process, where it can be seen.
+    /// Returns the client's process ID, if it can be determined.
     pub async fn process(&self) -> Option<u32> {
         let (address, called) = (self.address, self.called);
         let look = || async move {
@@ -31,7 +31,7 @@ impl Caller {
     }
 }
 
-/// Sends its answers at once, as a busy receiver's server does: Nagle's algorithm would hold each for 40 ms.
+/// A listener that disables Nagle's algorithm, as a busy receiver would. Otherwise each response is delayed by 40 ms.
 pub struct Prompt(pub TcpListener);
 
 impl Listener for Prompt {
@@ -40,7 +40,7 @@ impl Listener for Prompt {
 
     async fn accept(&mut self) -> (TcpStream, SocketAddr) {
         let (stream, caller) = Listener::accept(&mut self.0).await;
-        // A connection that broke already is found out by its reader.
+        // If the connection is already broken, its reader will notice.
         drop(stream.set_nodelay(true));
         (stream, caller)
     }

@@ -1,4 +1,4 @@
-//! Chance that a seed repeats: what a run does, and when, follows from its seed.
+//! Seeded randomness. The seed determines what a run does and when.
 
 use std::time::Duration;
 
@@ -6,41 +6,41 @@ use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// A source of chance.
+/// A seeded random number generator.
 pub struct Chance(StdRng);
 
 impl Chance {
-    /// The source for one part of a run; each part has its own, so that none disturbs another.
+    /// Creates the generator for one part of a run. Each part has its own, so that they do not affect each other.
     pub fn new(seed: u64, part: &str) -> Self {
         Self(StdRng::seed_from_u64(seed ^ xxh3_64(part.as_bytes())))
     }
 
-    /// Another source, which goes on by itself.
+    /// Creates an independent generator that is seeded from this one.
     pub fn split(&mut self) -> Self {
         Self(StdRng::seed_from_u64(self.0.random()))
     }
 
-    /// A number below `end`; 0 where that is 0.
+    /// Returns a number below `end`, or 0 if `end` is 0.
     pub fn below(&mut self, end: usize) -> usize {
         self.0.random_range(0..end.max(1))
     }
 
-    /// True once in so many times.
+    /// Returns `true` with a probability of one in `times`.
     pub fn one_in(&mut self, times: u32) -> bool {
         self.0.random_range(0..times.max(1)) == 0
     }
 
-    /// A length of time between the two.
+    /// Returns a duration between `least` and `most`.
     pub fn between(&mut self, least: Duration, most: Duration) -> Duration {
         least + most.saturating_sub(least).mul_f64(self.0.random())
     }
 
-    /// One of these; `None` where there is none.
+    /// Returns a random element, or `None` if the slice is empty.
     pub fn pick<T: Clone>(&mut self, of: &[T]) -> Option<T> {
         of.get(self.below(of.len())).cloned()
     }
 
-    /// The same in another order.
+    /// Returns the elements in random order.
     pub fn shuffled<T>(&mut self, mut of: Vec<T>) -> Vec<T> {
         for last in (1..of.len()).rev() {
             of.swap(last, self.below(last + 1));

@@ -1,4 +1,4 @@
-//! The command line: what to run or to judge, and what is printed of it.
+//! The command line: parses the arguments, runs or checks a history, and prints the result.
 
 use std::fs;
 use std::io::Write as _;
@@ -17,13 +17,13 @@ use crate::report;
 use crate::run::{Options, run, tidy};
 use crate::workloads;
 
-/// Violations of a rule that are printed.
+/// The maximum number of violations to print per rule.
 const PRINTED: usize = 3;
 
 const INVALID: u8 = 1;
 const CANNOT_TELL: u8 = 2;
 
-/// Runs Pushrail under faults, and judges whether it kept its promises
+/// Runs Pushrail under faults, and checks whether it kept its promises
 #[derive(Debug, Parser)]
 #[command(
     name = "pushrail-jepsen",
@@ -37,49 +37,49 @@ pub struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Verb {
-    /// Start a cluster on this machine, publish through it while faults befall it, and judge what came of it
+    /// Start a local cluster, publish events while injecting faults, and check the results
     Run(RunArgs),
-    /// Judge the history of a run again
+    /// Check the history of an earlier run again
     Check {
         /// The directory of the run
         directory: PathBuf,
     },
-    /// Show the workloads and the faults
+    /// List the workloads and faults
     List,
 }
 
 #[derive(Debug, Args)]
 struct RunArgs {
-    /// How many nodes
+    /// Number of nodes
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u64).range(3..=5))]
     nodes: u64,
-    /// What callers do: all, or names with commas between (see `list`)
+    /// Workloads to run: all, or a comma-separated list of names (see `list`)
     #[arg(long, value_name = "NAME", default_value = "all", value_delimiter = ',')]
     workload: Vec<String>,
-    /// What befalls the cluster: all, none, or names with commas between (see `list`)
+    /// Faults to inject: all, none, or a comma-separated list of names (see `list`)
     #[arg(long, value_name = "NAME", default_value = "all", value_delimiter = ',')]
     fault: Vec<String>,
-    /// For how long, such as 120s or 10m
+    /// Length of the run, such as 120s or 10m
     #[arg(long, value_name = "DURATION", default_value = "120s", value_parser = duration)]
     time: Duration,
-    /// Events a second
+    /// Events to publish per second
     #[arg(long, value_name = "EVENTS", default_value_t = 300, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     rate: u32,
-    /// From which all chance follows [default: another one each time]
+    /// Seed for all random choices (default: a new one each time)
     #[arg(long)]
     seed: Option<u64>,
-    /// Where history, report and logs go: a new or empty directory [default: one for temporary files]
+    /// New or empty directory for the history, report and logs (default: in the temporary directory)
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// The program that the nodes run [default: `pushrail` beside this one]
+    /// The binary that the nodes run (default: `pushrail` next to this program)
     #[arg(long, value_name = "FILE")]
     binary: Option<PathBuf>,
-    /// Another version of it, which half of the nodes run
+    /// A second version of the binary, which half of the nodes run
     #[arg(long, value_name = "FILE")]
     other_binary: Option<PathBuf>,
 }
 
-/// Does what was asked for.
+/// Runs the command and returns its exit code.
 pub fn main(cli: Cli) -> ExitCode {
     let done = match cli.verb {
         Verb::Run(args) => make(args),
@@ -126,7 +126,7 @@ fn make(args: RunArgs) -> Result<Judgement, String> {
     };
     let runtime = tokio::runtime::Runtime::new().map_err(|error| error.to_string())?;
     let ran = runtime.block_on(run(&options));
-    // Whatever the nodes still do is of no use.
+    // Do not wait for the remaining tasks, because the run is over.
     runtime.shutdown_background();
     let kept = options.out.display();
     ran.map_err(|why| format!("{why}\nthe logs of the nodes are in {kept}/nodes"))?;
@@ -138,7 +138,7 @@ fn make(args: RunArgs) -> Result<Judgement, String> {
 }
 
 fn check(directory: &Path) -> Result<Judgement, String> {
-    // Nobody is left to tell where stderr is closed.
+    // If stderr is closed, there is nowhere to report the error.
     drop(writeln!(
         std::io::stderr(),
         "judges the history in {}",
@@ -183,11 +183,11 @@ fn print(history: &History, judgement: &Judgement, page: &Path) {
         Verdict::Unknown(why) => format!("could not tell: {why}"),
     };
     text.push_str(&format!("{verdict}\nreport: {}\n", page.display()));
-    // Nobody is left to tell where stdout is closed.
+    // If stdout is closed, there is nowhere to report the error.
     drop(std::io::stdout().write_all(text.as_bytes()));
 }
 
-/// How often each fault was made, and which were wanted and had no time.
+/// Describes how often each fault was injected, and which requested faults there was no time for.
 fn faults_made(history: &History) -> String {
     let times = |name: &String| history.faults.iter().filter(|fault| fault.fault == *name).count();
     let (made, missed): (Vec<&String>, Vec<&String>) =
@@ -219,7 +219,7 @@ fn list() {
     drop(std::io::stdout().write_all(text.as_bytes()));
 }
 
-/// Those of these names: `all`, `none`, or each by its own.
+/// Selects items by name. `all` and `none` are also accepted.
 fn chosen<T: ?Sized>(
     names: &[String],
     what: &str,
@@ -254,11 +254,11 @@ fn directory(wanted: Option<PathBuf>, seed: u64) -> Result<PathBuf, String> {
     if fs::read_dir(&path).map_err(failed)?.next().is_some() {
         return Err(format!("--out {}: the directory is not empty", path.display()));
     }
-    // Nodes are started with it whatever their own directory is.
+    // Use an absolute path, so that it does not depend on the nodes' working directory.
     path.canonicalize().map_err(failed)
 }
 
-/// The programs that nodes run, and the flags that named them, as a shell takes them.
+/// Returns the binaries for the nodes, and the shell-quoted flags that selected them.
 fn programs(given: [(&str, Option<PathBuf>); 2]) -> Result<(Vec<PathBuf>, Vec<String>), String> {
     let (mut programs, mut flags) = (Vec::new(), Vec::new());
     if let [(_, None), _] = given {
@@ -276,7 +276,7 @@ fn programs(given: [(&str, Option<PathBuf>); 2]) -> Result<(Vec<PathBuf>, Vec<St
     Ok((programs, flags))
 }
 
-/// A word that a shell takes as it stands.
+/// Quotes a word for a shell, if necessary.
 fn quoted(word: &str) -> String {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "/._-+=:@%,".contains(letter);
     if word.chars().all(is_plain) {

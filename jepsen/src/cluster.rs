@@ -1,4 +1,4 @@
-//! The nodes of a run as its parts use them: whom to ask, who leads, and which node a fault may have for itself.
+//! Manages the nodes of a run: provides clients, finds the leader, and gives faults exclusive access to nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -15,10 +15,10 @@ use crate::history::End;
 use crate::node::{Node, Surroundings};
 use crate::progress::{Look, Patience, Unmet, while_it_moves};
 
-/// How long a cluster may take to form: loaded machines are slow.
+/// The timeout for forming the cluster, which allows for a heavily loaded machine.
 const FORMED_WITHIN: Duration = Duration::from_secs(120);
 
-/// A node answers within 5 s even without a quorum.
+/// The clients' timeouts. A node responds within 5 s even without a quorum.
 const PATIENCE: ClientOptions = ClientOptions {
     connect: Duration::from_secs(1),
     answer: Duration::from_secs(6),
@@ -26,24 +26,24 @@ const PATIENCE: ClientOptions = ClientOptions {
     patience: pushrail_api::Patience::Brief,
 };
 
-/// Which nodes a fault is for.
+/// The nodes that a fault targets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Target {
-    /// Whoever leads.
+    /// The current leader.
     Leader,
-    /// One that does not.
+    /// One follower.
     Follower,
-    /// As many as take the others their majority.
+    /// A majority of the nodes, which leaves the rest without a quorum.
     Majority,
-    /// All.
+    /// All nodes.
     All,
 }
 
 impl Target {
-    /// Each of them.
+    /// All targets.
     pub const ALL: [Self; 4] = [Self::Leader, Self::Follower, Self::Majority, Self::All];
 
-    /// In a sentence.
+    /// Returns a description for use in a sentence.
     pub fn words(self) -> &'static str {
         match self {
             Self::Leader => "the leader",
@@ -54,10 +54,10 @@ impl Target {
     }
 }
 
-/// A node that a fault has for itself.
+/// A node to which a fault has exclusive access.
 pub type Claimed = OwnedMutexGuard<Node>;
 
-/// The nodes.
+/// The nodes of a run.
 pub struct Cluster {
     programs: Vec<PathBuf>,
     around: Surroundings,
@@ -74,7 +74,7 @@ struct Member {
 }
 
 impl Cluster {
-    /// Starts so many nodes, which run these programs in turn, and forms a cluster of them.
+    /// Starts `nodes` nodes, alternating between `programs`, and forms a cluster.
     pub async fn start(nodes: u64, programs: Vec<PathBuf>, around: Surroundings) -> Result<Self, String> {
         let cluster = Self {
             programs,
@@ -101,7 +101,7 @@ impl Cluster {
             };
             match client.init_cluster(request).await {
                 Ok(_) => Ok(Ok(())),
-                // Nobody starts such a node again: it was told something wrong, or is no node at all.
+                // Stop retrying if a node has exited, which means that its configuration or binary is wrong.
                 Err(error) => cluster.ended().map(Err).ok_or_else(|| error.to_string()),
             }
         })
@@ -111,7 +111,7 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// Starts one more node, which belongs to no cluster yet. Answers its number.
+    /// Starts an additional node that belongs to no cluster yet, and returns its ID.
     pub async fn start_node(&self) -> io::Result<u64> {
         let id = {
             let mut next = self.next.lock().unwrap_or_else(PoisonError::into_inner);
@@ -141,42 +141,42 @@ impl Cluster {
         Ok(id)
     }
 
-    /// A node that was removed from the cluster is none of these any more.
+    /// Stops tracking a node that was removed from the cluster.
     pub fn forget(&self, id: u64) {
         self.lock().remove(&id);
     }
 
-    /// The links between the nodes.
+    /// Returns the network between the nodes.
     pub fn network(&self) -> &crate::proxy::Network {
         &self.around.network
     }
 
-    /// What all nodes share.
+    /// Returns the environment that all nodes share.
     pub fn surroundings(&self) -> &Surroundings {
         &self.around
     }
 
-    /// The programs that nodes run.
+    /// Returns the binaries that the nodes run.
     pub fn programs(&self) -> &[PathBuf] {
         &self.programs
     }
 
-    /// The numbers of the nodes.
+    /// Returns the node IDs.
     pub fn ids(&self) -> Vec<u64> {
         self.lock().keys().copied().collect()
     }
 
-    /// Where a node is reached.
+    /// Returns a node's addresses.
     pub fn addresses(&self, id: u64) -> Option<v1::MemberAddresses> {
         self.lock().get(&id).map(|member| member.addresses.clone())
     }
 
-    /// A client of one node alone.
+    /// Returns a client that connects only to this node.
     pub fn client(&self, id: u64) -> Option<Client> {
         self.lock().get(&id).map(|member| member.client.clone())
     }
 
-    /// Any node, and a client of it alone.
+    /// Returns a random node and a client that connects only to it.
     pub fn any(&self, chance: &mut Chance) -> Option<(u64, Client)> {
         let members = self.lock();
         let ids: Vec<u64> = members.keys().copied().collect();
@@ -184,13 +184,13 @@ impl Cluster {
         Some((id, members.get(&id)?.client.clone()))
     }
 
-    /// A client that goes on to the next node where one does not answer.
+    /// Returns a client that fails over to the next node if one does not respond.
     pub fn everyone(&self) -> Result<Client, String> {
         let addresses = self.list().into_values().map(|member| member.addresses.client);
         Client::with_options(addresses, ClientOptions::default()).map_err(|error| error.to_string())
     }
 
-    /// How the cluster stands, as the first node says that knows of a leader.
+    /// Returns the cluster status from the first node that knows a leader.
     pub async fn status(&self) -> Option<v1::ClusterStatusResponse> {
         for member in self.list().into_values() {
             let asked = member.client.cluster_status(v1::ClusterStatusRequest {});
@@ -204,7 +204,7 @@ impl Cluster {
         None
     }
 
-    /// The nodes that a fault for this target befalls now.
+    /// Selects the nodes that currently match `target`.
     pub async fn victims(&self, target: Target, chance: &mut Chance) -> Vec<u64> {
         let all = self.ids();
         let leader = match self.status().await {
@@ -223,7 +223,7 @@ impl Cluster {
         }
     }
 
-    /// Has these nodes for the caller alone; `None` where another fault has one of them.
+    /// Claims exclusive access to these nodes. Returns `None` if another fault has claimed one of them.
     pub fn claim(&self, ids: &[u64]) -> Option<Vec<Claimed>> {
         let members = self.lock();
         let claims = ids.iter().map(|id| {
@@ -233,8 +233,8 @@ impl Cluster {
         claims.collect()
     }
 
-    /// Gives up nodes that ended by themselves, but for those that a fault has. Answers which, without those that had to end
-    /// since they were removed.
+    /// Stops tracking unclaimed nodes that have exited on their own. Returns the IDs of those that failed, which
+    /// excludes nodes that exited because they were removed.
     pub fn give_up_failed(&self) -> Vec<u64> {
         let mut failed = Vec::new();
         for (id, member) in self.list() {
@@ -253,13 +253,13 @@ impl Cluster {
         failed
     }
 
-    /// What a node said that ended by itself, if one has.
+    /// Returns the last log message of a node that has exited on its own, if there is one.
     fn ended(&self) -> Option<String> {
         let mut members = self.list().into_values();
         members.find_map(|member| member.node.try_lock().ok()?.has_ended())
     }
 
-    /// How long to wait for it.
+    /// Returns the timeouts for waiting on the cluster.
     pub fn patience(&self) -> Patience {
         if self.failed().is_empty() {
             Patience::USUAL
@@ -285,7 +285,8 @@ impl Cluster {
             let members = status.members.iter().filter_map(node_of);
             let members: Vec<u64> = members.filter(|node| !failed.contains(node)).collect();
             if behind.is_empty() && members == wanted && status.shards_unowned == 0 {
-                // The leader takes one that died just now for live until its lease is over: each has to show what it holds.
+                // The leader reports a node that has just died as live until its lease expires, so query each node
+                // directly.
                 for (id, member) in self.list() {
                     let shown = has_applied(&member.client, &status.applied).await;
                     shown.map_err(|error| format!("node {id} does not show what it holds: {error}"))?;
@@ -313,7 +314,7 @@ impl Cluster {
         })
     }
 
-    /// Nodes that ended by themselves; they may still be members.
+    /// Returns the nodes that have exited unexpectedly. They may still be members.
     fn failed(&self) -> MutexGuard<'_, BTreeSet<u64>> {
         self.failed.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -327,13 +328,13 @@ impl Cluster {
     }
 }
 
-/// Whether a member is live and whole, and has applied nearly all.
+/// Whether a member is live, has fully joined, owns shards and has applied nearly all entries.
 fn is_level(member: &v1::Member) -> bool {
     let near = member.live == Some(true) && member.lag_entries < 1000 && member.copying.is_none();
     near && !member.joining && !member.removing && member.shards_owned > 0
 }
 
-/// Has a node show that it has applied what this state holds.
+/// Checks that a node has applied at least the state that the token `state` identifies.
 async fn has_applied(client: &Client, state: &str) -> Result<(), ClientError> {
     let request = v1::ListTenantsRequest {
         consistency: Some(v1::Consistency {

@@ -1,5 +1,5 @@
-//! Makes a backup and restores it with the command line, as an operator does. The restored node has the live nodes'
-//! settings and could reach the receivers, which know it as node [`RESTORED_NODE`].
+//! Creates and restores a backup with the command line, as an operator would. The restored node has the live nodes'
+//! settings and can reach the receivers, which identify it as node [`RESTORED_NODE`].
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -18,12 +18,13 @@ use crate::ports::Port;
 use crate::process::{Outlives, Process, tail};
 use crate::recorder::hash;
 
-/// For a command, and for the start of the restored node.
+/// The timeout for a command, and for the start of the restored node.
 const WITHIN: Duration = Duration::from_secs(120);
-/// The restored node runs so long after it was read: a new leader assigns shards only once earlier leases are over.
+/// How long the restored node keeps running after it is read. A new leader assigns shards only after earlier leases
+/// expire.
 const WATCHED_FOR: Duration = Duration::from_secs(4);
 
-/// The directory with the backup, and the node that is restored from it.
+/// A backup directory and the node that is restored from it.
 pub(crate) struct Drill<'a> {
     program: &'a Path,
     around: &'a Surroundings,
@@ -40,14 +41,14 @@ impl<'a> Drill<'a> {
         }
     }
 
-    /// Makes or renews the backup, through the node at this address.
+    /// Creates or updates the backup through the node at this address.
     pub(crate) async fn back_up(&self, server: &str) -> Result<(), NotRestored> {
         fs::create_dir_all(self.directory.join("data")).map_err(unknown)?;
         let args = ["--server", server, "--to", &self.path("backup")];
         self.command("backup", &args).await.map(drop)
     }
 
-    /// Restores the backup, runs its node for a while, and returns what that holds.
+    /// Restores the backup, runs the restored node for a while, and returns its contents.
     pub(crate) async fn restore(&self) -> Result<Restored, NotRestored> {
         let ports = [(); 3].map(|()| Port::reserve());
         let [peer, client, http] = ports.each_ref().map(|port| port.address().to_string());
@@ -130,13 +131,13 @@ impl<'a> Drill<'a> {
         )))
     }
 
-    /// Below `data`, which is removed after a valid run.
+    /// Returns a path under `data`, which is removed after a valid run.
     fn path(&self, name: &str) -> String {
         self.directory.join("data").join(name).display().to_string()
     }
 }
 
-/// All events of a cluster, with the hashes of their payloads.
+/// Returns all events of a cluster, with the hashes of their payloads.
 async fn events(client: &Client) -> Result<BTreeMap<String, String>, ClientError> {
     let mut events = BTreeMap::new();
     for tenant in TENANTS {
@@ -163,7 +164,7 @@ async fn events(client: &Client) -> Result<BTreeMap<String, String>, ClientError
     Ok(events)
 }
 
-/// How many deliveries `cluster resume` would send. Lines of stderr may stand around its JSON.
+/// Parses how many deliveries `cluster resume` would send. Its JSON may be surrounded by lines from stderr.
 fn deliveries(printed: &str) -> Option<usize> {
     let json = printed.get(printed.find('{')?..=printed.rfind('}')?)?;
     let preview: serde_json::Value = serde_json::from_str(json).ok()?;

@@ -1,5 +1,5 @@
-//! The only way to wait: asks again and again until a condition holds, and when its time is up says what it
-//! last saw. A test never sleeps for a time that somebody guessed.
+//! Polls until a condition holds, and reports the last observation on a timeout. Tests use this instead of sleeping for
+//! a guessed time.
 
 use std::future::Future;
 use std::time::{Duration, Instant};
@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 const FIRST_PAUSE: Duration = Duration::from_millis(5);
 const LONGEST_PAUSE: Duration = Duration::from_millis(100);
 
-/// The pauses between one look and the next: short at first, longer while nothing comes of them.
+/// The delay between polls, which starts short and doubles up to a limit.
 #[derive(Debug)]
 pub struct Pauses(Duration);
 
@@ -18,14 +18,14 @@ impl Default for Pauses {
 }
 
 impl Pauses {
-    /// Lets one pass.
+    /// Sleeps for the current delay and increases the next one.
     pub async fn pass(&mut self) {
         tokio::time::sleep(self.0).await;
         self.0 = (self.0 * 2).min(LONGEST_PAUSE);
     }
 }
 
-/// Asks `probe` until it answers `Ok`, at most `within`; otherwise panics with the last `Err`.
+/// Polls `probe` until it returns `Ok`. Panics with the last `Err` if that takes longer than `within`.
 pub async fn eventually<T, F, Fut>(what: &str, within: Duration, probe: F) -> T
 where
     F: FnMut() -> Fut,
@@ -37,7 +37,7 @@ where
     }
 }
 
-/// As [`eventually`], for callers that can do something about a failure: the last `Err` comes back.
+/// Like [`eventually`], but returns the last `Err` instead of panicking.
 pub async fn poll<T, F, Fut>(within: Duration, mut probe: F) -> Result<T, String>
 where
     F: FnMut() -> Fut,
@@ -47,7 +47,7 @@ where
     let mut pauses = Pauses::default();
     let mut saw = String::from("nothing: the first look took too long");
     loop {
-        // A probe that hangs must not outlive the deadline either.
+        // The deadline also applies to a probe that hangs.
         let left = deadline.saturating_duration_since(Instant::now());
         match tokio::time::timeout(left.max(FIRST_PAUSE), probe()).await {
             Ok(Ok(value)) => return Ok(value),
@@ -61,8 +61,8 @@ where
     }
 }
 
-/// Watches for all of `span` that `probe` answers `Ok`; panics at the first `Err`. For what must *not* happen,
-/// and only where no other event could mark the end of the watch.
+/// Checks that `probe` returns `Ok` for all of `span`, and panics at the first `Err`. Use this to show that something
+/// does *not* happen, and only if no event can mark the end of the wait.
 pub async fn throughout<F, Fut>(what: &str, span: Duration, mut probe: F)
 where
     F: FnMut() -> Fut,

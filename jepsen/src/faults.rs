@@ -1,4 +1,5 @@
-//! What can befall a cluster. One file each: a fault chooses whom it befalls, goes on for some seconds, and puts all back.
+//! The faults that can be injected, one per file. A fault picks its targets, lasts a few seconds, and then undoes
+//! itself.
 
 use std::io;
 use std::sync::Arc;
@@ -25,37 +26,37 @@ mod restart;
 mod rolling;
 mod stop;
 
-/// Longer than a node takes to stop.
+/// The timeout for a node to stop gracefully.
 const STOPS_WITHIN: Duration = Duration::from_secs(40);
 
-/// Why no more faults can be made after one.
+/// The reason that no more faults can be injected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Broken {
-    /// The cluster has not done yet what it has to. What that means shows when nothing is published any more.
+    /// The cluster did not finish something in time. Whether that is a violation is decided after publishing stops.
     Late(String),
-    /// This machine did not: that says nothing of the cluster.
+    /// The test machine failed, which says nothing about the cluster.
     Machine(String),
 }
 
-/// Something that befalls a cluster.
+/// A fault that can be injected into a cluster.
 #[async_trait]
 pub trait Fault: Send + Sync {
-    /// Its name on the command line.
+    /// Returns the fault's name on the command line.
     fn name(&self) -> &'static str;
 
-    /// What it does, in a line.
+    /// Returns a one-line description.
     fn about(&self) -> &'static str;
 
-    /// Whether no other fault may go on beside it: it needs a majority, or the promise ends with two at once.
+    /// Whether this fault must run alone, because it needs a majority or the guarantees do not cover a second fault.
     fn is_alone(&self) -> bool {
         false
     }
 
-    /// Makes it once, from beginning to end; nothing where the nodes that it needs are taken.
+    /// Injects the fault once and undoes it. Does nothing if another fault has claimed the nodes that it needs.
     async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken>;
 }
 
-/// All of them.
+/// Returns all faults.
 pub fn all() -> Vec<Arc<dyn Fault>> {
     vec![
         Arc::new(kill::Kill),
@@ -74,7 +75,7 @@ pub fn all() -> Vec<Arc<dyn Fault>> {
     ]
 }
 
-/// Nodes that a fault has for itself.
+/// The nodes that a fault has claimed.
 struct Struck {
     target: Target,
     ids: Vec<u64>,
@@ -82,7 +83,7 @@ struct Struck {
 }
 
 impl Struck {
-    /// Chooses one of these targets; `None` where another fault has a node of it.
+    /// Picks one of `targets` and claims its nodes. Returns `None` if another fault has claimed one of them.
     async fn choose(world: &World, chance: &mut Chance, targets: &[Target]) -> Option<Self> {
         let target = chance.pick(targets)?;
         let ids = world.cluster.victims(target, chance).await;
@@ -90,30 +91,30 @@ impl Struck {
         Some(Self { target, ids, nodes })
     }
 
-    /// `node 2 (the leader)`.
+    /// Formats the nodes like `node 2 (the leader)`.
     fn named(&self) -> String {
         format!("{} ({})", names(&self.ids), self.target.words())
     }
 
-    /// `the leader, node 2`.
+    /// Formats the nodes like `the leader, node 2`.
     fn who(&self) -> String {
         format!("{}, {}", self.target.words(), names(&self.ids))
     }
 }
 
-/// Lets a fault go on for a while.
+/// Keeps a fault active for a random time between `least` and `most` milliseconds.
 async fn hold(chance: &mut Chance, least: u64, most: u64) {
     sleep(chance.between(Duration::from_millis(least), Duration::from_millis(most))).await;
 }
 
-/// `node 2`, or `nodes 1, 3`.
+/// Formats IDs like `node 2` or `nodes 1, 3`.
 fn names(ids: &[u64]) -> String {
     let all: Vec<String> = ids.iter().map(u64::to_string).collect();
     let s = if ids.len() == 1 { "" } else { "s" };
     format!("node{s} {}", all.join(", "))
 }
 
-/// Waits until all nodes are level again.
+/// Waits until all nodes have caught up.
 async fn level(world: &World) -> Result<(), Broken> {
     let level = world.cluster.is_level().await;
     level.map_err(|unmet| Broken::Late(unmet.to_string()))

@@ -1,5 +1,5 @@
-//! After the last fault: waits until the cluster is at rest, and asks every node what became of all deliveries. What is read
-//! before that is soon untrue, and proves nothing.
+//! After the last fault, waits until the cluster is idle and then reads the outcome of all deliveries from every node.
+//! Earlier reads would soon be outdated and would prove nothing.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -14,17 +14,18 @@ use crate::plan::TENANTS;
 use crate::progress::{Look, Unmet, while_it_moves};
 use crate::world::World;
 
-/// Work that piled up may take so many times as long as it took to pile up.
+/// The extra time allowed for clearing the backlog, as a multiple of the run's length.
 const TIMES_LONGER: u32 = 2;
-/// Nodes are asked again so often where something still came meanwhile, or they do not say the same.
+/// The maximum number of times the nodes are read. They are read again if requests arrived meanwhile or their results
+/// differ.
 const READINGS: u32 = 3;
-/// Lines of progress say for how long nothing has moved once that is longer than between two attempts.
+/// Progress lines mention a stall once it lasts this long, which is longer than the delay between two attempts.
 const SAID_AFTER: Duration = Duration::from_secs(10);
-/// Rows of a page.
+/// The page size for list requests.
 const PAGE: u32 = 1_000;
 
-/// Waits until the cluster is at rest, puts on record what each node says of everything, and notes how that went. The run had
-/// taken so long.
+/// Waits until the cluster is idle, records every node's deliveries and attempts, and stores the outcome in `rest`.
+/// `time` is the length of the run.
 pub async fn gather(world: &World, time: Duration, rest: &mut Rest) {
     rest.healed = world.recorder.now();
     match settle(world, time, rest).await {
@@ -42,7 +43,7 @@ async fn settle(world: &World, time: Duration, rest: &mut Rest) -> Result<(), Un
         world.begins("waits until all nodes are level");
         let level = world.cluster.is_level().await;
         level.map_err(|unmet| match unmet {
-            // A change of members that was begun, and not seen to its end, may leave a node over.
+            // An unfinished membership change may leave an extra node, which is not a violation.
             Unmet::Still(why) if rest.broke_off.is_some() && !world.has_failed() => Unmet::Unknown(why),
             unmet @ (Unmet::Still(_) | Unmet::Unknown(_)) => unmet,
         })?;
@@ -73,7 +74,7 @@ async fn settle(world: &World, time: Duration, rest: &mut Rest) -> Result<(), Un
     Ok(())
 }
 
-/// Waits until nothing is scheduled any more, as long as anything moves.
+/// Waits until no deliveries are scheduled, as long as the cluster makes progress.
 async fn wait(world: &World, time: Duration) -> Result<(), Unmet> {
     let client = &world.cluster.everyone().map_err(Unmet::Unknown)?;
     let mut patience = world.cluster.patience();
@@ -111,7 +112,7 @@ async fn wait(world: &World, time: Duration) -> Result<(), Unmet> {
     .await
 }
 
-/// Destinations with scheduled deliveries, and how many.
+/// Returns the destinations that have scheduled deliveries, with their counts.
 async fn waiting(world: &World, client: &Client) -> Result<Vec<(usize, String)>, ClientError> {
     let mut waiting = Vec::new();
     for tenant in TENANTS {
@@ -136,7 +137,7 @@ async fn waiting(world: &World, client: &Client) -> Result<Vec<(usize, String)>,
     Ok(waiting)
 }
 
-/// What each node says of all deliveries and attempts: one of them in full, of the others a hash.
+/// Reads all deliveries and attempts from every node. Returns the full records of one node, and a hash for each node.
 async fn read(world: &World) -> Result<(Vec<Record>, Vec<Replica>), String> {
     let everyone = world.cluster.everyone()?;
     let request = v1::ListTenantsRequest {
@@ -176,7 +177,7 @@ async fn read(world: &World) -> Result<(Vec<Record>, Vec<Replica>), String> {
 struct Reading<'a> {
     client: Client,
     state: &'a str,
-    /// What will stand in the history, if this is the node that tells all.
+    /// The records for the history, if this is the node that is recorded in full.
     records: Option<Vec<Record>>,
     rows: u64,
     hash: Xxh3Default,
@@ -246,7 +247,7 @@ impl Reading<'_> {
     }
 }
 
-/// A read that sees all that was acknowledged before it.
+/// Returns the consistency level at which a read sees everything acknowledged before it.
 pub(crate) fn linearizable() -> v1::Consistency {
     v1::Consistency {
         level: Some(v1::consistency::Level::Linearizable(

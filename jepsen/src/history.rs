@@ -1,5 +1,5 @@
-//! What happened in a run, as the file `history.jsonl` holds it: one JSON object a line. Times are microseconds since the
-//! run began, by the clock of the machine.
+//! Defines the history of a run, which is stored in `history.jsonl` with one JSON object per line. Times are
+//! microseconds since the start of the run, by the test machine's clock.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -11,10 +11,10 @@ use serde::{Deserialize, Serialize};
 /// Microseconds since the run began.
 pub type Micros = u64;
 
-/// The file of a run's directory.
+/// The name of the history file in a run's directory.
 pub const FILE: &str = "history.jsonl";
 
-/// The sender of whatever a restored cluster sends. No member has this number.
+/// The node ID recorded for requests from a restored cluster. No member has this ID.
 pub const RESTORED_NODE: u64 = 1_000_000;
 
 /// A history cannot be read.
@@ -23,34 +23,34 @@ pub enum HistoryError {
     /// The file cannot be read.
     #[error("read {path}: {source}")]
     Read {
-        /// Which file.
+        /// The file's path.
         path: String,
-        /// Why not.
+        /// The underlying error.
         source: io::Error,
     },
-    /// A line is not what a run writes.
+    /// A line is not a valid record.
     #[error("{path}, line {line}: {source}")]
     Line {
-        /// Which file.
+        /// The file's path.
         path: String,
-        /// Which line.
+        /// The line number.
         line: usize,
-        /// What is wrong.
+        /// The parse error.
         source: serde_json::Error,
     },
-    /// The run did not get as far as its beginning.
+    /// The history lacks the record that describes the run.
     #[error("{path} does not say what was run")]
     Empty {
-        /// Which file.
+        /// The file's path.
         path: String,
     },
 }
 
-/// One line.
+/// One line of the history.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(tag = "record", rename_all = "snake_case")]
 pub enum Record {
-    /// What was run.
+    /// The run's parameters.
     Run(Run),
     /// A destination and what is routed to it.
     Destination(Destination),
@@ -58,46 +58,46 @@ pub enum Record {
     Publish(Publish),
     /// An event that a receiver got.
     Arrival(Arrival),
-    /// An order about a destination or its dead letters.
+    /// A command for a destination or its dead letters.
     Order(Order),
     /// A read.
     Read(Read),
-    /// A backup that was restored beside the live cluster.
+    /// A backup that was restored alongside the live cluster.
     Restore(Restore),
     /// A fault, from its beginning to its end.
     Fault(Fault),
-    /// A node was seen to lead from here on.
+    /// An observed leader change.
     Leader(Leader),
-    /// A process of a node, from its start to its end.
+    /// The lifetime of one process of a node.
     Life(Life),
-    /// How the cluster came to rest.
+    /// The outcome of waiting for the cluster to become idle.
     Rest(Rest),
-    /// What the cluster says of a delivery.
+    /// A delivery, as the cluster reports it.
     Delivery(Delivery),
-    /// What the cluster says of an attempt.
+    /// An attempt, as the cluster reports it.
     Attempt(Attempt),
-    /// What a node holds.
+    /// A summary of one node's data.
     Replica(Replica),
 }
 
-/// What was run.
+/// The parameters of a run.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Run {
     /// The seed.
     pub seed: u64,
-    /// How many nodes began.
+    /// The initial number of nodes.
     pub nodes: u64,
-    /// Events a second.
+    /// Events published per second.
     pub rate: u32,
-    /// For how long faults were made, in seconds.
+    /// The requested length of the run, in seconds.
     pub seconds: u64,
     /// The names of the workloads.
     pub workloads: Vec<String>,
     /// The names of the faults.
     pub faults: Vec<String>,
-    /// When it began: microseconds since 1970.
+    /// The start time, in microseconds since the Unix epoch.
     pub began_unix: u64,
-    /// The flags that named programs, with these, as a shell takes them.
+    /// The shell-quoted flags that selected the binaries, with their values.
     #[serde(default)]
     pub binaries: Vec<String>,
 }
@@ -105,9 +105,9 @@ pub struct Run {
 /// A destination and what is routed to it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Destination {
-    /// Whose.
+    /// The tenant.
     pub tenant: String,
-    /// Its id.
+    /// The destination's ID.
     pub destination: String,
     /// The first segments of the event types that are routed to it.
     pub families: Vec<String>,
@@ -118,78 +118,78 @@ pub struct Destination {
 pub struct Publish {
     /// When the call began.
     pub began: Micros,
-    /// When its answer was there.
+    /// When the response arrived.
     pub ended: Micros,
-    /// The node that was asked.
+    /// The node that was called.
     pub node: u64,
-    /// Whose event.
+    /// The tenant.
     pub tenant: String,
-    /// Its type.
+    /// The event's type.
     pub event_type: String,
-    /// The idempotency key, where one was given.
+    /// The idempotency key, if any.
     pub key: Option<String>,
-    /// The hash of the payload: every event has its own.
+    /// The hash of the payload, which is unique to each event.
     pub body: String,
-    /// The answer.
+    /// The call's outcome.
     pub answer: Answer,
 }
 
-/// What became of a call that changes something.
+/// The outcome of a publish call.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Answer {
-    /// The event is acknowledged.
+    /// The event was acknowledged.
     Accepted {
-        /// Its id.
+        /// The event's ID.
         event: String,
-        /// Whether the answer says that the key came before.
+        /// Whether the response marked the call as a duplicate of an earlier one with the same key.
         duplicate: bool,
-        /// How many deliveries it has.
+        /// The number of deliveries created for the event.
         deliveries: u32,
     },
-    /// Certainly not accepted, says the answer.
+    /// The response said that the event was definitely not accepted.
     Refused(String),
-    /// Nobody knows.
+    /// The event may or may not have been accepted.
     Unknown(String),
 }
 
 /// An event that a receiver got.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Arrival {
-    /// When its request had come in whole.
+    /// When the request was fully received.
     pub at: Micros,
-    /// When it was answered, or the sender gave up.
+    /// When the response was sent or the sender disconnected.
     pub ended: Micros,
-    /// Whose.
+    /// The tenant.
     pub tenant: String,
-    /// At which destination.
+    /// The destination's ID.
     pub destination: String,
-    /// Its id.
+    /// The event's ID.
     pub event: String,
-    /// The hash of its payload.
+    /// The hash of the payload.
     pub body: String,
-    /// How many events its request had.
+    /// The number of events in the request.
     pub together: u32,
-    /// The numbers of the secrets by which the signature is right, or with which a table was asked.
+    /// The indexes of the secrets that match the request's signature or, for a table, its password.
     pub signed_by: Vec<usize>,
-    /// The node whose process sent it.
+    /// The node whose process sent the request, if known.
     pub sender: Option<u64>,
-    /// The status that went back; none where the connection broke first.
+    /// The response status, or `None` if the connection broke first.
     pub status: Option<u16>,
 }
 
 impl Arrival {
-    /// Whether the receiver took it.
+    /// Whether the receiver accepted the event.
     pub fn is_taken(&self) -> bool {
         self.status.is_some_and(|status| (200..300).contains(&status))
     }
 
-    /// Whether the receiver said that it never wants this event.
+    /// Whether the receiver permanently rejected this event, in a request that contained no other.
     pub fn is_refused(&self) -> bool {
         self.together == 1 && self.is_refusal()
     }
 
-    /// Whether its request was refused because of some event in it: nobody can say yet which one.
+    /// Whether the event was in a batch that was rejected because of an unidentified event in it.
     pub fn is_refused_together(&self) -> bool {
         self.together > 1 && self.is_refusal()
     }
@@ -199,57 +199,57 @@ impl Arrival {
     }
 }
 
-/// Whether a receiver says by this status that an event will never do: webhooks by 422, tables by 500.
+/// Whether this status is a permanent rejection, which is 422 for webhooks and 500 for tables.
 pub fn is_refusal(status: u16) -> bool {
     matches!(status, 422 | 500)
 }
 
-/// What is asked of a destination.
+/// The kind of a command for a destination.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum What {
-    /// Start no more attempts.
+    /// Pause the destination.
     Pause,
-    /// Go on.
+    /// Resume the destination.
     Resume,
-    /// Sign by another secret, too.
+    /// Rotate the signing secret.
     Rotate,
-    /// Run dead letters again.
+    /// Replay dead letters.
     Replay,
-    /// Give dead letters up.
+    /// Discard dead letters.
     Discard,
 }
 
-/// An order that was acknowledged, or given up.
+/// A command that was acknowledged or abandoned.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Order {
     /// When the first call began.
     pub began: Micros,
-    /// When it was acknowledged, or given up.
+    /// When the command was acknowledged or abandoned.
     pub ended: Micros,
-    /// Whose.
+    /// The tenant.
     pub tenant: String,
-    /// Which destination.
+    /// The destination's ID.
     pub destination: String,
-    /// What was asked.
+    /// The kind of command.
     pub what: What,
-    /// Whether it was acknowledged.
+    /// Whether the command was acknowledged.
     pub acknowledged: bool,
-    /// Replayed or discarded: the deliveries that were.
+    /// For a replay or discard, the affected deliveries.
     pub deliveries: Vec<String>,
-    /// Rotated: the number of the new secret.
+    /// For a rotation, the index of the new secret.
     pub secret: Option<usize>,
 }
 
-/// How fresh a read was to be.
+/// The consistency level of a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Level {
-    /// Whatever the node has.
+    /// Whatever the node has applied.
     Local,
-    /// At least what the token of the acknowledgement stands for.
+    /// At least as new as the token from the acknowledgement.
     AtLeast,
-    /// All that was acknowledged before.
+    /// Includes everything acknowledged before the read.
     Linearizable,
 }
 
@@ -258,13 +258,13 @@ pub enum Level {
 pub struct Read {
     /// When the call began.
     pub began: Micros,
-    /// When its answer was there.
+    /// When the response arrived.
     pub ended: Micros,
-    /// The node that was asked.
+    /// The node that was called.
     pub node: u64,
-    /// How fresh.
+    /// The consistency level.
     pub level: Level,
-    /// Whose.
+    /// The tenant.
     pub tenant: String,
     /// What was read, and what was found.
     pub saw: Saw,
@@ -276,47 +276,47 @@ pub struct Read {
 pub enum Saw {
     /// An event that was acknowledged before the read began.
     Event {
-        /// Its id.
+        /// The event's ID.
         event: String,
         /// The hash of its payload as published.
         published: String,
-        /// As read; none: there is no such event, says the node.
+        /// The hash of the payload that was read, or `None` if the node did not find the event.
         found: Option<String>,
     },
     /// Whether a destination is paused.
     Destination {
-        /// Its id.
+        /// The destination's ID.
         destination: String,
-        /// Whether it is.
+        /// Whether the destination was paused.
         paused: bool,
     },
-    /// The node refused to answer.
+    /// The read failed with this error.
     Nothing(String),
 }
 
-/// A backup that was restored beside the live cluster.
+/// A backup that was restored alongside the live cluster.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Restore {
-    /// When the newest backup that succeeded began.
+    /// When the latest successful backup began.
     pub backup_began: Micros,
-    /// What the restored cluster held.
+    /// The contents of the restored cluster.
     pub found: Result<Restored, NotRestored>,
 }
 
-/// What a restored cluster held.
+/// The contents of a restored cluster.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Restored {
     /// The hash of each event's payload, by the event's id.
     pub events: BTreeMap<String, String>,
-    /// Deliveries that it would send if it were resumed.
+    /// The number of deliveries that the cluster would send if it were resumed.
     pub waiting: usize,
 }
 
-/// Why no restored cluster was read.
+/// The reason that a restored cluster could not be read.
 #[derive(Clone, Debug, Serialize, Deserialize, thiserror::Error)]
 #[serde(rename_all = "snake_case")]
 pub enum NotRestored {
-    /// A command failed, or the restored node ended.
+    /// A command failed, or the restored node exited.
     #[error("{0}")]
     Failed(String),
     /// The machine was too slow, or there was no backup.
@@ -327,43 +327,43 @@ pub enum NotRestored {
 /// A fault, from its beginning to its end.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Fault {
-    /// When it began.
+    /// When the fault began.
     pub began: Micros,
-    /// When all was as before again.
+    /// When the fault was fully undone.
     pub ended: Micros,
-    /// Its name.
+    /// The fault's name.
     pub fault: String,
-    /// What was done, in words.
+    /// A description of what was done.
     pub text: String,
-    /// Nodes that ran and were cut off from every majority.
+    /// The running nodes that were cut off from every majority.
     pub cut_off: Vec<u64>,
-    /// Nodes that stood still.
+    /// The nodes that were suspended.
     pub stopped: Vec<u64>,
-    /// What a node should have done about it, and did not.
+    /// A description of a required reaction that a node failed to show.
     pub unmet: Option<String>,
 }
 
-/// A node was seen to lead from here on.
+/// An observed leader change.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Leader {
-    /// When that was seen.
+    /// When the change was observed.
     pub at: Micros,
-    /// Which node.
+    /// The new leader.
     pub node: u64,
-    /// In which term.
+    /// The leader's term.
     pub term: u64,
 }
 
-/// A process of a node.
+/// The lifetime of one process of a node.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Life {
-    /// Which node.
+    /// The node's ID.
     pub node: u64,
-    /// When it was started.
+    /// When the process started.
     pub began: Micros,
-    /// When it ended.
+    /// When the process ended.
     pub ended: Micros,
-    /// How.
+    /// How the process ended.
     pub end: End,
 }
 
@@ -373,117 +373,118 @@ pub struct Life {
 pub enum End {
     /// Killed by the run.
     Killed,
-    /// Told to stop by the run, in order.
+    /// Stopped gracefully by the run.
     Stopped,
-    /// By itself, as the fault that it met demands.
+    /// Exited with this code, as the injected fault required.
     Demanded(i32),
-    /// By itself, and nothing was done to it. The last lines of its log.
+    /// Exited unexpectedly. Contains the exit status and the last error from its log.
     Unasked(String),
 }
 
-/// How the cluster came to rest after the last fault. The last line: without it something is missing.
+/// The outcome of waiting for the cluster to become idle after the last fault. This is the last line of a complete
+/// history.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Rest {
-    /// When the last fault was over and nothing more was published.
+    /// When the last fault had ended and publishing had stopped.
     pub healed: Micros,
-    /// When nothing moved any more; none: it still did, or nobody could say.
+    /// When progress stopped, or `None` if the cluster was still working or its status was unknown.
     pub done: Option<Micros>,
-    /// What was still owed then.
+    /// The work that was still pending at that time.
     pub waiting: Vec<String>,
-    /// Why nobody can say what became of everything, where that is so.
+    /// The reason that the final outcomes are unknown, if they are.
     #[serde(default)]
     pub untold: Option<String>,
-    /// For how long events were published and faults made.
+    /// How long events were published and faults were injected.
     #[serde(default)]
     pub ran: Option<Micros>,
-    /// When that ended.
+    /// When publishing and fault injection ended.
     #[serde(default)]
     pub ended: Option<Micros>,
-    /// Why that was shorter than it should have been.
+    /// The reason that the run ended early, if it did.
     #[serde(default)]
     pub broke_off: Option<String>,
-    /// The nodes that had to say what they hold.
+    /// The nodes whose data had to be read.
     #[serde(default)]
     pub nodes: Vec<u64>,
 }
 
-/// What the cluster says of a delivery.
+/// A delivery, as the cluster reports it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Delivery {
-    /// Whose.
+    /// The tenant.
     pub tenant: String,
-    /// Where it goes.
+    /// The destination's ID.
     pub destination: String,
-    /// Its event.
+    /// The event's ID.
     pub event: String,
-    /// Its id.
+    /// The delivery's ID.
     pub delivery: String,
-    /// `delivered`, `dead`, `discarded`, …
+    /// The delivery's state, such as `delivered`, `dead` or `discarded`.
     pub state: String,
-    /// Why it is dead; empty where it is not.
+    /// The reason that the delivery is dead, or an empty string.
     pub reason: String,
 }
 
-/// What the cluster says of an attempt. Its times are the cluster's own.
+/// An attempt, as the cluster reports it. Its times are by the cluster's clock.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Attempt {
-    /// Whose.
+    /// The tenant.
     pub tenant: String,
-    /// At which destination.
+    /// The destination's ID.
     pub destination: String,
-    /// Of which event.
+    /// The event's ID.
     pub event: String,
-    /// In which run of its delivery.
+    /// The delivery's run, which increases with each replay.
     pub run: u32,
-    /// Its number in that run.
+    /// The attempt's number within that run.
     pub number: u32,
-    /// The node that made it.
+    /// The node that made the attempt.
     pub node: u64,
-    /// When it began: microseconds since 1970.
+    /// The start time, in microseconds since the Unix epoch.
     pub started: u64,
-    /// Whether it was delivered.
+    /// Whether the attempt succeeded.
     pub delivered: bool,
-    /// The answer's status, where there was one.
+    /// The response status, if there was a response.
     pub status: Option<u32>,
-    /// Why it failed, in words.
+    /// A description of the failure.
     pub why: String,
-    /// Whether it moved its delivery.
+    /// Whether the attempt changed its delivery's state.
     pub effective: bool,
-    /// When the next attempt became due by it: microseconds since 1970.
+    /// The due time that it set for the next attempt, in microseconds since the Unix epoch.
     pub next_due: Option<u64>,
-    /// How long the next attempt was to wait.
+    /// The delay before the next attempt.
     pub retry_after: Option<Micros>,
-    /// How many events its request had.
+    /// The number of events in the request.
     pub together: u32,
-    /// How many requests with this event in them were refused before, because of some event in them.
+    /// The number of earlier batches with this event that were rejected because of some event in them.
     pub refusals: usize,
 }
 
-/// What a node holds of deliveries and attempts.
+/// A summary of one node's deliveries and attempts.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Replica {
-    /// Which node.
+    /// The node's ID.
     pub node: u64,
-    /// How many of both.
+    /// The total number of deliveries and attempts.
     pub rows: u64,
-    /// The hash of all of them, in order.
+    /// The hash of all these rows, in order.
     pub hash: String,
-    /// Why it could not be read to its end.
+    /// The error, if the node could not be read completely.
     pub failed: Option<String>,
 }
 
-/// All that a run wrote.
+/// All records of a run.
 #[derive(Clone, Debug, Default)]
 pub struct History {
-    /// What was run.
+    /// The run's parameters.
     pub run: Run,
     /// The destinations.
     pub destinations: Vec<Destination>,
-    /// Calls that published.
+    /// The publish calls.
     pub publishes: Vec<Publish>,
-    /// What the receivers got.
+    /// The events that the receivers got.
     pub arrivals: Vec<Arrival>,
-    /// Orders about destinations.
+    /// The commands for destinations.
     pub orders: Vec<Order>,
     /// Reads.
     pub reads: Vec<Read>,
@@ -491,19 +492,19 @@ pub struct History {
     pub restores: Vec<Restore>,
     /// Faults.
     pub faults: Vec<Fault>,
-    /// Who led from when on.
+    /// The observed leader changes.
     pub leaders: Vec<Leader>,
     /// Processes that ended.
     pub lives: Vec<Life>,
-    /// How the cluster came to rest; none: the run broke off.
+    /// The outcome of waiting for the cluster to become idle, or `None` if the run was interrupted.
     pub rest: Option<Rest>,
-    /// Deliveries, as the cluster tells them.
+    /// The deliveries that the cluster reported.
     pub deliveries: Vec<Delivery>,
-    /// Attempts, as the cluster tells them.
+    /// The attempts that the cluster reported.
     pub attempts: Vec<Attempt>,
-    /// What each node holds.
+    /// A summary of each node's data.
     pub replicas: Vec<Replica>,
-    /// Whether the last line is cut short: what came after it is gone, too.
+    /// Whether the last line is truncated, which means that any later lines are lost too.
     pub is_cut: bool,
 }
 
@@ -541,14 +542,14 @@ impl History {
         began.then_some(history).ok_or(HistoryError::Empty { path: name })
     }
 
-    /// Whether the cluster said what became of everything, and was at rest then: before, each answer is soon untrue.
+    /// Whether the final outcomes were read from an idle cluster. Outcomes read before then may be outdated.
     pub fn is_told(&self) -> bool {
         let at_rest = self.rest.as_ref().is_some_and(|rest| rest.done.is_some());
         at_rest && self.replicas.iter().any(|replica| replica.failed.is_none())
     }
 
-    /// Why nothing can be judged by it, if that is so: calls that were under way are not on record, and what arrived could not
-    /// be told from what was never published.
+    /// Returns the reason if the history is incomplete. It cannot be checked then, because calls in flight are not
+    /// recorded and their events would appear never to have been published.
     pub fn broke_off(&self) -> Option<&'static str> {
         match &self.rest {
             _ if self.is_cut => {
@@ -561,7 +562,7 @@ impl History {
         }
     }
 
-    /// Takes one more record.
+    /// Adds a record.
     pub fn add(&mut self, record: Record) {
         match record {
             Record::Run(run) => self.run = run,
@@ -587,7 +588,7 @@ mod tests {
     use super::*;
     use crate::judge::{Verdict, judge};
 
-    /// What the judge says of a history with these lines.
+    /// Returns the verdict for a history with these lines.
     fn verdict(text: &str) -> Verdict {
         let directory = tempfile::tempdir().unwrap();
         std::fs::write(directory.path().join(FILE), text).unwrap();

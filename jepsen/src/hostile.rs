@@ -1,4 +1,4 @@
-//! Callers and destination servers that try to stop a node. The fault `hostile` and the cluster tests use them.
+//! Clients and destination servers that try to crash a node. The `hostile` fault and the cluster tests use them.
 
 pub mod callers;
 mod mongodb;

@@ -1,46 +1,46 @@
-//! Judges a history: lays out what belongs together, and has every rule look at it.
+//! Checks a history: indexes its records and runs every rule against them.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use crate::history::{Answer, Arrival, Attempt, Delivery, History, Micros, Publish, What};
 use crate::rules;
 
-/// Within this a node has put on record what an attempt brought, where nothing befalls the cluster.
+/// The time within which a node records an attempt's outcome, if no fault is active.
 const RECORDED_WITHIN: Micros = 10_000_000;
-/// An attempt that had begun may take so long to come in.
+/// The time that an attempt in progress may take to reach the receiver.
 pub const IN_FLIGHT: Micros = 500_000;
-/// A process that stood still while it sent goes on with that.
+/// The time that a resumed process may take to finish requests that it began before it was suspended.
 const WAKES: Micros = 1_000_000;
-/// What a process sent may be read so long after its end. The next one of its node needs longer before it sends anything.
+/// How long after a process ends its requests may still be read. The node's next process needs longer to send anything.
 const READ_WITHIN: Micros = 1_000_000;
-/// Fewer events than this prove nothing.
+/// The minimum number of events for a meaningful run.
 const EVENTS_MIN: usize = 10;
 
-/// An event on its way to a destination: tenant, destination, event.
+/// The key of a delivery: tenant, destination and event.
 pub type Way<'a> = (&'a str, &'a str, &'a str);
 
-/// A history, laid out for the rules.
+/// A history with indexes for the rules.
 pub struct Evidence<'a> {
-    /// All of it.
+    /// The whole history.
     pub history: &'a History,
     /// The first acknowledgement of each event, by its id.
     pub accepted: BTreeMap<&'a str, &'a Publish>,
     /// The calls that published a payload, by its hash.
     pub bodies: HashMap<&'a str, Vec<&'a Publish>>,
-    /// What receivers got, in order.
+    /// The arrivals of each delivery, in order.
     pub arrivals: HashMap<Way<'a>, Vec<&'a Arrival>>,
-    /// Attempts on record, in order.
+    /// The recorded attempts of each delivery, in order.
     pub attempts: HashMap<Way<'a>, Vec<&'a Attempt>>,
-    /// Deliveries on record.
+    /// The recorded deliveries.
     pub deliveries: HashMap<Way<'a>, &'a Delivery>,
-    /// Deliveries that somebody gave up.
+    /// The IDs of the deliveries that a discard command covered.
     pub discarded: HashSet<&'a str>,
-    /// From when to when a fault went on, in order.
+    /// The start and end time of each fault, in order.
     faults: Vec<(Micros, Micros)>,
 }
 
 impl<'a> Evidence<'a> {
-    /// Lays a history out.
+    /// Indexes a history.
     pub fn new(history: &'a History) -> Self {
         let mut evidence = Self {
             history,
@@ -101,18 +101,18 @@ impl<'a> Evidence<'a> {
         evidence
     }
 
-    /// What receivers got on this way.
+    /// Returns the arrivals of a delivery.
     pub fn arrivals_of<'s>(&'s self, way: Way<'s>) -> &'s [&'a Arrival] {
         self.arrivals.get(&way).map_or(&[], Vec::as_slice)
     }
 
-    /// The attempts on record on this way.
+    /// Returns the recorded attempts of a delivery.
     pub fn attempts_of<'s>(&'s self, way: Way<'s>) -> &'s [&'a Attempt] {
         self.attempts.get(&way).map_or(&[], Vec::as_slice)
     }
 
-    /// Whether there may be no record of the attempt that sent this: its process ended before it had time to write one; or
-    /// the connection broke, and one attempt arrived twice.
+    /// Whether this arrival may legitimately have no recorded attempt. Either the sender ended before it could record
+    /// one, or the connection broke and one attempt arrived twice.
     pub fn may_lack_record(&self, arrival: &Arrival) -> bool {
         let (Some(sender), Some(_)) = (arrival.sender, arrival.status) else {
             return true;
@@ -124,7 +124,7 @@ impl<'a> Evidence<'a> {
         life.is_some_and(|life| !self.is_calm_between(arrival.at, life.ended))
     }
 
-    /// Whether the sender stood still just before: it had begun earlier than it seems.
+    /// Whether the sender was suspended just before this arrival, so that the attempt may have begun much earlier.
     pub fn had_stopped(&self, arrival: &Arrival) -> bool {
         self.history.faults.iter().any(|fault| {
             let sender = arrival
@@ -134,7 +134,7 @@ impl<'a> Evidence<'a> {
         })
     }
 
-    /// Whether no fault went on for long enough between the two.
+    /// Whether the interval contains a fault-free period of at least `RECORDED_WITHIN`.
     fn is_calm_between(&self, from: Micros, to: Micros) -> bool {
         let mut calm_since = from;
         for &(began, ended) in &self.faults {
@@ -150,19 +150,19 @@ impl<'a> Evidence<'a> {
     }
 }
 
-/// Something that breaks a rule.
+/// A violation of a rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// What is wrong, in a sentence.
+    /// A one-sentence description.
     pub text: String,
-    /// The event that it is about.
+    /// The affected event, if any.
     pub event: Option<String>,
-    /// When it was seen.
+    /// When the violation was observed.
     pub at: Option<Micros>,
 }
 
 impl Violation {
-    /// About an event.
+    /// Creates a violation that concerns an event.
     pub fn of(event: &str, at: Option<Micros>, text: impl Into<String>) -> Self {
         Self {
             text: text.into(),
@@ -171,7 +171,7 @@ impl Violation {
         }
     }
 
-    /// About something else.
+    /// Creates a violation that concerns no particular event.
     pub fn general(at: Option<Micros>, text: impl Into<String>) -> Self {
         Self {
             text: text.into(),
@@ -181,19 +181,19 @@ impl Violation {
     }
 }
 
-/// What a rule found.
+/// The result of checking one rule.
 #[derive(Clone, Debug, Default)]
 pub struct Finding {
-    /// What it looked at, such as `36,000 events`; none: there was nothing.
+    /// What the rule checked, such as `36,000 events`, or `None` if there was nothing to check.
     pub looked_at: Option<String>,
-    /// What breaks it.
+    /// The violations found.
     pub violations: Vec<Violation>,
-    /// What keeps anybody from saying that it was kept.
+    /// The reasons that the result is inconclusive.
     pub untold: Vec<String>,
 }
 
 impl Finding {
-    /// Of a rule that looked at so many of these.
+    /// Creates a finding for a rule that checked `number` items of the kind `what`.
     pub fn of(number: usize, what: &str) -> Self {
         Self {
             looked_at: (number > 0).then(|| count(number, what)),
@@ -201,7 +201,7 @@ impl Finding {
         }
     }
 
-    /// Whether the promise was kept; `None`: nothing shows it.
+    /// Whether the promise was kept, or `None` if the history does not show it.
     pub fn is_kept(&self) -> Option<bool> {
         if self.violations.is_empty() {
             (self.looked_at.is_some() && self.untold.is_empty()).then_some(true)
@@ -210,32 +210,32 @@ impl Finding {
         }
     }
 
-    /// What it looked at, in words.
+    /// Returns a description of what the rule checked.
     pub fn words(&self) -> &str {
         self.looked_at.as_deref().unwrap_or("nothing to look at")
     }
 }
 
-/// What came of a history.
+/// The overall result of checking a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
     /// All promises were kept.
     Valid,
-    /// At least one was not.
+    /// At least one promise was broken.
     Invalid,
-    /// The history is too short, or lacks something, or the machine was too slow. Why, in words.
+    /// The result is inconclusive, because the history is too short or incomplete, or the machine was too slow.
     Unknown(String),
 }
 
-/// The judgement of a history.
+/// The findings and the verdict for a history.
 pub struct Judgement {
     /// Each promise, and what its rule found.
     pub findings: Vec<(&'static str, Finding)>,
-    /// What follows.
+    /// The overall result.
     pub verdict: Verdict,
 }
 
-/// Judges a history.
+/// Checks a history against all rules.
 pub fn judge(history: &History) -> Judgement {
     let rules = rules::all();
     if let Some(why) = history.broke_off() {
@@ -261,7 +261,7 @@ pub fn judge(history: &History) -> Judgement {
     Judgement { findings, verdict }
 }
 
-/// Why a history proves nothing although it breaks no rule, if that is so.
+/// Returns the reason if a history is inconclusive even though it violates no rule.
 fn unknown(evidence: &Evidence<'_>, findings: &[(&str, Finding)]) -> Option<String> {
     let history = evidence.history;
     let mut untold = findings.iter().flat_map(|(_, finding)| &finding.untold);
@@ -283,7 +283,7 @@ fn unknown(evidence: &Evidence<'_>, findings: &[(&str, Finding)]) -> Option<Stri
     Some(why.to_owned())
 }
 
-/// `1,234 events`, `1 retry`, `2 retries`.
+/// Formats a count with its noun, such as `1,234 events`, `1 retry` or `2 retries`.
 pub fn count(number: usize, what: &str) -> String {
     let digits = number.to_string();
     let mut grouped = String::new();

@@ -1,7 +1,8 @@
-//! Shows whether Pushrail keeps its promises: real processes, real faults, a recorded history, and a judge that knows
-//! only the public API and what the receivers saw. [`run`] makes a history, [`judge`] judges it, [`report`] shows it.
+//! Tests whether Pushrail keeps its promises, with real processes, real faults and a recorded history. The checker uses
+//! only the public API and what the receivers saw. [`run`] records a history, [`judge`] checks it, and [`report`]
+//! renders it.
 //!
-//! The cluster tests use some of the parts: [`process`], [`ports`], [`proxy`], [`sockets`], [`callers`], [`hostile`],
+//! The cluster tests reuse some modules: [`process`], [`ports`], [`proxy`], [`sockets`], [`callers`], [`hostile`] and
 //! [`eventually`].
 
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test may fail loudly"))]

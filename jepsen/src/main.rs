@@ -1,4 +1,4 @@
-//! The program `pushrail-jepsen`.
+//! The `pushrail-jepsen` binary.
 
 use std::process::ExitCode;
 

@@ -1,4 +1,4 @@
-//! One node of a run: its addresses, files and surroundings, and the process that comes and goes.
+//! Manages one node of a run: its addresses, files and environment, and starting and stopping its process.
 
 use std::fs;
 use std::io;
@@ -14,26 +14,26 @@ use crate::proxy::Network;
 use crate::recorder::Recorder;
 use crate::shim::Shim;
 
-/// Lines of a log among which one says why a process ended.
+/// The number of final log lines to search for the reason that a process exited.
 const LAST_LINES: usize = 20;
 
-/// How a node ends that the cluster removed.
+/// The exit code of a node that the cluster has removed.
 pub const REMOVED: i32 = 77;
 
-/// What all nodes of a run share.
+/// The environment that all nodes of a run share.
 #[derive(Clone)]
 pub struct Surroundings {
-    /// The directory that has one for each node.
+    /// The parent of the nodes' directories.
     pub directory: PathBuf,
-    /// `key=value` of their configuration, as environment variables.
+    /// The nodes' configuration, as environment variables.
     pub settings: Vec<(String, String)>,
-    /// The links between them.
+    /// The network between the nodes.
     pub network: Arc<Network>,
-    /// The history.
+    /// The recorder for the history.
     pub recorder: Recorder,
 }
 
-/// A node; not running until it is started.
+/// A node, which has no process until it is started.
 pub struct Node {
     id: u64,
     client: Port,
@@ -48,7 +48,7 @@ pub struct Node {
 }
 
 impl Node {
-    /// One with this number, an empty directory and free ports, which runs `program`.
+    /// Creates a node that runs `program`, with an empty directory and free ports.
     pub async fn new(id: u64, program: &Path, around: &Surroundings) -> io::Result<Self> {
         let directory = around.directory.join(format!("node-{id}"));
         fs::create_dir_all(&directory)?;
@@ -68,42 +68,42 @@ impl Node {
         })
     }
 
-    /// Its number.
+    /// Returns the node's ID.
     pub fn id(&self) -> u64 {
         self.id
     }
 
-    /// Where callers reach it.
+    /// Returns the address for gRPC clients.
     pub fn client_address(&self) -> SocketAddr {
         self.client.address()
     }
 
-    /// Where health and metrics are asked.
+    /// Returns the HTTP address, which serves health checks and metrics.
     pub fn http_address(&self) -> SocketAddr {
         self.http.address()
     }
 
-    /// Where its log and state lie.
+    /// Returns the data directory.
     pub fn data(&self) -> PathBuf {
         self.directory.join("data")
     }
 
-    /// Its clock and its disk.
+    /// Returns the controls for the node's clock and disk.
     pub fn shim(&self) -> &Shim {
         &self.shim
     }
 
-    /// Runs another program from the next start on.
+    /// Sets the binary for the next start.
     pub fn set_program(&mut self, program: &Path) {
         program.clone_into(&mut self.program);
     }
 
-    /// The cluster is asked to remove it: whenever it has done that, the node ends by itself.
+    /// Notes that the node's removal is being requested, so that its exit is expected.
     pub fn is_to_leave(&mut self) {
         self.is_removed = true;
     }
 
-    /// Starts its process, if none runs.
+    /// Starts the process, unless it is already running.
     pub fn start(&mut self) -> io::Result<()> {
         if self.process.is_some() {
             return Ok(());
@@ -140,21 +140,21 @@ impl Node {
         self.directory.join("log")
     }
 
-    /// Whether it has a process.
+    /// Whether the node has a process.
     pub fn runs(&self) -> bool {
         self.process.is_some()
     }
 
-    /// SIGKILL.
+    /// Kills the process with SIGKILL.
     pub fn kill(&mut self) {
         if let Some((mut process, began)) = self.process.take() {
-            // What ended by itself just before is as dead.
+            // A process that exited just before also counts as killed.
             process.kill();
             self.ended(began, End::Killed);
         }
     }
 
-    /// SIGTERM, and SIGKILL where it does not end in time.
+    /// Sends SIGTERM, and then SIGKILL if the process does not exit in time.
     pub async fn terminate(&mut self, within: Duration) {
         if let Some((process, _)) = &mut self.process {
             process.signal(Signal::Term);
@@ -170,21 +170,21 @@ impl Node {
         }
     }
 
-    /// SIGSTOP.
+    /// Suspends the process with SIGSTOP.
     pub fn stop(&self) {
         if let Some((process, _)) = &self.process {
             process.signal(Signal::Stop);
         }
     }
 
-    /// SIGCONT.
+    /// Resumes the process with SIGCONT.
     pub fn go_on(&self) {
         if let Some((process, _)) = &self.process {
             process.signal(Signal::Cont);
         }
     }
 
-    /// Waits until it ends by itself, with one of these codes, since a fault demands that. Answers whether it did.
+    /// Waits for the process to exit as a fault requires. Returns whether it exited in time with one of `codes`.
     pub async fn ends_with(&mut self, codes: &[i32], within: Duration) -> bool {
         let Some((process, began)) = &mut self.process else {
             return false;
@@ -200,7 +200,8 @@ impl Node {
         demanded.is_some()
     }
 
-    /// How it ended, if it did by itself and no fault waits for that; it stands in the history then.
+    /// If the process has exited while no fault was waiting for it, records that in the history and returns how it
+    /// ended.
     pub fn end_unasked(&mut self) -> Option<End> {
         let (process, began) = self.process.as_mut()?;
         let (status, began) = (process.ended()?, *began);
@@ -211,7 +212,7 @@ impl Node {
         Some(end)
     }
 
-    /// What it said last, where its process has ended by itself.
+    /// If the process has exited, returns its status and last log message.
     pub fn has_ended(&mut self) -> Option<String> {
         let (process, _) = self.process.as_mut()?;
         let status = process.ended()?;
@@ -222,7 +223,7 @@ impl Node {
         ))
     }
 
-    /// The last error in its log, or else its last line.
+    /// Returns the last error in the log, or else its last line.
     fn last_words(&self) -> String {
         let last = tail(&self.log(), LAST_LINES);
         let errors = last
@@ -244,7 +245,7 @@ impl Node {
         }));
     }
 
-    /// Removes all that it has on its disk; it must not run.
+    /// Removes the data directory. The node must not be running.
     pub fn wipe(&mut self) -> io::Result<()> {
         match fs::remove_dir_all(self.data()) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
@@ -260,7 +261,7 @@ mod tests {
     use super::*;
     use crate::eventually::eventually;
 
-    /// How a node ends by itself that has code 77, after this was done to it.
+    /// Applies `done` to a node whose process exits with code 77, and returns how that exit is classified.
     async fn ends(done: impl FnOnce(&mut Node)) -> End {
         let directory = tempfile::tempdir().unwrap();
         let program = directory.path().join("leaves");

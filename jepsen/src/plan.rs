@@ -1,45 +1,45 @@
-//! Who has which destinations in a run, how their receivers behave, and what is published.
+//! Defines a run's tenants and destinations, the behaviour of their receivers, and the event types.
 
 /// The tenants.
 pub const TENANTS: [&str; 3] = ["acme", "globex", "initech"];
 
-/// The types of what is published.
+/// The types of the published events.
 pub const EVENT_TYPES: [&str; 4] = ["order.paid", "order.sent", "invoice.sent", "refund.made"];
 
-/// The type of a few more events: the column of a table does not take its name.
+/// The type of a few additional events, which table receivers reject.
 pub const UNFIT: &str = "order.legacy";
 
-/// Retries of a delivery: only receivers that answer too late for minutes use them up.
+/// The number of retries per delivery. It is exhausted only if a receiver responds too late for minutes.
 pub const RETRIES: usize = 50;
 
-/// How a receiver behaves where no fault befalls it.
+/// How a receiver behaves when no fault affects it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Habit {
-    /// It takes everything.
+    /// It accepts every event.
     Takes,
-    /// It answers the first request for every fourth event with 503.
+    /// It responds with 503 to the first request for one in four events.
     Hesitates,
-    /// It refuses every fourth event for good, until that is replayed.
+    /// It permanently rejects one in four events, and accepts them when they are replayed.
     Refuses,
-    /// It is a table, which takes many events in one request. It refuses all of them where one is [`UNFIT`].
+    /// It is a table that accepts batches. It rejects a whole batch if one event has the type [`UNFIT`].
     Inserts,
 }
 
 /// A destination that every tenant has.
 #[derive(Clone, Copy, Debug)]
 pub struct Place {
-    /// Its id.
+    /// The destination's ID.
     pub destination: &'static str,
-    /// The first segments of the event types that go there.
+    /// The first segments of the event types that are routed to it.
     pub families: &'static [&'static str],
     /// How its receiver behaves.
     pub habit: Habit,
-    /// The waits before its first retries, in seconds; the last one goes on. None is long: a run has to come to rest.
+    /// The delays before the first retries, in seconds. The last one repeats. All are short, so that a run can finish.
     pub waits: &'static [u64],
 }
 
 impl Place {
-    /// The type of the destination.
+    /// Returns the destination type.
     pub fn kind(&self) -> &'static str {
         match self.habit {
             Habit::Takes | Habit::Hesitates | Habit::Refuses => "webhook",
@@ -48,13 +48,13 @@ impl Place {
     }
 }
 
-/// Takes everything, and is left alone.
+/// A destination that accepts every event and is never reconfigured.
 pub const ORDERS: &str = "orders";
-/// Is paused, resumed, and given other secrets.
+/// A destination that is paused and resumed, and whose secret is rotated.
 pub const LEDGER: &str = "ledger";
-/// Has dead letters.
+/// A destination that produces dead letters.
 pub const REFUNDS: &str = "refunds";
-/// Gets every event, many at a time; has dead letters, too.
+/// A destination that gets every event in batches, and also produces dead letters.
 pub const WAREHOUSE: &str = "warehouse";
 
 /// The destinations of every tenant.
@@ -71,7 +71,7 @@ pub const PLACES: [Place; 5] = [
         habit: Habit::Takes,
         waits: &[1],
     },
-    // Its retries fall due while a node that was cut off still knows of them, but must not send them any more.
+    // These retries become due while a partitioned node still knows of them but is no longer allowed to send them.
     Place {
         destination: "invoices",
         families: &["invoice"],
@@ -92,14 +92,14 @@ pub const PLACES: [Place; 5] = [
     },
 ];
 
-/// Those that every node can serve: a version before this one may know webhooks alone.
+/// Returns the destinations that every node supports. An older version may support only webhooks.
 pub fn places(two_versions: bool) -> Vec<Place> {
     let mut places = PLACES.to_vec();
     places.retain(|place| !two_versions || place.kind() == "webhook");
     places
 }
 
-/// Whether events of this type go to a destination of these families.
+/// Whether events of this type are routed to a destination with these families.
 pub fn is_routed<S: AsRef<str>>(event_type: &str, families: &[S]) -> bool {
     let family = event_type.split('.').next();
     families.iter().any(|one| Some(one.as_ref()) == family)

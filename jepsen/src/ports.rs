@@ -1,6 +1,6 @@
-//! Free loopback ports, reserved across test processes that run at the same time: each is held by a name that the
-//! system lets go when its holder dies, and that leaves no file behind. All lie below the ports that the system itself gives to
-//! outgoing connections, so that none is taken between being chosen and being used.
+//! Reserves free loopback ports across concurrent test processes. Each reservation is an abstract socket name, which
+//! leaves no file behind and is released when its process exits. All ports are below the ephemeral range, so that no
+//! outgoing connection takes one between its reservation and its use.
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -8,15 +8,15 @@ use std::ops::RangeInclusive;
 use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::net;
 
-/// Below the default range of outgoing ports (32768 and up), above what services are usually given.
+/// The range is below the default ephemeral ports (32768 and up) and above the ports that services usually use.
 const FIRST: u16 = 18_000;
 const LAST: u16 = 32_000;
-/// The addresses that stand in the data of released versions: nobody else is given them.
+/// The ports that are stored in the test data of released versions. They are never reserved at random.
 const FIXED: RangeInclusive<u16> = 24_010..=24_032;
-/// The port of the destinations in that data. It is not given to anyone else either.
+/// The port of the destinations in that test data. It is never reserved at random either.
 pub const RELEASED_RECEIVER: u16 = 21_080;
 
-/// A port of 127.0.0.1 that nobody else in any harness uses while this lives.
+/// A port on 127.0.0.1 that no other test harness uses until this is dropped.
 #[derive(Debug)]
 pub struct Port {
     number: u16,
@@ -24,10 +24,10 @@ pub struct Port {
 }
 
 impl Port {
-    /// Reserves a free one.
+    /// Reserves a free port.
     ///
     /// # Panics
-    /// If every port is taken.
+    /// Panics if every port is taken.
     pub fn reserve() -> Self {
         let width = LAST - FIRST;
         let start = rand::random_range(0..width);
@@ -36,7 +36,7 @@ impl Port {
             if is_fixed(number) {
                 continue;
             }
-            // Order: the name before the look, so that two who look at once do not both find it free.
+            // Order: take the name before probing the port, so that two processes cannot both find it free.
             let held = hold(number);
             if held.is_ok() && TcpListener::bind((Ipv4Addr::LOCALHOST, number)).is_ok() {
                 return Self {
@@ -48,10 +48,10 @@ impl Port {
         panic!("no free port between {FIRST} and {LAST}");
     }
 
-    /// This one, which is never given by [`Port::reserve`].
+    /// Reserves a fixed port, which [`Port::reserve`] never returns.
     ///
     /// # Panics
-    /// If somebody else has it.
+    /// Panics if the port is not a fixed one or is already reserved.
     pub fn exactly(number: u16) -> Self {
         assert!(is_fixed(number), "port {number} may be given to anybody");
         let held =
@@ -62,12 +62,12 @@ impl Port {
         }
     }
 
-    /// One that another process reserved for us.
+    /// Wraps a port that another process has reserved for this one.
     pub fn given(number: u16) -> Self {
         Self { number, _held: None }
     }
 
-    /// Its address on loopback.
+    /// Returns the port's loopback address.
     pub fn address(&self) -> SocketAddr {
         SocketAddr::from((Ipv4Addr::LOCALHOST, self.number))
     }
@@ -77,7 +77,7 @@ fn is_fixed(number: u16) -> bool {
     FIXED.contains(&number) || number == RELEASED_RECEIVER
 }
 
-/// Takes the port's name, of which there is one on a machine.
+/// Binds the port's abstract socket name, which is unique on the machine.
 fn hold(number: u16) -> io::Result<net::UnixDatagram> {
     let name = net::SocketAddr::from_abstract_name(format!("pushrail-port-{number}"))?;
     net::UnixDatagram::bind_addr(&name)

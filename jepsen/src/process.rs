@@ -1,5 +1,5 @@
-//! A real process with its log file: killed when its handle is dropped, and also when the harness itself dies,
-//! so that no test leaves a node behind.
+//! Runs a child process with a log file. The process is killed when its handle is dropped or the harness dies, so that
+//! no test leaves a node behind.
 
 use std::fs::{self, OpenOptions};
 use std::io;
@@ -14,39 +14,39 @@ use crate::eventually::poll;
 /// A signal that a harness sends.
 #[derive(Clone, Copy, Debug)]
 pub enum Signal {
-    /// Please end.
+    /// SIGTERM, which requests a graceful stop.
     Term,
-    /// Ctrl-C.
+    /// SIGINT, as sent by Ctrl-C.
     Int,
-    /// Stand still.
+    /// SIGSTOP, which suspends the process.
     Stop,
-    /// Go on.
+    /// SIGCONT, which resumes the process.
     Cont,
 }
 
-/// What becomes of a process when the harness that started it is gone.
+/// What happens to a process when the harness that started it exits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outlives {
-    /// It is killed, in whatever way the harness ended.
+    /// The process is killed, however the harness exits.
     Nothing,
-    /// It goes on if the harness is killed or lets it be; a handle that is dropped kills it all the same.
+    /// The process keeps running if the harness is killed or detaches it. Dropping its handle still kills it.
     Harness,
 }
 
 /// A running process.
 #[derive(Debug)]
 pub struct Process {
-    // `None` once it is let be.
+    // `None` once the process is detached.
     child: Option<Child>,
 }
 
 impl Process {
-    /// Starts `program`; what it prints is added to the file `log`.
+    /// Starts `program` and appends its output to the file `log`.
     pub fn spawn(program: &Path, args: &[String], outlives: Outlives, log: &Path) -> io::Result<Self> {
         Self::spawn_in(&[], program, args, outlives, log)
     }
 
-    /// As [`Process::spawn`], with more in its environment.
+    /// Like [`Process::spawn`], with additional environment variables.
     pub fn spawn_in(
         environment: &[(String, String)],
         program: &Path,
@@ -57,8 +57,8 @@ impl Process {
         let out = OpenOptions::new().create(true).append(true).open(log)?;
         let mut command = match outlives {
             Outlives::Nothing => {
-                // `setpriv` asks the kernel to kill the process when its parent dies, then becomes the program:
-                // the process id stays the same.
+                // `setpriv` asks the kernel to kill the process when its parent dies, and then executes the program
+                // under the same process ID.
                 let mut command = Command::new("setpriv");
                 command.args(["--pdeathsig", "KILL", "--"]).arg(program);
                 command
@@ -66,7 +66,7 @@ impl Process {
             Outlives::Harness => Command::new(program),
         };
         command.args(args);
-        // What the caller's shell says to `pushrail` is not meant for the nodes of a test.
+        // The `PUSHRAIL_` variables of the user's shell must not affect the test's nodes.
         for (name, _) in
             std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("PUSHRAIL_"))
         {
@@ -84,19 +84,19 @@ impl Process {
         self.child.as_mut().expect("a process that was not let be")
     }
 
-    /// The process id.
+    /// Returns the process ID.
     pub fn pid(&self) -> u32 {
         self.child.as_ref().expect("a process that was not let be").id()
     }
 
-    /// SIGKILL, and waits for the end.
+    /// Sends SIGKILL and waits for the process to exit.
     pub fn kill(&mut self) {
-        // A process that has ended already is as dead as wanted.
+        // The process may have exited already, which is fine.
         drop(self.child().kill());
         self.child().wait().expect("wait for a killed process");
     }
 
-    /// Lets it go on by itself.
+    /// Detaches the process, so that it keeps running.
     pub fn let_be(mut self) {
         self.child = None;
     }
@@ -104,7 +104,7 @@ impl Process {
     /// Sends a signal.
     ///
     /// # Panics
-    /// If it cannot be sent: the process has ended.
+    /// Panics if the signal cannot be sent because the process has exited.
     pub fn signal(&self, signal: Signal) {
         let name = match signal {
             Signal::Term => "TERM",
@@ -119,12 +119,12 @@ impl Process {
         assert!(sent.success(), "send {name} to {}", self.pid());
     }
 
-    /// How it ended, if it has.
+    /// Returns the exit status if the process has exited.
     pub fn ended(&mut self) -> Option<ExitStatus> {
         self.child().try_wait().expect("look at a process")
     }
 
-    /// Waits for it to end by itself.
+    /// Waits for the process to exit on its own.
     pub async fn end(&mut self, within: Duration) -> Result<ExitStatus, String> {
         let child = Mutex::new(self.child());
         poll(within, || async {
@@ -149,15 +149,15 @@ impl Drop for Process {
 
 type Order = (Command, Sender<io::Result<Child>>);
 
-/// Starts every process from one thread that lives as long as the harness: the kernel's promise to kill the
-/// child is tied to the *thread* that made it, and a worker of a runtime may end early.
+/// Starts every process from one thread that lives as long as the harness. The parent-death signal is tied to the
+/// *thread* that created the child, and a runtime's worker thread may exit early.
 fn spawner(command: Command) -> io::Result<Child> {
     static SPAWNER: OnceLock<Mutex<Sender<Order>>> = OnceLock::new();
     let spawner = SPAWNER.get_or_init(|| {
         let (send, orders) = channel::<Order>();
         std::thread::spawn(move || {
             for (mut command, reply) in orders {
-                // The asker may have gone; then the child is dropped with the message.
+                // If the caller is gone, the child's handle is dropped with the message.
                 drop(reply.send(command.spawn()));
             }
         });
@@ -172,15 +172,15 @@ fn spawner(command: Command) -> io::Result<Child> {
     answer.recv().expect("the thread that starts processes answers")
 }
 
-/// The binary `pushrail`, beside the program that runs this or, for a test, in the directory above.
+/// Returns the path of the `pushrail` binary, which is next to this program or, for a test, one directory up.
 ///
 /// # Panics
-/// If it is not there: `tests/run` builds it.
+/// Panics if the binary is missing. `tests/run` builds it.
 pub fn pushrail() -> PathBuf {
     beside("pushrail").expect("the binary `pushrail` beside this program; `tests/run` builds it")
 }
 
-/// The binary of this name beside the program that runs this or, for a test, in the directory above.
+/// Finds a binary next to this program or, for a test, one directory up.
 pub fn beside(name: &str) -> Option<PathBuf> {
     let here = std::env::current_exe().ok()?;
     let mut near = here.ancestors().skip(1).take(2);
@@ -198,7 +198,7 @@ pub fn status_kib(pid: u32, name: &str) -> u64 {
     kib.expect("a running process")
 }
 
-/// The last lines of a log file, for a message.
+/// Returns the last lines of a log file, for an error message.
 pub fn tail(log: &Path, lines: usize) -> String {
     let text = fs::read(log).unwrap_or_default();
     let text = String::from_utf8_lossy(&text);

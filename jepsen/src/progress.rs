@@ -1,56 +1,57 @@
-//! Waits for a cluster as long as it moves: a slow machine breaks no promise. What stands still although it answers will not be
-//! done any more; of what still moves, or does not answer, nobody can say what would have come.
+//! Waits for a cluster as long as it makes progress, because a slow machine is not a violation. A cluster that responds
+//! but makes no progress is stuck. If it is still working or does not respond, the result is inconclusive.
 
 use std::fmt;
 use std::future::Future;
 use std::time::{Duration, Instant};
 
-/// Between two looks.
+/// The delay between two polls.
 const PAUSE: Duration = Duration::from_secs(1);
-/// A look that takes longer counts as no answer.
+/// A poll that takes longer than this counts as unanswered.
 const LOOK: Duration = Duration::from_secs(30);
 
 /// How long to wait for a cluster.
 #[derive(Clone, Copy, Debug)]
 pub struct Patience {
-    /// It stands still where nothing moved for so long: longer than any wait between two attempts.
+    /// The cluster is stuck after this long without progress. This is longer than any delay between two attempts.
     pub still: Duration,
-    /// However much moves.
+    /// The total time limit, even if there is progress.
     pub most: Duration,
 }
 
 impl Patience {
-    /// For one whose nodes all live.
+    /// The limits for a cluster in which no node has failed.
     pub const USUAL: Self = Self {
         still: Duration::from_secs(60),
         most: Duration::from_secs(600),
     };
-    /// Once a node has ended by itself a promise is broken already: what the others say is only the more.
+    /// The limits after a node has exited unexpectedly. That is already a violation, so further results only add
+    /// detail.
     pub const FAILED: Self = Self {
         still: Duration::from_secs(10),
         most: Duration::from_secs(20),
     };
 }
 
-/// What a look showed.
+/// The result of one poll.
 pub enum Look<T, S> {
-    /// All is as it should be.
+    /// The condition holds.
     Done(T),
-    /// Not yet.
+    /// The condition does not hold yet.
     Moves {
-        /// By which it is seen whether anything moved since the look before.
+        /// A value that is compared with the previous poll's to detect progress.
         state: S,
-        /// What is missing, in words.
+        /// A description of what is still missing.
         missing: String,
     },
 }
 
-/// Why the waiting ended before all was as it should be.
+/// The reason that a wait ended before its condition held.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Unmet {
-    /// The cluster stands still. What is missing.
+    /// The cluster is stuck. Contains a description of what is missing.
     Still(String),
-    /// Nobody can say whether it would have been done.
+    /// It is unknown whether the cluster would have finished.
     Unknown(String),
 }
 
@@ -62,8 +63,8 @@ impl fmt::Display for Unmet {
     }
 }
 
-/// Looks again and again until all is as it should be, or patience ends. A look is told for how long nothing has moved; its
-/// `Err` is that nobody answered.
+/// Polls until the condition holds or a limit is reached. `look` receives the time since the last progress, and returns
+/// `Err` if the cluster did not respond.
 pub async fn while_it_moves<T, S, F, Fut>(patience: Patience, mut look: F) -> Result<T, Unmet>
 where
     S: PartialEq,
@@ -106,18 +107,18 @@ where
     }
 }
 
-/// What the looks showed so far.
+/// Tracks progress across polls.
 struct Tracker<S> {
     patience: Patience,
     state: Option<S>,
-    /// For how long every look was answered, and all showed the same.
+    /// How long every poll has been answered with the same state.
     still: Duration,
-    /// The same, with looks that nobody answered.
+    /// How long there has been no progress, including unanswered polls.
     silent: Duration,
     all: Duration,
 }
 
-/// Why patience ends.
+/// The limit that was reached.
 #[derive(Debug, PartialEq, Eq)]
 enum End {
     Still,
@@ -136,14 +137,14 @@ impl<S: PartialEq> Tracker<S> {
         }
     }
 
-    /// Takes one more look, so long after the one before.
+    /// Records a poll that came `passed` after the previous one.
     fn add(&mut self, state: Option<S>, passed: Duration) -> Option<End> {
         self.all += passed;
         self.silent += passed;
         if state.is_none() {
             self.still = Duration::ZERO;
         } else if state == self.state {
-            // Where the machine stood still for a while, that was not the cluster.
+            // Cap the interval, so that a stall of the test machine is not blamed on the cluster.
             self.still += passed.min(PAUSE * 2);
         } else {
             (self.state, self.still, self.silent) = (state, Duration::ZERO, Duration::ZERO);
@@ -162,7 +163,7 @@ impl<S: PartialEq> Tracker<S> {
 mod tests {
     use super::*;
 
-    /// When patience ends, and why, with a look a second that shows this.
+    /// Returns when and why the wait ends, if `look` is polled once a second.
     fn ends(look: impl Fn(u64) -> Option<u64>) -> Option<(u64, End)> {
         let mut tracker = Tracker::new(Patience::USUAL);
         (1..=1_000).find_map(|second| Some((second, tracker.add(look(second), Duration::from_secs(1))?)))

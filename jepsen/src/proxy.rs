@@ -1,7 +1,6 @@
-//! The network between the nodes: every node is reached through a proxy of its own, which finds out *who* is
-//! calling (the kernel knows which process holds the other end of a loopback connection), so that a link can be
-//! cut between two nodes in either direction, or slowed down. A cut link loses nothing and answers nothing, as a cable
-//! that was pulled: bytes rest until it is restored.
+//! Simulates the network between the nodes. Each node is reached through its own proxy, which identifies the calling
+//! process from the kernel's socket table, so a link between two nodes can be cut in either direction or slowed down. A
+//! cut link behaves like an unplugged cable: nothing responds, and bytes are held until the link is restored.
 
 use std::collections::{HashMap, HashSet};
 use std::net::SocketAddr;
@@ -17,10 +16,10 @@ use tokio_util::task::AbortOnDropHandle;
 use crate::ports::Port;
 use crate::sockets::process_at;
 
-/// Number of a node.
+/// A node ID.
 type Id = u64;
 
-/// Who is cut off from whom, whose links are slow, and which process is which node.
+/// The cut links, the slow links, and the node ID of each process.
 #[derive(Default)]
 struct Plan {
     cut: HashSet<(Id, Id)>,
@@ -42,7 +41,7 @@ struct Proxy {
 }
 
 impl Network {
-    /// One proxy in front of each node's peer address.
+    /// Starts a proxy in front of each node's peer address.
     pub async fn before(nodes: &[(Id, SocketAddr)]) -> Self {
         let network = Self {
             plan: Arc::default(),
@@ -55,7 +54,7 @@ impl Network {
         network
     }
 
-    /// One more, for a node that joins.
+    /// Starts a proxy for a joining node.
     pub async fn add(&self, node: Id, behind: SocketAddr) {
         let port = Port::reserve();
         let listener = TcpListener::bind(port.address())
@@ -79,14 +78,14 @@ impl Network {
         self.proxies.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Where the others reach a node.
+    /// Returns the proxy address at which other nodes reach `node`.
     pub fn address(&self, node: Id) -> SocketAddr {
         let proxies = self.proxies();
         let proxy = proxies.iter().find(|proxy| proxy.node == node);
         proxy.expect("a node of this network").port.address()
     }
 
-    /// Says which process a node is; again after every start.
+    /// Registers a node's process ID. Call this after every start.
     pub fn is(&self, node: Id, pid: u32) {
         self.change(|plan| {
             plan.pids.retain(|_, id| *id != node);
@@ -94,7 +93,7 @@ impl Network {
         });
     }
 
-    /// Which node a process is.
+    /// Returns the node that a process belongs to.
     pub fn node_of(&self, pid: u32) -> Option<Id> {
         let plan = self.plan.lock().unwrap_or_else(PoisonError::into_inner);
         plan.pids.get(&pid).copied()
@@ -116,14 +115,14 @@ impl Network {
         });
     }
 
-    /// Cuts one direction: nothing that `from` begins reaches `to`, nor comes an answer back.
+    /// Cuts one direction: connections that `from` opens to `to` carry neither requests nor responses.
     pub fn cut(&self, from: Id, to: Id) {
         self.change(|plan| {
             plan.cut.insert((from, to));
         });
     }
 
-    /// Holds all that `from` and `to` say to each other on connections that `from` began, each piece for so long.
+    /// Delays each chunk of data by `by`, in both directions, on connections that `from` opens to `to`.
     pub fn slow(&self, from: Id, to: Id, by: Duration) {
         self.change(|plan| {
             plan.slow.insert((from, to), by);
@@ -167,7 +166,7 @@ impl Links {
     }
 
     async fn carry(mut self, near: TcpStream, caller: SocketAddr) {
-        // Off the runtime: all of /proc is read, and other links would wait for it.
+        // Use a blocking thread, because the lookup scans all of `/proc` and would delay other links.
         let Ok(here) = near.local_addr() else {
             return;
         };
@@ -175,7 +174,7 @@ impl Links {
             return;
         };
         self.open(from).await;
-        // A node that is down refuses; so does its proxy then, by hanging up.
+        // If the node is down and refuses the connection, the proxy closes the client's connection too.
         let Ok(far) = TcpStream::connect(self.behind).await else {
             return;
         };
@@ -217,7 +216,7 @@ impl Links {
         plan.slow.get(&(*from, self.to)).copied()
     }
 
-    /// Waits until the link is not cut. Which node a process is may become known only after it has called.
+    /// Waits until the link is not cut. A process may be registered as a node only after it has connected.
     async fn open(&mut self, from: Option<u32>) {
         let (plan, to) = (Arc::clone(&self.plan), self.to);
         let cut = || {
@@ -225,7 +224,7 @@ impl Links {
             let from = from.and_then(|pid| plan.pids.get(&pid));
             from.is_some_and(|from| plan.cut.contains(&(*from, to)))
         };
-        // The sender lives as long as the network; when it is gone, so is the wait.
+        // The sender lives as long as the network, so the wait also ends when the network is dropped.
         drop(self.changed.wait_for(|_| !cut()).await);
     }
 }
@@ -235,7 +234,7 @@ mod tests {
     use super::*;
     use crate::eventually::{eventually, throughout};
 
-    /// Answers each byte with the same byte.
+    /// Echoes every byte.
     async fn echo(listener: TcpListener) {
         loop {
             let (mut stream, _) = listener.accept().await.unwrap();

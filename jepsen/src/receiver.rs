@@ -1,5 +1,6 @@
-//! Where all events of a run arrive: it behaves as the plan says, or as a fault has it, and puts every event on record that
-//! came, with its request's answer. What a request holds, and how it is answered, its type says: a file each.
+//! The HTTP server that receives all events of a run. It behaves as the plan or an active fault specifies, and records
+//! every event with its response status. Each destination type has a file that parses its requests and builds
+//! responses.
 
 use std::collections::{BTreeMap, HashSet};
 use std::io;
@@ -25,26 +26,26 @@ use crate::recorder::{Recorder, hash};
 mod table;
 mod webhook;
 
-/// Longer than any attempt lasts.
+/// How long a hanging receiver waits, which is longer than any attempt's timeout.
 const HANG: Duration = Duration::from_secs(30);
-/// More than any request has: batches are made of 4 MiB of payloads, and JSON needs more for them.
+/// The body size limit, above that of any request. A batch has up to 4 MiB of payloads, plus JSON overhead.
 const BODY_BYTES_MAX: usize = 64 * 1024 * 1024;
 
-/// What befalls the receivers of a destination.
+/// The fault that currently affects a destination's receivers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Mood {
-    /// Nothing.
+    /// No fault is active.
     #[default]
     Usual,
-    /// Everything is answered with 503.
+    /// Every request gets a 503 response.
     Fails,
-    /// Nothing is answered.
+    /// Requests hang until the sender times out.
     Hangs,
-    /// The connection breaks before there is an answer.
+    /// The connection is closed without a response.
     BreaksOff,
 }
 
-/// Which node a process is.
+/// A function that maps a process ID to its node.
 pub type Names = Arc<dyn Fn(u32) -> Option<u64> + Send + Sync>;
 
 /// The receivers of all destinations.
@@ -76,7 +77,7 @@ struct PlaceState {
     seen: HashSet<String>,
 }
 
-/// What a request brought, and what is answered where nothing befalls the receiver.
+/// A parsed request, and the response to send if no fault is active.
 struct Understood {
     /// The id of each event, and the hash of its payload.
     events: Vec<(String, String)>,
@@ -117,7 +118,7 @@ impl Place {
 }
 
 impl Receiver {
-    /// Begins to listen.
+    /// Starts the server.
     pub async fn start(recorder: Recorder, names: Names) -> io::Result<Self> {
         let port = Port::reserve();
         let listener = TcpListener::bind(port.address()).await?;
@@ -143,7 +144,7 @@ impl Receiver {
         let app = app.layer(DefaultBodyLimit::max(BODY_BYTES_MAX));
         let service = app.into_make_service_with_connect_info::<Caller>();
         let server = tokio::spawn(async move {
-            // It ends with the run.
+            // The server runs until the run ends.
             axum::serve(Prompt(listener), service).await.ok();
         });
         Ok(Self {
@@ -153,7 +154,7 @@ impl Receiver {
         })
     }
 
-    /// The URL of a destination.
+    /// Returns the URL of a destination.
     pub fn url(&self, tenant: &str, destination: &str) -> String {
         format!("http://{}{}", self.address(), path(tenant, destination))
     }
@@ -162,24 +163,24 @@ impl Receiver {
         self.port.address()
     }
 
-    /// Requests that came so far, whatever was answered.
+    /// Returns the number of requests so far, regardless of their responses.
     pub fn came(&self) -> u64 {
         self.shared.came.load(Ordering::Relaxed)
     }
 
-    /// Events that were taken so far.
+    /// Returns the number of events accepted so far.
     pub fn taken(&self) -> u64 {
         self.shared.taken.load(Ordering::Relaxed)
     }
 
-    /// A destination signs by this secret, too. Answers its number.
+    /// Adds a valid secret for a destination and returns its index.
     pub fn add_secret(&self, tenant: &str, destination: &str, secret: &str) -> Option<usize> {
         let mut state = self.shared.places.get(&path(tenant, destination))?.state();
         state.secrets.push(secret.to_owned());
         Some(state.secrets.len() - 1)
     }
 
-    /// Has the receivers of this destination, of all tenants, behave so; `None`: of all destinations.
+    /// Sets the behaviour of this destination's receivers for all tenants. `None` selects all destinations.
     pub fn set_mood(&self, destination: Option<&str>, mood: Mood) {
         for place in self.shared.places.values() {
             if destination.is_none_or(|destination| destination == place.destination) {
@@ -193,7 +194,7 @@ fn path(tenant: &str, destination: &str) -> String {
     format!("/{tenant}/{destination}")
 }
 
-/// Writes its records when the request is over, also where the sender has gone and the handler is dropped.
+/// A guard that records a request's arrivals when it ends, even if the sender disconnects and the handler is dropped.
 struct Open {
     recorder: Recorder,
     arrivals: Vec<Arrival>,
@@ -255,7 +256,7 @@ async fn receive(
             tokio::time::sleep(HANG).await;
             StatusCode::SERVICE_UNAVAILABLE.into_response()
         }
-        // Unwinding out of the handler is what makes the server drop the connection without a word.
+        // Unwinding out of the handler makes the server close the connection without a response.
         Mood::BreaksOff => std::panic::resume_unwind(Box::new("broken off")),
     };
     for arrival in &mut open.arrivals {

@@ -1,4 +1,4 @@
-//! Writes the history while the run goes on. Cheap to clone.
+//! Writes the history during a run.
 
 use std::fs::File;
 use std::io::{self, BufWriter, Write as _};
@@ -10,7 +10,7 @@ use xxhash_rust::xxh3::xxh3_128;
 
 use crate::history::{FILE, Micros, Record};
 
-/// Takes records from all sides.
+/// A handle for writing records from any task. It is cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Recorder {
     began: Instant,
@@ -20,14 +20,14 @@ pub struct Recorder {
 
 #[derive(Debug)]
 struct Written {
-    // None: the last line is written.
+    // `None` once the last line is written.
     file: Option<BufWriter<File>>,
-    // What is missing afterwards is no history.
+    // The first write error. A history with missing records is unusable.
     failed: Option<io::Error>,
 }
 
 impl Recorder {
-    /// Begins the history of a run in this directory; time begins with it.
+    /// Creates the history file in this directory and starts the run's clock.
     pub fn create(directory: &Path) -> io::Result<Self> {
         let file = BufWriter::new(File::create_new(directory.join(FILE))?);
         let began_unix = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
@@ -41,17 +41,17 @@ impl Recorder {
         })
     }
 
-    /// The time since the run began.
+    /// Returns the time since the run began.
     pub fn now(&self) -> Micros {
         u64::try_from(self.began.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 
-    /// When the run began, in microseconds since 1970.
+    /// Returns the start of the run, in microseconds since the Unix epoch.
     pub fn began_unix(&self) -> u64 {
         self.began_unix
     }
 
-    /// Writes a record; nothing after the last one.
+    /// Writes a record. Does nothing once the history is finished.
     pub fn write(&self, record: &Record) {
         self.lock().write(record);
     }
@@ -61,7 +61,7 @@ impl Recorder {
         self.lock().failed.is_some()
     }
 
-    /// Writes the last record, and brings all of them to the file; fails where any could not be written.
+    /// Writes the last record and flushes the file. Fails if any record could not be written.
     pub fn finish(&self, last: &Record) -> io::Result<()> {
         let mut written = self.lock();
         written.write(last);
@@ -86,7 +86,7 @@ impl Written {
     }
 }
 
-/// By which a payload is known again.
+/// Returns the hash that identifies a payload.
 pub fn hash(bytes: &[u8]) -> String {
     format!("{:032x}", xxh3_128(bytes))
 }

@@ -1,5 +1,5 @@
-//! A run on one page that needs nothing else: the verdict, what happened when, how long publishing paused, and the stories
-//! of events that break a rule.
+//! Renders a run as one self-contained HTML page: the verdict, a timeline, the pauses in publishing, and the history of
+//! each event that violates a rule.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -14,16 +14,16 @@ mod pauses;
 mod stories;
 mod timeline;
 
-/// The file of a run's directory.
+/// The name of the report file in a run's directory.
 pub const FILE: &str = "report.html";
 
 const STYLE: &str = include_str!("report/page.css");
 const TEXT_FONT: &[u8] = include_bytes!("report/fonts/plex-sans.woff2");
 const CODE_FONT: &[u8] = include_bytes!("report/fonts/plex-mono.woff2");
-/// Violations that are shown of one rule.
+/// The maximum number of violations to show per rule.
 const SHOWN: usize = 20;
 
-/// The page.
+/// Renders the report page.
 pub fn page(history: &History, judgement: &Judgement) -> String {
     let mut page = format!(
         "<!doctype html><html lang=\"en\"><meta charset=\"utf-8\"><meta name=\"viewport\" content=\"width=device-width\">\
@@ -46,7 +46,7 @@ fn font(name: &str, bytes: &[u8]) -> String {
     format!("@font-face{{font-family:\"{name}\";src:url(data:font/woff2;base64,{data});font-weight:100 700}}")
 }
 
-/// The class of its mark, and the words.
+/// Returns the CSS class and the text for a verdict.
 fn verdict(verdict: &Verdict) -> (&'static str, &'static str) {
     match verdict {
         Verdict::Valid => ("delivered", "Every promise was kept"),
@@ -114,14 +114,14 @@ fn head(page: &mut String, history: &History, judgement: &Judgement) {
     );
 }
 
-/// For how long events were published and faults made.
+/// Describes how long events were published and faults were injected.
 fn ran(history: &History) -> String {
     let wanted = history.run.seconds;
     let ran = history.rest.as_ref().and_then(|rest| rest.ran);
     match ran.map(|ran| ran / 1_000_000) {
         Some(ran) if ran < wanted => format!("{ran} of {wanted} s"),
         Some(ran) => format!("{ran} s"),
-        // It broke off, and nobody knows when.
+        // The run was interrupted at an unknown time.
         None => format!("at most {wanted} s"),
     }
 }
@@ -158,7 +158,7 @@ fn add(page: &mut String, text: &str) {
     page.push_str(text);
 }
 
-/// Text as it stands, in HTML.
+/// Escapes text for HTML.
 fn escape(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for letter in text.chars() {
@@ -173,11 +173,11 @@ fn escape(text: &str) -> String {
     escaped
 }
 
-/// `01:23.4`, since the run began.
+/// Formats a time since the start of the run, such as `01:23.4`.
 fn clock(at: Micros) -> String {
     let tenths = at / 100_000;
     let mut text = String::new();
-    // A string takes everything.
+    // Writing to a string cannot fail.
     write!(
         text,
         "{:02}:{:02}.{}",
@@ -189,7 +189,7 @@ fn clock(at: Micros) -> String {
     text
 }
 
-/// `850 ms`, `2.4 s`.
+/// Formats a duration, such as `850 ms` or `2.4 s`.
 fn length(micros: Micros) -> String {
     if micros < 1_000_000 {
         format!("{} ms", micros / 1_000)

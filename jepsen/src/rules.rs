@@ -1,4 +1,5 @@
-//! What must hold of every history. One file each, and each with doctored histories that it has to find.
+//! The rules that every history must satisfy. Each has its own file, with tests that it detects deliberately broken
+//! histories.
 
 use crate::judge::{Evidence, Finding};
 
@@ -19,14 +20,14 @@ pub(crate) mod sound_history;
 
 /// A promise, and how it is checked.
 pub trait Rule {
-    /// The promise, in a line.
+    /// Returns a one-line statement of the promise.
     fn promise(&self) -> &'static str;
 
-    /// Looks for whatever breaks it.
+    /// Searches the history for violations.
     fn check(&self, evidence: &Evidence<'_>) -> Finding;
 }
 
-/// All of them.
+/// Returns all rules.
 pub fn all() -> Vec<Box<dyn Rule>> {
     vec![
         Box::new(lost::NothingLost),

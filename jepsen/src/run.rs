@@ -1,5 +1,5 @@
-//! A run from beginning to end: starts a cluster and its receivers, has workloads and faults go on side by side, lets the
-//! cluster come to rest, and asks it what became of everything. All of it stands in the history.
+//! Performs a run: starts a cluster and its receivers, runs workloads and faults concurrently, waits for the cluster to
+//! become idle, and reads the final outcomes. Everything is recorded in the history.
 
 use std::fs;
 use std::io;
@@ -26,41 +26,41 @@ use crate::tenants;
 use crate::workloads::Workload;
 use crate::world::{World, say};
 
-/// How often the nodes are looked at.
+/// How often the nodes are polled.
 const LOOK: Duration = Duration::from_millis(250);
-/// Between two lines of progress.
+/// The interval between progress lines.
 const PROGRESS: Duration = Duration::from_secs(10);
-/// Without faults, so that the cluster can also go on for a while.
+/// The range of the pause between faults, which lets the cluster run undisturbed for a while.
 const CALM: [Duration; 2] = [Duration::from_millis(500), Duration::from_millis(2_000)];
-/// For calls that are under way when all is well again: longer than any caller tries. What arrives of a call that is not on
-/// record would seem to come from nowhere.
+/// The timeout for calls that are in flight after the last fault, which is longer than any client retries. The events
+/// of an unrecorded call would appear never to have been published.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(300);
-/// The same once a node has ended by itself: a promise is broken already.
+/// The same timeout after a node has exited unexpectedly, which is already a violation.
 const FAILED_WITHIN: Duration = Duration::from_secs(20);
 
-/// What to run.
+/// The options of a run.
 pub struct Options {
-    /// How many nodes.
+    /// The number of nodes.
     pub nodes: u64,
-    /// The programs that they run, in turn: one, or two versions.
+    /// The binaries, which are assigned to the nodes in turn. There is one, or two of different versions.
     pub programs: Vec<PathBuf>,
-    /// What callers do.
+    /// The workloads to run.
     pub workloads: Vec<Arc<dyn Workload>>,
-    /// What befalls the cluster.
+    /// The faults to inject.
     pub faults: Vec<Arc<dyn Fault>>,
-    /// For how long.
+    /// The length of the run.
     pub time: Duration,
-    /// Events a second.
+    /// Events to publish per second.
     pub rate: u32,
-    /// From which all chance follows.
+    /// The seed for all random choices.
     pub seed: u64,
-    /// The flags that named programs, as a shell takes them.
+    /// The shell-quoted flags that selected the binaries.
     pub binaries: Vec<String>,
-    /// An empty directory, which the history goes to.
+    /// An empty directory for the history.
     pub out: PathBuf,
 }
 
-/// Runs it. An error says why no history came of it that could be judged.
+/// Performs a run. Returns an error if it produced no history that can be checked.
 pub async fn run(options: &Options) -> Result<(), String> {
     let recorder = Recorder::create(&options.out)
         .map_err(|error| format!("write to {}: {error}", options.out.display()))?;
@@ -132,7 +132,7 @@ fn written(recorder: &Recorder, rest: Rest) -> Result<(), String> {
     written.map_err(|error| format!("write the history: {error}"))
 }
 
-/// Everything that stands before the first event.
+/// Starts the cluster and the receivers, and creates the tenants.
 async fn begin(options: &Options, recorder: &Recorder) -> Result<World, String> {
     say(
         recorder,
@@ -169,7 +169,8 @@ async fn begin(options: &Options, recorder: &Recorder) -> Result<World, String> 
     Ok(world)
 }
 
-/// What the nodes are told. Their log is short, so that it is purged all the time, and whoever was away is sent the state.
+/// Returns the nodes' configuration. With a single version the log limit is low, so that the log is purged constantly
+/// and a node that was offline needs a snapshot.
 fn settings(two_versions: bool) -> Vec<(String, String)> {
     let mut settings = vec![
         ("PUSHRAIL_DELIVERY__ALLOWED_NETWORKS", "127.0.0.0/8"),
@@ -185,7 +186,8 @@ fn settings(two_versions: bool) -> Vec<(String, String)> {
     owned.collect()
 }
 
-/// Makes faults, one or two at a time, until time is over or a node ends by itself. Each has its turn before any has another.
+/// Injects faults, one or two at a time, until the time is up or a node fails. Every fault runs once before any
+/// repeats.
 async fn strike(world: &World, options: &Options) -> Result<(), Broken> {
     let mut chance = Chance::new(options.seed, "faults");
     let end = Instant::now() + options.time;
@@ -218,7 +220,7 @@ async fn strike(world: &World, options: &Options) -> Result<(), Broken> {
     Ok(())
 }
 
-/// Notes who leads, and which node ends by itself.
+/// Records leader changes and unexpected node exits.
 async fn watch(world: Arc<World>) {
     let mut last = (0, 0);
     loop {
@@ -249,7 +251,7 @@ async fn progress(world: Arc<World>) {
     }
 }
 
-/// Removes what the nodes had on their disks; their logs stay.
+/// Removes the nodes' data directories and keeps their logs.
 pub fn tidy(out: &Path) -> io::Result<()> {
     for entry in fs::read_dir(out.join("nodes"))? {
         let data = entry?.path().join("data");

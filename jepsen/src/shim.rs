@@ -1,5 +1,5 @@
-//! The preloaded library of one node (`shim/shim.c`): its wall clock can be set wrong, its disk can refuse, and a power cut
-//! takes what was not synced.
+//! Controls the library that is preloaded into a node (`shim/shim.c`). It can skew the wall clock, make disk operations
+//! fail, and discard unsynced data to simulate a power failure.
 
 use std::collections::HashMap;
 use std::fs::{self, File, OpenOptions};
@@ -12,15 +12,15 @@ use crate::chance::Chance;
 
 const LIBRARY: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/shim.so"));
 
-/// Where the controls lie in their file, as `struct controls` has them.
+/// The offsets of the fields in the control file, which must match `struct controls`.
 const CLOCK: u64 = 0;
 const SYNCS_FAIL: u64 = 8;
 const DISK_IS_FULL: u64 = 12;
 const CONTROLS_BYTES: u64 = 16;
-/// An inode and a length.
+/// The size of one row in the `synced` file: an inode and a length.
 const ROW_BYTES: usize = 16;
 
-/// What surrounds the processes of one node.
+/// The fault injection controls for one node's processes.
 #[derive(Debug)]
 pub struct Shim {
     library: PathBuf,
@@ -29,17 +29,17 @@ pub struct Shim {
     open: File,
 }
 
-/// What a power cut took.
+/// The data lost in a simulated power failure.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct PowerCut {
-    /// From how many files.
+    /// The number of truncated files.
     pub files: usize,
-    /// How many bytes.
+    /// The number of lost bytes.
     pub bytes: u64,
 }
 
 impl Shim {
-    /// Puts its files into this directory.
+    /// Writes the library and its control files to this directory.
     pub fn new(directory: &Path) -> io::Result<Self> {
         let (library, controls) = (directory.join("shim.so"), directory.join("controls"));
         let synced = directory.join("synced");
@@ -59,7 +59,7 @@ impl Shim {
         })
     }
 
-    /// What the environment of a process must hold to live under it.
+    /// Returns the environment variables that make a process load the library.
     pub fn environment(&self) -> Vec<(String, String)> {
         [
             ("LD_PRELOAD", &self.library),
@@ -70,25 +70,25 @@ impl Shim {
         .into()
     }
 
-    /// Sets the wall clock wrong; zero sets it right.
+    /// Skews the wall clock. Zero for both values corrects it.
     pub fn set_clock(&self, ahead: Duration, behind: Duration) -> io::Result<()> {
         let nanos = |length: Duration| i64::try_from(length.as_nanos()).unwrap_or(i64::MAX);
         let wrong = nanos(ahead) - nanos(behind);
         self.open.write_all_at(&wrong.to_le_bytes(), CLOCK)
     }
 
-    /// Has every fsync fail, or none.
+    /// Sets whether every fsync fails.
     pub fn fail_syncs(&self, fail: bool) -> io::Result<()> {
         self.open.write_all_at(&u32::from(fail).to_le_bytes(), SYNCS_FAIL)
     }
 
-    /// Has no write find room, or all.
+    /// Sets whether writes fail as on a full disk.
     pub fn fill_disk(&self, full: bool) -> io::Result<()> {
         self.open
             .write_all_at(&u32::from(full).to_le_bytes(), DISK_IS_FULL)
     }
 
-    /// Takes from the files of a killed node what was not synced: all of it, or all but a torn beginning.
+    /// Discards the unsynced data from a killed node's files. A random prefix of it may remain, as after a torn write.
     pub fn cut_power(&self, data: &Path, chance: &mut Chance) -> io::Result<PowerCut> {
         let rows = fs::read(&self.synced)?;
         let number = |bytes: &[u8]| {
@@ -104,7 +104,7 @@ impl Shim {
         let mut cut = PowerCut::default();
         for path in files(data)? {
             let file = fs::metadata(&path)?;
-            // A file that was never opened under the library is none of the node's.
+            // A file that was never opened through the library does not belong to the node.
             let Some(kept) = synced.get(&file.ino()).copied().filter(|kept| *kept < file.len()) else {
                 continue;
             };
@@ -123,7 +123,7 @@ impl Shim {
     }
 }
 
-/// All files below a directory.
+/// Returns all files under a directory, recursively.
 pub fn files(directory: &Path) -> io::Result<Vec<PathBuf>> {
     let (mut left, mut found) = (vec![directory.to_owned()], Vec::new());
     while let Some(next) = left.pop() {

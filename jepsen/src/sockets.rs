@@ -1,19 +1,19 @@
-//! Who is at the other end of a loopback connection: the kernel lists the socket's number by its address, and
-//! each process its sockets. Lets a proxy cut one link only, and a receiver say which node called it.
+//! Finds the process at the other end of a loopback connection, using the kernel's socket table and each process's file
+//! descriptors. This lets a proxy cut a single link, and lets a receiver identify the sending node.
 
 use std::collections::HashMap;
 use std::fs;
 use std::net::SocketAddr;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 
-/// The kernel's table is read piece by piece while it changes, and may miss a line: it is read again a few times.
+/// The maximum number of scans. The kernel's table can change while it is read, so a scan may miss a line.
 const LOOKS: usize = 20;
 
-/// What the kernel's table gives for a socket that its process has left: closed, or gone with its process.
+/// The inode that the kernel's table shows for a socket that was closed or whose process has exited.
 const LEFT: &str = "0";
 
-/// Looks into /proc, one at a time: all who asked before one began share it, or hundreds of new connections would mean as
-/// many looks at once, and callers that time out.
+/// Runs one scan of `/proc` at a time, shared by all callers that asked before it began. Otherwise hundreds of new
+/// connections would start as many concurrent scans, and clients would time out.
 static LOOKS_TAKEN: Looks = Looks {
     state: Mutex::new(State {
         begun: 0,
@@ -23,9 +23,10 @@ static LOOKS_TAKEN: Looks = Looks {
     ended: Condvar::new(),
 };
 
-/// The process that holds the near end of the connection from `near` to `far`, or `None` if there is none that we
-/// may see. Both ends are needed: a port may serve several connections at once. Reads much of /proc: not for a
-/// thread that others wait for.
+/// Returns the process that holds the `near` end of the connection from `near` to `far`, or `None` if none is visible.
+///
+/// Both addresses are needed, because a port can have several connections. This scans much of `/proc`, so call it on a
+/// thread that may block.
 pub fn process_at(near: SocketAddr, far: SocketAddr) -> Option<u32> {
     let ends = (in_the_table(near)?, in_the_table(far)?);
     for _ in 0..LOOKS {
@@ -43,7 +44,7 @@ pub fn process_at(near: SocketAddr, far: SocketAddr) -> Option<u32> {
     None
 }
 
-/// The looks taken so far.
+/// The shared state of the scans.
 struct Looks {
     state: Mutex<State>,
     ended: Condvar,
@@ -56,8 +57,9 @@ struct State {
 }
 
 impl Looks {
-    /// A look that begins after this call. Whoever waits has it after two at most, however many others ask again and again:
-    /// with a lock alone these could keep a caller waiting until it gives up, and its next connection would ask, too.
+    /// Returns a scan that began after this call. A caller waits for at most two scans, however many others call. With
+    /// a plain lock, a caller could starve until its client times out and reconnects, which would add yet another
+    /// lookup.
     fn next(&self) -> Arc<Look> {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let wanted = state.begun + 1;
@@ -81,9 +83,9 @@ impl Looks {
     }
 }
 
-/// All connections and their processes.
+/// A snapshot of all connections and their processes.
 struct Look {
-    /// The inode of the socket at the near end, by both ends.
+    /// The inode of the near socket, keyed by both addresses.
     sockets: HashMap<(String, String), String>,
     holders: HashMap<String, u32>,
 }
@@ -113,7 +115,7 @@ fn in_the_table(address: SocketAddr) -> Option<String> {
     Some(format!("{ip:08X}:{:04X}", address.port()))
 }
 
-/// Who holds each socket, by the name that it has there.
+/// Returns the process ID for each socket, keyed by the target of its file descriptor link.
 fn holders() -> HashMap<String, u32> {
     let mut holders = HashMap::new();
     for entry in fs::read_dir("/proc").into_iter().flatten().flatten() {

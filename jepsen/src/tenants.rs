@@ -1,4 +1,4 @@
-//! Makes the tenants of a run, their destinations and routes, before the first event.
+//! Creates a run's tenants, destinations and routes before the first event.
 
 use pushrail_api::{Client, ClientError, v1};
 use serde_json::json;
@@ -8,7 +8,7 @@ use crate::plan::{Habit, Place, RETRIES, TENANTS};
 use crate::workloads::secret;
 use crate::world::World;
 
-/// Makes all of them, and puts the destinations on record.
+/// Creates all tenants, destinations and routes, and records the destinations in the history.
 pub async fn make(world: &World, client: &Client) -> Result<(), ClientError> {
     for tenant in TENANTS {
         let request = v1::CreateTenantRequest {

@@ -1,5 +1,5 @@
-//! What is asked of a cluster while faults befall it. One file each: a workload goes on until it is stopped, and puts each
-//! call on record with what came of it.
+//! The workloads that run while faults are injected, one per file. A workload runs until it is stopped, and records
+//! each call with its outcome.
 
 use std::sync::Arc;
 
@@ -17,20 +17,20 @@ mod settings;
 
 pub(crate) use settings::secret;
 
-/// Something that callers do.
+/// A pattern of client calls.
 #[async_trait]
 pub trait Workload: Send + Sync {
-    /// Its name on the command line.
+    /// Returns the workload's name on the command line.
     fn name(&self) -> &'static str;
 
-    /// What it does, in a line.
+    /// Returns a one-line description.
     fn about(&self) -> &'static str;
 
-    /// Goes on until `stop`, and leaves nothing open: what it began is finished, destinations are not paused.
+    /// Runs until `stop` is cancelled. Before returning, it finishes pending calls and resumes any paused destinations.
     async fn run(&self, world: Arc<World>, chance: Chance, stop: CancellationToken);
 }
 
-/// All of them.
+/// Returns all workloads.
 pub fn all() -> Vec<Arc<dyn Workload>> {
     vec![
         Arc::new(publish::Publish),

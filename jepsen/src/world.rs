@@ -1,4 +1,4 @@
-//! What workloads and faults of a run work with.
+//! The shared state that a run's workloads and faults use.
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -12,35 +12,35 @@ use crate::plan::Place;
 use crate::receiver::Receiver;
 use crate::recorder::Recorder;
 
-/// Acknowledged events that reads may ask for.
+/// The number of recently acknowledged events that are kept for reads.
 const KNOWN_MAX: usize = 2000;
 
 /// An event that was acknowledged.
 #[derive(Clone, Debug)]
 pub struct Known {
-    /// Whose.
+    /// The tenant.
     pub tenant: String,
-    /// Its id.
+    /// The event's ID.
     pub event: String,
     /// The hash of its payload.
     pub body: String,
-    /// A state that holds it.
+    /// The consistency token of a state that includes the event.
     pub token: String,
 }
 
-/// A run as its parts see it.
+/// The shared state of a run.
 pub struct World {
     /// The nodes.
     pub cluster: Cluster,
     /// The receivers.
     pub receiver: Receiver,
-    /// The history.
+    /// The recorder for the history.
     pub recorder: Recorder,
     /// The destinations of every tenant.
     pub places: Vec<Place>,
-    /// Events a second.
+    /// Events to publish per second.
     pub rate: u32,
-    /// Faults that cut links or slow them down come one at a time.
+    /// A lock that allows only one network fault at a time.
     pub links: tokio::sync::Mutex<()>,
     known: Mutex<VecDeque<Known>>,
     published: AtomicU64,
@@ -49,7 +49,7 @@ pub struct World {
 }
 
 impl World {
-    /// All parts together.
+    /// Creates the shared state from its parts.
     pub fn new(
         cluster: Cluster,
         receiver: Receiver,
@@ -71,28 +71,28 @@ impl World {
         }
     }
 
-    /// A node ended by itself: a promise is broken, and more faults would only hide why.
+    /// Records that a node exited unexpectedly. This is a violation, and further faults would only obscure its cause.
     pub fn fail(&self) {
         self.failed.store(true, Ordering::Relaxed);
     }
 
-    /// Whether that has happened.
+    /// Whether a node has exited unexpectedly.
     pub fn has_failed(&self) -> bool {
         self.failed.load(Ordering::Relaxed)
     }
 
-    /// The run begins to do this: that is a line of progress, and the next ones say it again.
+    /// Prints that a new phase has begun, and repeats the text in later progress lines.
     pub fn begins(&self, what: &str) {
         say(&self.recorder, what);
         self.now_does(what.to_owned());
     }
 
-    /// From now on, lines of progress say this.
+    /// Sets the text of later progress lines.
     pub fn now_does(&self, what: String) {
         *self.doing.lock().unwrap_or_else(PoisonError::into_inner) = Some(what);
     }
 
-    /// How far the run is, in a line.
+    /// Returns the current progress line.
     pub fn progress(&self) -> String {
         let doing = self.doing.lock().unwrap_or_else(PoisonError::into_inner).clone();
         doing.unwrap_or_else(|| {
@@ -101,7 +101,7 @@ impl World {
         })
     }
 
-    /// An event was acknowledged.
+    /// Remembers an acknowledged event for later reads.
     pub fn acknowledged(&self, known: Known) {
         let mut all = self.known();
         if all.len() == KNOWN_MAX {
@@ -110,17 +110,17 @@ impl World {
         all.push_back(known);
     }
 
-    /// One more event is published.
+    /// Counts a published event.
     pub fn count_published(&self) {
         self.published.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// How many events were published.
+    /// Returns the number of published events.
     pub fn published(&self) -> u64 {
         self.published.load(Ordering::Relaxed)
     }
 
-    /// One of the last acknowledged events: often one of the very last.
+    /// Returns a random recently acknowledged event, with a bias toward the newest.
     pub fn any_known(&self, chance: &mut Chance) -> Option<Known> {
         let all = self.known();
         let reach = if chance.one_in(2) { 20 } else { all.len() };
@@ -132,7 +132,7 @@ impl World {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A fault begins; its record is written when the answer is dropped.
+    /// Marks the start of a fault. Its record is written when the returned guard is dropped.
     pub fn begin_fault(&self, fault: &str, text: impl Into<String>) -> UnderWay {
         let text = text.into();
         say(&self.recorder, &format!("{fault}: {text}"));
@@ -148,21 +148,21 @@ impl World {
     }
 }
 
-/// A fault that goes on.
+/// A guard for an active fault.
 pub struct UnderWay {
     recorder: Recorder,
-    /// As it will stand in the history.
+    /// The record that will be written to the history.
     pub fault: Fault,
 }
 
 impl UnderWay {
-    /// These nodes are cut off from every majority.
+    /// Records that these nodes are cut off from every majority.
     pub fn cuts_off(mut self, nodes: &[u64]) -> Self {
         self.fault.cut_off = nodes.to_vec();
         self
     }
 
-    /// These nodes stand still.
+    /// Records that these nodes are suspended.
     pub fn stops(mut self, nodes: &[u64]) -> Self {
         self.fault.stopped = nodes.to_vec();
         self
@@ -176,11 +176,11 @@ impl Drop for UnderWay {
     }
 }
 
-/// A line of progress.
+/// Prints a progress line.
 pub fn say(recorder: &Recorder, line: &str) {
     use std::io::Write as _;
     let seconds = Duration::from_micros(recorder.now()).as_secs();
-    // Nobody is left to tell where stderr is closed.
+    // If stderr is closed, there is nowhere to report the error.
     drop(writeln!(
         std::io::stderr(),
         "{:02}:{:02}  {line}",

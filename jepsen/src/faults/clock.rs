@@ -1,4 +1,4 @@
-//! Wall clocks that jump.
+//! The `clock` fault, which makes a node's wall clock jump.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use crate::cluster::Target;
 use crate::faults::{Broken, Fault, Struck, broken, hold};
 use crate::world::World;
 
-/// By how many seconds, and in words.
+/// The possible jumps in seconds, with their descriptions.
 const JUMPS: [(u64, &str); 5] = [
     (3, "3 seconds"),
     (60, "a minute"),
@@ -18,7 +18,7 @@ const JUMPS: [(u64, &str); 5] = [
     (31_536_000, "a year"),
 ];
 
-/// A wall clock that jumps.
+/// Sets one node's wall clock wrong, and later corrects it.
 pub(super) struct Clock;
 
 #[async_trait]

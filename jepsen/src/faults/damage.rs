@@ -1,5 +1,5 @@
-//! Damaged files of one stopped node. It may find them and stop, or never need those bytes; then it is filled again from
-//! the others, as an operator would have it done.
+//! The `damage` fault, which corrupts a file of one stopped node. The node may detect this and exit, or never read
+//! those bytes. It is then wiped and rebuilt from the other nodes, as an operator would do.
 
 use std::fs::{self, OpenOptions};
 use std::io;
@@ -15,12 +15,12 @@ use crate::faults::{Broken, Fault, Struck, broken, level};
 use crate::shim::files;
 use crate::world::World;
 
-/// How a node ends that finds damage, or another node's identity.
+/// The exit codes of a node that finds corruption or another node's identity.
 const DAMAGED: [i32; 2] = [65, 1];
-/// For how long a node that starts all the same is left alone.
+/// How long a node is left running if it starts despite the damage.
 const RUNS: Duration = Duration::from_secs(5);
 
-/// A flipped bit, or a file that is cut.
+/// Flips a bit in a file or truncates it.
 pub(super) struct Damage;
 
 #[async_trait]
@@ -59,12 +59,12 @@ impl Fault for Damage {
             node.start().map_err(broken)?;
         }
         drop(struck);
-        // Until it has caught up, a second loss would end the promise.
+        // Wait for the node to catch up, because the guarantees do not cover a second loss before then.
         level(world).await
     }
 }
 
-/// Damages one file, and says how.
+/// Damages one file and returns a description of the damage.
 fn harm(data: &Path, chance: &mut Chance) -> io::Result<String> {
     let mut filled = files(data)?;
     filled.retain(|path| fs::metadata(path).is_ok_and(|file| file.len() > 0));

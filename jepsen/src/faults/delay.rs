@@ -1,4 +1,4 @@
-//! Links that take their time.
+//! The `delay` fault, which adds latency to the links between nodes.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use crate::chance::Chance;
 use crate::faults::{Broken, Fault, hold};
 use crate::world::World;
 
-/// Slow links.
+/// Slows down every link by a random delay.
 pub(super) struct Delay;
 
 #[async_trait]

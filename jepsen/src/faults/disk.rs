@@ -1,4 +1,4 @@
-//! A disk that refuses: the node has to stop at once, whatever it could have gone on with.
+//! The `disk` fault, which makes a node's disk fail. The node must stop immediately, even if it could do other work.
 
 use std::time::Duration;
 
@@ -9,12 +9,12 @@ use crate::cluster::Target;
 use crate::faults::{Broken, Fault, Struck, broken, hold};
 use crate::world::World;
 
-/// How a node ends whose disk refused.
+/// The exit code of a node whose disk has failed.
 const DISK_FAILED: i32 = 74;
-/// Within this it has to.
+/// The time within which the node must exit.
 const ENDS_WITHIN: Duration = Duration::from_secs(20);
 
-/// A disk that is full, or does not sync.
+/// Simulates a full disk or failing fsyncs.
 pub(super) struct Disk;
 
 #[async_trait]

@@ -1,4 +1,4 @@
-//! Hostile peers: callers that stall or send expensive requests, and a tenant whose servers attack the drivers.
+//! The `hostile` fault: clients that stall or send expensive requests, and a tenant whose servers attack the drivers.
 
 use std::io;
 use std::net::SocketAddr;
@@ -16,14 +16,14 @@ use crate::hostile::callers;
 use crate::hostile::servers::{Behavior, Server};
 use crate::world::World;
 
-/// The tenant of the hostile servers. No rule looks at its events.
+/// The tenant of the hostile servers. The rules ignore its events.
 const TENANT: &str = "mallory";
-/// Stalled connections of each sort on each port.
+/// The number of stalled connections of each kind on each port.
 const STALLED: usize = 5;
-/// Another fault may have stopped the node that a step waits for.
+/// The timeout for each step, because another fault may have stopped the node that it waits for.
 const STEP_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Hostile callers and servers.
+/// Runs hostile clients and servers.
 pub(super) struct Hostile;
 
 #[async_trait]
@@ -75,7 +75,7 @@ async fn deliver_to(client: &Client, servers: &[Server]) -> Result<(), ClientErr
         tenant: tenant(),
         ..Default::default()
     };
-    // It exists from the second time on.
+    // The tenant already exists if this fault has run before.
     client.create_tenant(request).await.ok();
     for server in servers {
         let (kind, settings, credential) = server.destination("");
@@ -105,7 +105,7 @@ async fn deliver_to(client: &Client, servers: &[Server]) -> Result<(), ClientErr
     client.publish(v1::PublishRequest { event }).await.map(drop)
 }
 
-/// Returns the connections, which stay open until they are dropped.
+/// Sends stalled and expensive requests to a node. Returns the connections, which stay open until they are dropped.
 async fn call(node: v1::MemberAddresses) -> Vec<TcpStream> {
     let ports = [node.http, node.client, node.peer];
     let ports: Vec<SocketAddr> = ports.iter().filter_map(|address| address.parse().ok()).collect();

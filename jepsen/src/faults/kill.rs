@@ -1,4 +1,4 @@
-//! Processes that die.
+//! The `kill` fault, which crashes nodes.
 
 use async_trait::async_trait;
 
@@ -7,7 +7,7 @@ use crate::cluster::Target;
 use crate::faults::{Broken, Fault, Struck, broken, hold};
 use crate::world::World;
 
-/// SIGKILL.
+/// Sends SIGKILL to nodes and restarts them later.
 pub(super) struct Kill;
 
 #[async_trait]

@@ -1,4 +1,5 @@
-//! Changes of members under load: a node is replaced, dead or alive, or one joins and another one leaves.
+//! The `members` fault, which changes the membership under load. It replaces a live or dead node, or adds one node and
+//! removes another.
 
 use std::time::Duration;
 
@@ -12,12 +13,12 @@ use crate::faults::{Broken, Fault, broken, level};
 use crate::node::REMOVED;
 use crate::world::World;
 
-/// For how long a change is asked for. Where many are asked at once, as after a fault, a leader has no time for it.
+/// How long a change is retried. A leader under heavy load, as after a fault, may not get to it for a while.
 const ASKED_FOR: Duration = Duration::from_secs(120);
-/// Before it ends, a node that was removed hands over what it owns: on a slow machine under load that takes its time.
+/// The timeout for a removed node to exit. It first hands over its shards, which is slow on a loaded machine.
 const ENDS_WITHIN: Duration = Duration::from_secs(300);
 
-/// Members that come and go.
+/// Adds, removes or replaces a member.
 pub(super) struct Members;
 
 #[async_trait]
@@ -37,7 +38,8 @@ impl Fault for Members {
     async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken> {
         let cluster = &world.cluster;
         level(world).await?;
-        // Beside an older version members cannot change: the data are in its format, or it does not even name that.
+        // The membership cannot change in a cluster with an older version, which keeps the old data format or reports
+        // none.
         let status = cluster.status().await.unwrap_or_default();
         let newest = |member: &v1::Member| status.format > 0 && member.format == status.format;
         if !status.members.iter().all(newest) {
@@ -86,14 +88,14 @@ impl Fault for Members {
     }
 }
 
-/// What is asked for.
+/// A membership change request.
 enum Change {
     Add(v1::AddMemberRequest),
     Remove(v1::RemoveMemberRequest),
     Replace(v1::ReplaceMemberRequest),
 }
 
-/// Asks for a change until it is accepted: a repeat changes nothing.
+/// Retries a change until it is accepted. The requests are idempotent.
 async fn ask(cluster: &Cluster, change: &Change) -> Result<(), Broken> {
     let client = cluster.everyone().map_err(Broken::Machine)?;
     let asked = poll(ASKED_FOR, || async {

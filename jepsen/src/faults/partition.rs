@@ -1,4 +1,4 @@
-//! Links that carry nothing: a node alone, two halves, or one direction.
+//! The `partition` fault, which isolates the leader, splits the cluster in two, or cuts one direction of a link.
 
 use async_trait::async_trait;
 
@@ -7,7 +7,7 @@ use crate::cluster::Target;
 use crate::faults::{Broken, Fault, hold, names};
 use crate::world::World;
 
-/// Cut links.
+/// Cuts links between nodes.
 pub(super) struct Partition;
 
 #[async_trait]
@@ -26,10 +26,10 @@ impl Fault for Partition {
         };
         let network = world.cluster.network();
         let all = world.cluster.ids();
-        // A leader that does not know that it is none any more shows most.
+        // Isolate the leader most often, because a deposed leader that does not know it exposes the most bugs.
         let (one, others) = match chance.below(4) {
             0 | 1 => {
-                // One that has just been elected has promised nothing yet.
+                // Wait for a stable leader, because a new one has not acknowledged anything yet.
                 let mut leader = world.cluster.victims(Target::Leader, chance).await;
                 for _ in 0..5 {
                     hold(chance, 1_000, 1_500).await;

@@ -1,4 +1,4 @@
-//! Power cuts: what was not synced is gone, wholly or up to a torn end.
+//! The `power` fault, which simulates a power failure. Unsynced data is lost, either entirely or as a torn write.
 
 use async_trait::async_trait;
 
@@ -7,7 +7,7 @@ use crate::cluster::Target;
 use crate::faults::{Broken, Fault, Struck, broken, hold};
 use crate::world::World;
 
-/// The power of one node fails, or of all at once.
+/// Cuts the power of one node, or of all nodes at once.
 pub(super) struct Power;
 
 #[async_trait]
@@ -27,7 +27,7 @@ impl Fault for Power {
         };
         let text = struck.who();
         let mut under_way = world.begin_fault(self.name(), text);
-        // Order: all are dead before anything is taken from one.
+        // Order: kill all nodes before discarding the unsynced data of any.
         for node in &mut struck.nodes {
             node.kill();
         }

@@ -1,4 +1,4 @@
-//! Receivers that fail, hang or break off.
+//! The `receivers` fault, which makes receivers fail, hang or drop connections.
 
 use async_trait::async_trait;
 
@@ -8,7 +8,7 @@ use crate::plan::PLACES;
 use crate::receiver::Mood;
 use crate::world::World;
 
-/// Receivers in trouble.
+/// Makes the receivers of one destination, or of all, misbehave.
 pub(super) struct Receivers;
 
 #[async_trait]

@@ -1,4 +1,4 @@
-//! Nodes that are stopped in order and started again: on another version of the program, where one is given.
+//! The `restart` fault, which restarts a node gracefully. If two binaries are given, the node may switch versions.
 
 use async_trait::async_trait;
 
@@ -7,7 +7,7 @@ use crate::cluster::Target;
 use crate::faults::{Broken, Fault, STOPS_WITHIN, Struck, broken, hold};
 use crate::world::World;
 
-/// SIGTERM, and a new start.
+/// Sends SIGTERM to a node and starts it again.
 pub(super) struct Restart;
 
 #[async_trait]

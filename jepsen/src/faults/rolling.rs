@@ -1,4 +1,4 @@
-//! A rolling restart: each node is stopped in order and started again, once all nodes are level.
+//! The `rolling` fault, which restarts each node gracefully in turn, waiting for all nodes to catch up in between.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::eventually::poll;
 use crate::faults::{Broken, Fault, STOPS_WITHIN, broken, level, names};
 use crate::world::World;
 
-/// Longer than a node takes to hand over its shards on a slow machine.
+/// The timeout for a node to hand over its shards, which allows for a slow machine.
 const DRAINED_WITHIN: Duration = Duration::from_secs(120);
 
 /// Restarts all nodes, one by one.
@@ -34,7 +34,7 @@ impl Fault for Rolling {
         let cluster = &world.cluster;
         level(world).await?;
         let ids = chance.shuffled(cluster.ids());
-        // An older version may not know how to drain.
+        // An older version may not support draining.
         let drains = cluster.programs().len() == 1 && chance.one_in(2);
         let how = if drains { ", each drained first" } else { "" };
         let _under_way = world.begin_fault(self.name(), format!("{} in turn{how}", names(&ids)));

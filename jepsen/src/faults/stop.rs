@@ -1,4 +1,4 @@
-//! Processes that stand still and go on as if nothing had been: a paused machine, a long pause of any kind.
+//! The `stop` fault, which suspends processes and resumes them later. It simulates a paused machine or any long stall.
 
 use async_trait::async_trait;
 
@@ -7,7 +7,7 @@ use crate::cluster::Target;
 use crate::faults::{Broken, Fault, Struck, hold};
 use crate::world::World;
 
-/// SIGSTOP, then SIGCONT.
+/// Sends SIGSTOP to nodes, and SIGCONT later.
 pub(super) struct Stop;
 
 #[async_trait]

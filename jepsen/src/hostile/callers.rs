@@ -9,8 +9,8 @@ use tokio::net::TcpStream;
 /// The start of an HTTP/2 connection: the preface and empty settings.
 pub const HTTP2_START: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
 
-/// Returns what callers send before they fall silent: nothing, half of a header in either HTTP version, and the start
-/// of a TLS handshake.
+/// Returns the incomplete data that a client sends before it stalls: nothing, half a header in either HTTP version, or
+/// the start of a TLS handshake.
 pub fn unfinished() -> [Vec<u8>; 4] {
     [
         Vec::new(),

@@ -44,7 +44,7 @@ pub struct Server {
     task: JoinHandle<()>,
 }
 
-/// What a server has seen.
+/// A server's request counters.
 #[derive(Default)]
 pub struct Counts {
     /// Connections that were opened.
@@ -54,7 +54,7 @@ pub struct Counts {
 }
 
 impl Behavior {
-    /// Those that must end in a failed attempt.
+    /// The behaviours that must result in a failed attempt.
     pub const HOSTILE: [Self; 4] = [
         Self::MongoNested,
         Self::PostgresEndless,
@@ -86,22 +86,22 @@ impl Server {
         })
     }
 
-    /// Its address.
+    /// Returns the server's address.
     pub fn address(&self) -> SocketAddr {
         self.port.address()
     }
 
-    /// Changes its behaviour, also on open connections.
+    /// Changes the server's behaviour, also on open connections.
     pub fn set(&self, behavior: Behavior) {
         self.behavior.send_replace(behavior);
     }
 
-    /// What it has seen.
+    /// Returns the server's counters.
     pub fn counts(&self) -> &Counts {
         &self.counts
     }
 
-    /// Returns the type, the settings and the credential of a destination that leads here. `options` follow the URL.
+    /// Returns the type, settings and credential of a destination for this server. `options` is appended to the URL.
     pub fn destination(&self, options: &str) -> (&'static str, String, &'static str) {
         let login = r#"{"user":"pushrail","password":"secret"}"#;
         let (kind, scheme, path, target, credential) = match *self.behavior.borrow() {
@@ -164,7 +164,7 @@ async fn serve(
     }
 }
 
-/// An AMQP 0-9-1 `connection.start` whose server properties contain themselves.
+/// Returns an AMQP 0-9-1 `connection.start` frame whose server properties are deeply nested tables.
 fn nested_connection_start() -> Vec<u8> {
     let length = |bytes: usize| u32::try_from(bytes).unwrap_or(u32::MAX).to_be_bytes();
     let mut method = vec![0, 10, 0, 10, 0, 9];

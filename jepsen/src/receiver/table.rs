@@ -1,5 +1,5 @@
-//! A request of the type `clickhouse`: a row for each event. As such a server does, it takes all rows or none, and one that
-//! it has already is no error: the table folds the two.
+//! Handles requests of the `clickhouse` type, which have one row per event. Like a real server, it accepts all rows or
+//! none, and a duplicate row is not an error because the table merges duplicates.
 
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse as _, Response};
@@ -7,7 +7,7 @@ use serde::Deserialize;
 
 use crate::plan::UNFIT;
 
-/// A row, as far as it matters here.
+/// The columns of a row that the checks need.
 #[derive(Debug, Default, PartialEq, Eq, Deserialize)]
 pub(super) struct Row {
     pub(super) event_id: String,
@@ -15,7 +15,8 @@ pub(super) struct Row {
     pub(super) payload: String,
 }
 
-/// The rows of a request. A line that is none becomes a payload without an event, which nobody published.
+/// Parses a request's rows. An invalid line becomes a payload without an event ID, which is reported as never
+/// published.
 pub(super) fn rows(body: &[u8]) -> Vec<Row> {
     let body = String::from_utf8_lossy(body);
     let rows = body.lines().map(|line| {
@@ -27,7 +28,7 @@ pub(super) fn rows(body: &[u8]) -> Vec<Row> {
     rows.collect()
 }
 
-/// The number of the password that came with it.
+/// Returns the indexes of the passwords that match the request's.
 pub(super) fn signed_by(passwords: &[String], headers: &HeaderMap) -> Vec<usize> {
     let given = headers.get("x-clickhouse-key").map(|key| key.as_bytes());
     let known = passwords.iter().enumerate();
@@ -35,7 +36,7 @@ pub(super) fn signed_by(passwords: &[String], headers: &HeaderMap) -> Vec<usize>
     right.map(|(number, _)| number).collect()
 }
 
-/// What the server answers. Which row it was that it could not take it does not say.
+/// Returns the server's response. A rejection does not identify the invalid row.
 pub(super) fn answer(rows: &[Row]) -> Response {
     if rows.iter().any(|row| row.event_type == UNFIT) {
         let code = [("x-clickhouse-exception-code", "27")];

@@ -1,22 +1,23 @@
-//! A request of the type `webhook`: one event, and a signature that the reference verifier checks, which is not our code.
+//! Handles requests of the `webhook` type, which have one event. The signature is checked by the independent reference
+//! verifier.
 
 use axum::http::{HeaderMap, StatusCode};
 use standardwebhooks::Webhook;
 
 use crate::plan::Habit;
 
-/// Of many secrets only the newest sign.
+/// The number of newest secrets to check, because older ones no longer sign.
 const SECRETS_CHECKED: usize = 4;
-/// An event in so many is treated in a special way.
+/// One in this many events gets the receiver's special response.
 const SPECIAL: u64 = 4;
 
-/// The id of its event.
+/// Returns the request's event ID.
 pub(super) fn event(headers: &HeaderMap) -> String {
     let id = headers.get("webhook-id").and_then(|id| id.to_str().ok());
     id.unwrap_or_default().to_owned()
 }
 
-/// The numbers of the secrets by which its signature is right.
+/// Returns the indexes of the secrets that match the request's signature.
 pub(super) fn signed_by(secrets: &[String], headers: &HeaderMap, body: &[u8]) -> Vec<usize> {
     let newest = secrets.iter().enumerate().rev().take(SECRETS_CHECKED);
     let right = newest.filter(|(_, secret)| {
@@ -25,7 +26,7 @@ pub(super) fn signed_by(secrets: &[String], headers: &HeaderMap, body: &[u8]) ->
     right.map(|(number, _)| number).collect()
 }
 
-/// What a receiver of this habit answers to an event that it has seen before, or not.
+/// Returns the status with which a receiver responds to an event, depending on whether it has `seen` it before.
 pub(super) fn answer(habit: Habit, event: &str, seen: bool) -> StatusCode {
     let special = xxhash_rust::xxh3::xxh3_64(event.as_bytes()).is_multiple_of(SPECIAL) && !seen;
     match habit {

@@ -1,4 +1,4 @@
-//! For how long nothing was acknowledged, by fault.
+//! Reports how long acknowledgements paused during each kind of fault.
 
 use std::collections::BTreeMap;
 
@@ -6,14 +6,14 @@ use crate::history::{Answer, Fault, History, Micros};
 use crate::judge::count;
 use crate::report::{add, escape, length};
 
-/// What a fault does to publishing shows within this after its end.
+/// A pause that begins within this time after a fault ends is still attributed to it.
 const SETTLES: Micros = 5_000_000;
-/// So many times the usual length may lie between two acknowledgements before that is a pause.
+/// A gap between acknowledgements is normal up to this multiple of the publishing interval.
 const BETWEEN: Micros = 3;
-/// Two that begin within this are made together, and share their pauses.
+/// Two faults that begin within this time count as simultaneous and share their pauses.
 const AT_ONCE: Micros = 200_000;
 
-/// Adds the table.
+/// Appends the table of pauses to the page.
 pub(super) fn table(page: &mut String, history: &History) {
     let mut pauses: BTreeMap<&str, Vec<(Option<Micros>, &Fault)>> = BTreeMap::new();
     let times = acknowledged(history);
@@ -57,7 +57,7 @@ pub(super) fn table(page: &mut String, history: &History) {
     page.push_str("</tbody></table></div>");
 }
 
-/// When events were acknowledged, in order, and when nobody asked for that any more.
+/// Returns the sorted times of all acknowledgements, followed by the time that publishing ended.
 fn acknowledged(history: &History) -> Vec<Micros> {
     let accepted = history
         .publishes
@@ -65,14 +65,14 @@ fn acknowledged(history: &History) -> Vec<Micros> {
         .filter(|publish| matches!(publish.answer, Answer::Accepted { .. }));
     let mut times: Vec<Micros> = accepted.map(|publish| publish.ended).collect();
     times.sort_unstable();
-    // A pause that lasts until the end is one, too.
+    // A pause that lasts until the end of the run also counts.
     let end = history.rest.as_ref().and_then(|rest| rest.ended);
     times.extend(end.filter(|end| times.last().is_some_and(|last| last < end)));
     times
 }
 
-/// The longest time without an acknowledgement that began between the two; none: one that had begun before went on all the
-/// while. The last acknowledgement may be a usual time older than the fault.
+/// Returns the longest gap between acknowledgements that began between `from` and `until`, or `None` if an earlier gap
+/// covered the whole interval. A gap may begin up to `usual` before `from`.
 fn longest(times: &[Micros], usual: Micros, from: Micros, until: Micros) -> Option<Micros> {
     let gaps = times.windows(2).filter_map(|pair| {
         let [begins, ends] = pair else { return None };

@@ -1,10 +1,10 @@
-//! What breaks a rule, and all that happened to its event.
+//! Lists the violations, each with the full history of its event.
 
 use crate::history::{Answer, History, Micros};
 use crate::judge::{Judgement, count};
 use crate::report::{SHOWN, add, clock, escape, length};
 
-/// Adds a part for each rule that was broken.
+/// Appends a section for each violated rule.
 pub(super) fn all(page: &mut String, history: &History, judgement: &Judgement) {
     for (promise, finding) in judgement
         .findings
@@ -37,7 +37,7 @@ pub(super) fn all(page: &mut String, history: &History, judgement: &Judgement) {
     }
 }
 
-/// A stop on an event's way: when, its mark, and what happened.
+/// One step in an event's history: its time, CSS class and description.
 type Stop = (Micros, &'static str, String);
 
 fn story(page: &mut String, history: &History, event: &str) {

@@ -1,4 +1,4 @@
-//! The picture of a run: rates and latencies over time, faults as bands, and changes of the leader.
+//! Draws a run's timeline: rates and latencies over time, faults as bands, and leader changes.
 
 use std::fmt::Write as _;
 
@@ -17,20 +17,20 @@ const LATENCIES: Panel = Panel {
 };
 const LANES_TOP: f64 = 306.0;
 const LANE: f64 = 20.0;
-/// Between two numbers of leaders.
+/// The minimum distance between the labels of two leader changes.
 const NAMES_APART: f64 = 14.0;
-/// About so wide is a letter.
+/// The approximate width of a character.
 const LETTER: f64 = 5.6;
 const SECOND: Micros = 1_000_000;
 
-/// A part of the picture with an axis of its own.
+/// A part of the chart with its own vertical axis.
 #[derive(Clone, Copy)]
 struct Panel {
     top: f64,
     bottom: f64,
 }
 
-/// The picture, as SVG.
+/// Renders the timeline as SVG.
 pub(super) fn picture(history: &History) -> String {
     let seconds = Seconds::of(history);
     let across = |at: Micros| LEFT + (RIGHT - LEFT) * real(at) / real(seconds.end.max(SECOND));
@@ -70,7 +70,7 @@ pub(super) fn picture(history: &History) -> String {
         let [before, now] = pair else { continue };
         if before.node != now.node {
             let x = across(now.at);
-            // Where two are close, the second is named by its title alone.
+            // If two changes are close together, the second has only a tooltip.
             let name = if x - named > NAMES_APART {
                 now.node.to_string()
             } else {
@@ -140,10 +140,10 @@ pub(super) fn picture(history: &History) -> String {
     svg
 }
 
-/// One for each second; none where there is nothing to measure.
+/// One value per second, or `None` if there was nothing to measure.
 type Values = Vec<Option<f64>>;
 
-/// Figures of each second.
+/// The metrics for each second.
 struct Seconds {
     end: Micros,
     published: Values,
@@ -206,7 +206,7 @@ fn place(at: Micros) -> usize {
 
 type Line<'a> = (&'static str, &'static str, &'a Values);
 
-/// Lines over time, with their names above and two marks at the side.
+/// Draws a panel's lines, with a legend above and axis labels at the side.
 fn panel(svg: &mut String, panel: Panel, name: &str, lines: &[Line<'_>], across: &impl Fn(Micros) -> f64) {
     let most = lines
         .iter()
@@ -249,14 +249,14 @@ fn panel(svg: &mut String, panel: Panel, name: &str, lines: &[Line<'_>], across:
     }
 }
 
-/// A line through all values, with gaps where there is none.
+/// Returns an SVG path through all values, with gaps for missing ones.
 fn path(values: &Values, across: impl Fn(Micros) -> f64, up: impl Fn(f64) -> f64) -> String {
     let mut path = String::new();
     let mut goes_on = false;
     for (second, value) in (0_u64..).zip(values) {
         if let Some(value) = value {
             let (x, y) = (across(second), up(*value));
-            // A point alone is a line of no length, and has round ends.
+            // An isolated point is drawn as a zero-length line with round caps.
             let step = if goes_on {
                 format!("L{x:.1} {y:.1}")
             } else {
@@ -269,7 +269,7 @@ fn path(values: &Values, across: impl Fn(Micros) -> f64, up: impl Fn(f64) -> f64
     path
 }
 
-/// The next number that reads well, and so does its half.
+/// Rounds up to an axis limit that is a round number and has a round half.
 fn round_up(number: f64) -> f64 {
     let scale = 10_f64.powf(number.log10().floor());
     let steps = [1.0, 2.0, 3.0, 4.0, 5.0, 6.0, 8.0, 10.0];
@@ -280,7 +280,7 @@ fn round_up(number: f64) -> f64 {
     fitting.unwrap_or(number)
 }
 
-/// Faults in as few rows as keep them apart.
+/// Arranges the faults in as few rows as possible without overlaps.
 fn lanes(faults: &[Fault]) -> Vec<Vec<&Fault>> {
     let mut sorted: Vec<&Fault> = faults.iter().collect();
     sorted.sort_by_key(|fault| fault.began);
@@ -295,7 +295,7 @@ fn lanes(faults: &[Fault]) -> Vec<Vec<&Fault>> {
     lanes
 }
 
-/// Seconds between two marks of the axis: ten marks or so.
+/// Returns the seconds between ticks on the time axis, so that there are about ten.
 fn step(seconds: u64) -> u64 {
     let steps = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 1800];
     steps
@@ -305,11 +305,11 @@ fn step(seconds: u64) -> u64 {
 }
 
 fn put(svg: &mut String, text: &str) {
-    // A string takes everything.
+    // Writing to a string cannot fail.
     svg.write_str(text).unwrap_or_default();
 }
 
-/// Numbers of a picture are far below what a float holds exactly.
+/// Converts a number to a float. The chart's numbers are small enough to be exact.
 #[allow(
     clippy::cast_precision_loss,
     reason = "a picture has thousands of points at most"

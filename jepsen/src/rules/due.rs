@@ -1,18 +1,19 @@
-//! No attempt is made before it is due: by the cluster's own account, and by the receivers' clock.
+//! Checks that no attempt is made before it is due, by both the cluster's records and the receivers' clock.
 
 use crate::history::{Arrival, Attempt, Micros};
 use crate::judge::{Evidence, Finding, Violation};
 use crate::rules::Rule;
 
-/// The cluster's time is slowed down, never set back, where its nodes' clocks differ: a wait may seem this much shorter.
+/// The fraction by which a delay may appear too short, because the cluster adjusts its clock rate if the nodes' clocks
+/// differ.
 const TOLERANCE: f64 = 0.2;
-/// Between an answer and its record.
+/// The allowance for the time between a response and its record.
 const SLACK: Micros = 100_000;
 
-/// A new leader is on record this much later at most.
+/// The maximum delay before a leader change appears in the history.
 const SEEN_WITHIN: Micros = 2_000_000;
 
-/// Retries wait for as long as they should.
+/// The rule that retries wait for their full delay.
 pub(super) struct NotBeforeDue;
 
 impl Rule for NotBeforeDue {
@@ -24,13 +25,13 @@ impl Rule for NotBeforeDue {
         let mut finding = Finding::default();
         let mut retries = 0;
         for (way, attempts) in &evidence.attempts {
-            // A batch that was refused because of some event in it is no attempt of any.
+            // A batch that was rejected because of one event does not count as an attempt for any of its events.
             let arrivals = evidence.arrivals_of(*way).iter().copied();
             let arrivals: Vec<_> = arrivals
                 .filter(|arrival| !arrival.is_refused_together())
                 .collect();
-            // Only where each request has its record can it be said which one is which. Equal counts are not enough: one
-            // attempt may have sent twice over a broken connection, and another have missed its refusal.
+            // Requests can be matched to records only if each has one. Equal counts are not enough: one attempt may
+            // have been sent twice over a broken connection, while another missed its rejection.
             let sizes = arrivals.iter().map(|arrival| arrival.together.max(1));
             let are_paired = sizes.eq(attempts.iter().map(|attempt| attempt.together.max(1)));
             for (place, pair) in attempts.windows(2).enumerate() {
@@ -57,8 +58,8 @@ impl Rule for NotBeforeDue {
     }
 }
 
-/// Whether clocks were set wrong, and another node began to lead between the two, or about then: one that has followed no
-/// leader since its start takes the time from the clocks, which may be ahead.
+/// Whether the run had a clock fault and the leader changed in or near this interval. A node that has followed no
+/// leader since its start takes the time from the wall clocks, which may be ahead.
 fn has_new_leader(evidence: &Evidence<'_>, from: Micros, to: Micros) -> bool {
     if !evidence.history.faults.iter().any(|fault| fault.fault == "clock") {
         return false;
@@ -93,7 +94,7 @@ mod tests {
     use crate::history::{Fault, Leader};
     use crate::rules::sound_history::{History, breaks, refused_before};
 
-    /// The first event fails once, and is tried again.
+    /// Makes the first event fail once and be retried.
     fn retried(history: &mut History) {
         let mut second = history.attempts[0].clone();
         let first = &mut history.attempts[0];

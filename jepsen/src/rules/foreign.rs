@@ -1,11 +1,11 @@
-//! Receivers get what was published, where it was routed to, and signed.
+//! Checks that receivers get only published events, at the destinations they were routed to, with valid signatures.
 
 use crate::history::{Answer, Arrival};
 use crate::judge::{Evidence, Finding, IN_FLIGHT, Violation};
 use crate::plan::is_routed;
 use crate::rules::Rule;
 
-/// Nothing arrives that was not published.
+/// The rule that nothing arrives unless it was published.
 pub(super) struct NothingForeign;
 
 impl Rule for NothingForeign {
@@ -79,7 +79,7 @@ fn foreign(evidence: &Evidence<'_>, arrival: &Arrival) -> Option<String> {
     }
 }
 
-/// The secret that the last rotation brought before this was sent.
+/// Returns the secret from the last rotation that was acknowledged before this request was sent.
 fn newest_secret(evidence: &Evidence<'_>, arrival: &Arrival) -> Option<usize> {
     let rotations = evidence.history.orders.iter().filter(|order| {
         let here = order.tenant == arrival.tenant && order.destination == arrival.destination;

@@ -1,11 +1,11 @@
-//! No acknowledged event is lost.
+//! Checks that no acknowledged event is lost.
 
 use crate::history::{Answer, Publish};
 use crate::judge::{Evidence, Finding, Violation, Way, count};
 use crate::plan::{RETRIES, is_routed};
 use crate::rules::Rule;
 
-/// Each delivery of an acknowledged event arrived, or ended with its reason.
+/// The rule that each delivery of an acknowledged event either arrived or ended for a valid reason.
 pub(super) struct NothingLost;
 
 impl Rule for NothingLost {
@@ -67,10 +67,10 @@ fn lost(evidence: &Evidence<'_>, event: &str, publish: &Publish, destination: &s
         "dead" | "discarded" if !is_refused && !has_no_retries(evidence, way) => "was never refused there",
         "dead" if delivery.reason.is_empty() => "has no reason for that",
         "discarded" if !evidence.discarded.contains(delivery.delivery.as_str()) => "was given up by nobody",
-        // Nobody removed a destination, and no retention is as short as a run.
+        // No destination is removed during a run, and no retention period is that short.
         "cancelled" | "expired" => "had no cause for that",
         "delivered" | "dead" | "discarded" => return None,
-        // Nothing moved any more when the cluster was asked.
+        // The cluster was idle when it was read, so no delivery may still be pending.
         _ => "is still owed",
     };
     let state = &delivery.state;
@@ -79,7 +79,7 @@ fn lost(evidence: &Evidence<'_>, event: &str, publish: &Publish, destination: &s
     ))
 }
 
-/// Whether all retries failed, says the record.
+/// Whether the records show that all retries failed.
 fn has_no_retries(evidence: &Evidence<'_>, way: Way<'_>) -> bool {
     let last = evidence.attempts_of(way).last();
     last.is_some_and(|last| {

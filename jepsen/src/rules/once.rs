@@ -1,4 +1,4 @@
-//! One event for an idempotency key, and no id twice.
+//! Checks that an idempotency key creates only one event, and that no event ID is used twice.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,7 +6,7 @@ use crate::history::Answer;
 use crate::judge::{Evidence, Finding, Violation};
 use crate::rules::Rule;
 
-/// What is published once is one event.
+/// The rule that one publish creates one event.
 pub(super) struct Once;
 
 impl Rule for Once {
@@ -27,7 +27,7 @@ impl Rule for Once {
                 keys.entry((&publish.tenant, key)).or_default().insert(event);
             }
         }
-        // What arrives may be an event that no answer named.
+        // An arrival may belong to an event that no response mentioned.
         for arrival in &evidence.history.arrivals {
             let calls = evidence.bodies.get(arrival.body.as_str()).into_iter().flatten();
             for key in calls.filter_map(|call| call.key.as_deref()) {

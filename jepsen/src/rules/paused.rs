@@ -1,10 +1,10 @@
-//! A destination that is paused is left alone.
+//! Checks that nothing is sent to a paused destination.
 
 use crate::history::What;
 use crate::judge::{Evidence, Finding, IN_FLIGHT, Violation};
 use crate::rules::Rule;
 
-/// Nothing starts after an acknowledged pause.
+/// The rule that no attempt starts after a pause is acknowledged.
 pub(super) struct Paused;
 
 impl Rule for Paused {

@@ -1,10 +1,10 @@
-//! Reads are as fresh as they were asked to be.
+//! Checks that reads are as fresh as their consistency level requires.
 
 use crate::history::{Level, Read, Saw, What};
 use crate::judge::{Evidence, Finding, Violation};
 use crate::rules::Rule;
 
-/// What was acknowledged before a read is seen by it.
+/// The rule that a read sees what was acknowledged before it.
 pub(super) struct Reads;
 
 impl Rule for Reads {
@@ -65,7 +65,7 @@ fn stale(evidence: &Evidence<'_>, read: &Read) -> Option<String> {
     }
 }
 
-/// Whether the destination was paused all the time that the read took; `None`: that cannot be said.
+/// Whether the destination was paused for the whole read, or `None` if its state during the read is uncertain.
 fn is_paused(evidence: &Evidence<'_>, read: &Read, destination: &str) -> Option<bool> {
     let orders = evidence.history.orders.iter().filter(|order| {
         let here = order.tenant == read.tenant && order.destination == destination;

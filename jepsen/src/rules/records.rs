@@ -1,10 +1,10 @@
-//! Requests and records belong together.
+//! Checks that the receivers' requests match the cluster's recorded attempts.
 
 use crate::history::{Arrival, Attempt};
 use crate::judge::{Evidence, Finding, Violation, Way, count};
 use crate::rules::Rule;
 
-/// Each request belongs to an attempt on record, and each success on record to a request.
+/// The rule that each request has a recorded attempt, and each recorded success has a request.
 pub(super) struct Records;
 
 impl Rule for Records {
@@ -20,7 +20,7 @@ impl Rule for Records {
         for (way, arrivals) in &evidence.arrivals {
             let attempts = evidence.attempts_of(*way);
             let recorded: usize = attempts.iter().map(|attempt| 1 + attempt.refusals).sum();
-            // Which of them have no record cannot be told where one node made several: so many may have none.
+            // Requests cannot be matched to records individually, so count only those that must have a record.
             let certain: Vec<_> = arrivals
                 .iter()
                 .filter(|arrival| {
@@ -60,8 +60,8 @@ impl Rule for Records {
     }
 }
 
-/// A batch that was refused because of some event in it stands in the record of each one's next attempt. The owner keeps it
-/// until then; where another node makes that attempt, or has made it already, it is gone.
+/// Whether the record of a rejected batch was legitimately lost. The shard's owner records such a batch with each
+/// event's next attempt, so it is lost if another node makes that attempt or has already delivered the event.
 fn went_with_its_owner(refused: &Arrival, arrivals: &[&Arrival]) -> bool {
     let later = arrivals.iter().filter(|arrival| arrival.at > refused.at);
     let mut until_attempt = later.scan(false, |over, arrival| {
@@ -75,7 +75,7 @@ fn went_with_its_owner(refused: &Arrival, arrivals: &[&Arrival]) -> bool {
             || taken.any(|arrival| arrival.at < refused.at && arrival.sender != refused.sender))
 }
 
-/// What the records of an event say of its batches, and no receiver saw.
+/// Describes any batch in an event's records that no receiver saw.
 fn untrue((_, destination, event): Way<'_>, attempts: &[&Attempt], arrivals: &[&Arrival]) -> Option<String> {
     let recorded: usize = attempts.iter().map(|attempt| attempt.refusals).sum();
     let refused = arrivals.iter().filter(|arrival| arrival.is_refused_together());
@@ -103,7 +103,7 @@ mod tests {
     use crate::history::{End, Fault, Life};
     use crate::rules::sound_history::{History, breaks, refused_before};
 
-    /// The first event was refused together with others before, and its record does not say so.
+    /// Adds a rejected batch for the first event, but omits it from the event's record.
     fn forget_the_batch(history: &mut History) {
         refused_before(history);
         history.attempts[0].refusals = 0;
@@ -122,7 +122,8 @@ mod tests {
         assert!(broken(forget)[0].contains("evt_1"));
     }
 
-    /// What is found where the first event has no record, and its node was killed so long after the beginning.
+    /// Returns the violations if the first event has no record and its node was killed at the time that `at` derives
+    /// from the arrival.
     fn killed(at: impl Fn(u64) -> u64) -> Vec<String> {
         broken(|history| {
             forget(history);

@@ -1,18 +1,18 @@
-//! Nothing is delivered twice without need.
+//! Checks that no event is delivered twice without a cause.
 
 use crate::history::{Arrival, Fault, History, Micros};
 use crate::judge::{Evidence, Finding, Violation, Way, count};
 use crate::rules::Rule;
 
-/// A node without a majority may start attempts for so long: its lease, and what a loaded machine adds.
+/// How long a node without a majority may still start attempts: its lease plus a margin for a loaded machine.
 const LEASE: Micros = 3_000_000;
-/// What was in flight when a fault began or ended may be repeated because of it.
+/// A delivery that arrived up to this long after a fault ended may still be repeated because of that fault.
 const IN_FLIGHT: Micros = 10_000_000;
 
-/// A new leader is on record this much later at most.
+/// The maximum delay before a leader change appears in the history.
 const SEEN_WITHIN: Micros = 2_000_000;
 
-/// Without a fault there is no repeat; with one, what was in flight. Receivers that answer too late are a cause, too.
+/// The rule that a delivery is repeated only if it was in flight during a fault or its receiver responded too late.
 pub(super) struct Repeats;
 
 impl Rule for Repeats {
@@ -35,7 +35,7 @@ impl Rule for Repeats {
             let mut unexplained: Vec<_> = pairs
                 .filter(|(first, second)| !faults.iter().any(|fault| explains(fault, first, second)))
                 .collect();
-            // Which request it was that a record speaks of cannot be told: each explains one repeat.
+            // Records cannot be matched to requests individually, so each unanswered attempt explains one repeat.
             let explained = unanswered(evidence, *way).min(unexplained.len());
             late += explained;
             for (first, second) in unexplained.split_off(explained) {
@@ -97,7 +97,7 @@ fn explains(fault: &Fault, first: &Arrival, second: &Arrival) -> bool {
     fault.began <= second.at && fault.ended + IN_FLIGHT >= first.at
 }
 
-/// Attempts on record that had no answer: the receiver may have taken them all the same.
+/// Counts the recorded attempts that got no response, which the receiver may still have accepted.
 fn unanswered(evidence: &Evidence<'_>, way: Way<'_>) -> usize {
     let attempts = evidence.attempts_of(way).iter();
     attempts
@@ -105,7 +105,7 @@ fn unanswered(evidence: &Evidence<'_>, way: Way<'_>) -> usize {
         .count()
 }
 
-/// Whether another node began to lead between the two, or shortly before.
+/// Whether the leader changed in this interval or shortly before it.
 fn has_new_leader(history: &History, from: Micros, to: Micros) -> bool {
     let mut later = history.leaders.iter().skip(1);
     later.any(|leader| leader.at + IN_FLIGHT >= from && leader.at <= to + SEEN_WITHIN)

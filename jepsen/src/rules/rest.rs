@@ -1,10 +1,12 @@
-//! Once all is healed the cluster comes to rest, and its nodes agree. Those that no fault ends go on.
+//! Checks that the cluster becomes idle after the last fault, that its nodes agree, and that no node exits without
+//! cause.
 
 use crate::history::{End, History};
 use crate::judge::{Evidence, Finding, Violation};
 use crate::rules::Rule;
 
-/// What is due is done, and all replicas hold the same. How long that takes is the machine's affair, as long as anything moves.
+/// The rule that all due work completes and all replicas hold the same data. There is no time limit while there is
+/// progress.
 pub(super) struct Rest;
 
 impl Rule for Rest {
@@ -61,7 +63,7 @@ impl Rule for Rest {
     }
 }
 
-/// Nodes of which nobody knows what they hold, and why.
+/// Describes the nodes whose data could not be read.
 fn unread(history: &History) -> Vec<String> {
     let mut unread: Vec<String> = history
         .replicas
@@ -98,7 +100,7 @@ mod tests {
         breaks(&super::Rest, doctor).join("\n")
     }
 
-    /// What keeps the judge from a verdict once the history is doctored.
+    /// Returns the reason that the verdict is inconclusive after `doctor` modifies the history.
     fn untold(doctor: impl FnOnce(&mut History)) -> String {
         let mut history = sound();
         doctor(&mut history);
@@ -122,7 +124,7 @@ mod tests {
         let slow = |history: &mut History| {
             let rest = history.rest.as_mut().unwrap();
             (rest.done, rest.untold) = (None, Some("after 600 s it was still at it".to_owned()));
-            // What was read meanwhile is of different moments.
+            // Data read from a busy cluster reflects different moments.
             history.replicas[1].hash = "other".to_owned();
             history.attempts.pop();
             history.deliveries[0].state = "scheduled".to_owned();

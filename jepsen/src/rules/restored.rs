@@ -1,10 +1,10 @@
-//! A backup is whole, and a cluster that is restored from it sends nothing.
+//! Checks that backups are complete, and that a restored cluster sends nothing.
 
 use crate::history::{Micros, NotRestored, RESTORED_NODE, Restored};
 use crate::judge::{Evidence, Finding, Violation, count};
 use crate::rules::Rule;
 
-/// Each restore succeeds, has all earlier events byte for byte, and reaches no receiver.
+/// The rule that each restore succeeds, has all earlier events byte for byte, and contacts no receiver.
 pub(super) struct Restores;
 
 impl Rule for Restores {
@@ -75,7 +75,7 @@ mod tests {
     use crate::judge::{Verdict, judge};
     use crate::rules::sound_history::{breaks, sound};
 
-    /// Of a backup that began while the third event was being published.
+    /// Returns the restore of a backup that began while the third event was being published.
     fn restore(found: Result<Restored, NotRestored>) -> Restore {
         Restore {
             backup_began: sound().publishes[2].began + 1,

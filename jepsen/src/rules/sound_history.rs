@@ -1,4 +1,4 @@
-//! A small history that breaks no rule, for the tests to doctor.
+//! A small valid history that tests modify to introduce violations.
 
 use crate::history::{Answer, Arrival, Attempt, Delivery, Destination, Publish, Replica, Rest, Run};
 use crate::judge::{Evidence, judge};
@@ -6,7 +6,7 @@ use crate::rules::Rule;
 
 pub(super) use crate::history::History;
 
-/// Twelve events of one tenant, published a tenth of a second apart and delivered 10 ms later.
+/// Returns a history of twelve events of one tenant, published 100 ms apart and each delivered 10 ms later.
 pub(crate) fn sound() -> History {
     let mut history = History {
         destinations: vec![Destination {
@@ -91,7 +91,7 @@ pub(crate) fn sound() -> History {
     history
 }
 
-/// The first event came before in a batch that was refused because of another event, as its record says.
+/// Adds an earlier, recorded arrival of the first event in a batch that was rejected because of another event.
 pub(super) fn refused_before(history: &mut History) {
     let mut batch = history.arrivals[0].clone();
     batch.at -= 2_000;
@@ -100,7 +100,7 @@ pub(super) fn refused_before(history: &mut History) {
     history.attempts[0].refusals = 1;
 }
 
-/// What a rule finds in the history once that is doctored. Before, no rule finds anything.
+/// Returns a rule's violations after `doctor` modifies the history. Asserts that the unmodified history is valid.
 pub(super) fn breaks(rule: &dyn Rule, doctor: impl FnOnce(&mut History)) -> Vec<String> {
     let mut history = sound();
     assert_eq!(judge(&history).verdict, crate::judge::Verdict::Valid);

@@ -1,10 +1,10 @@
-//! What is sent together is judged one by one.
+//! Checks that the events of a batch succeed or fail individually.
 
 use crate::history::is_refusal;
 use crate::judge::{Evidence, Finding, Violation, count};
 use crate::rules::Rule;
 
-/// Who is refused only because of another event has lost nothing by it.
+/// The rule that an event does not use up an attempt when its batch is rejected because of another event.
 pub(super) struct Together;
 
 impl Rule for Together {
@@ -54,7 +54,7 @@ mod tests {
         })
     }
 
-    /// The first event has an attempt on record that was refused.
+    /// Adds a recorded attempt for the first event that was rejected.
     fn uses_up_an_attempt(history: &mut History) {
         let mut refused = history.attempts[0].clone();
         (refused.delivered, refused.status) = (false, Some(500));

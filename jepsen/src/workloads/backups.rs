@@ -1,5 +1,5 @@
-//! Backups through random nodes, all into one directory, each followed by a restore beside the live cluster. A backup may
-//! fail under a fault; the one before must then still be whole.
+//! The `backups` workload. It backs up through random nodes into one directory, and restores each backup alongside the
+//! live cluster. A backup may fail during a fault, but the previous one must then still be intact.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,12 +15,12 @@ use crate::history::{Micros, NotRestored, Record, Restore};
 use crate::workloads::Workload;
 use crate::world::{World, say};
 
-/// Between two backups, and a fifth of the run so far: each restore reads all events.
+/// The range of the pause between backups. A fifth of the elapsed time is added, because each restore reads all events.
 const PAUSE: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(4)];
-/// For the last try, where the faults let no backup succeed.
+/// The timeout for a final backup, if none succeeded during the faults.
 const BACKED_UP_WITHIN: Duration = Duration::from_secs(60);
 
-/// Backs up and restores.
+/// Creates and restores backups.
 pub(super) struct Backups;
 
 #[async_trait]
@@ -34,7 +34,7 @@ impl Workload for Backups {
     }
 
     async fn run(&self, world: Arc<World>, mut chance: Chance, stop: CancellationToken) {
-        // An older version may make no backups.
+        // Skip runs with two versions, because the older one may not support backups.
         let [program] = world.cluster.programs() else {
             return;
         };
@@ -66,7 +66,7 @@ impl Workload for Backups {
     }
 }
 
-/// Makes a backup through any node, and returns when it began.
+/// Creates a backup through a random node, and returns when it began.
 async fn back_up(world: &World, drill: &Drill<'_>, mut chance: Chance) -> Result<Micros, String> {
     let node = chance.pick(&world.cluster.ids());
     let node = node

@@ -1,4 +1,4 @@
-//! Dead letters that are replayed or discarded, some at a time.
+//! The `letters` workload, which replays or discards dead letters in small groups.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,12 +14,12 @@ use crate::plan::{REFUNDS, TENANTS, WAREHOUSE};
 use crate::workloads::Workload;
 use crate::world::World;
 
-/// Between two orders.
+/// The pause between two commands.
 const PAUSE: Duration = Duration::from_millis(700);
-/// Dead letters of one order.
+/// The maximum number of dead letters per command.
 const LETTERS: u32 = 50;
 
-/// Replays and discards.
+/// Replays and discards dead letters.
 pub(super) struct Letters;
 
 #[async_trait]
@@ -62,7 +62,8 @@ impl Workload for Letters {
     }
 }
 
-/// Takes a page of dead letters, and answers those that the order took; or all, where nobody knows.
+/// Replays or discards one page of dead letters. Returns the affected deliveries and whether the command was
+/// acknowledged. If it was not, all deliveries of the page are returned.
 async fn order(client: &Client, tenant: &str, destination: &str, what: What) -> (Vec<String>, bool) {
     let request = v1::ListDeadLettersRequest {
         tenant: tenant.to_owned(),
@@ -70,7 +71,7 @@ async fn order(client: &Client, tenant: &str, destination: &str, what: What) -> 
         page_size: LETTERS,
         ..Default::default()
     };
-    // Where a node does not answer there is another time: dead letters stay.
+    // If the node does not respond, the dead letters remain for a later try.
     let found = client.list_dead_letters(request).await.unwrap_or_default();
     let deliveries: Vec<String> = found
         .dead_letters

@@ -1,5 +1,5 @@
-//! Events at a steady rate through random nodes, with and without idempotency keys. Under a key each is published again,
-//! through another node, until it is acknowledged; and some are published again after that.
+//! The `publish` workload, which publishes events at a steady rate through random nodes, with and without idempotency
+//! keys. An event with a key is retried until it is acknowledged, and is sometimes published again afterwards.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,16 +17,16 @@ use crate::recorder::hash;
 use crate::workloads::Workload;
 use crate::world::{Known, World};
 
-/// Calls under way at a time: more than that wait for an answer where nobody leads.
+/// The maximum number of calls in flight. Calls accumulate while there is no leader.
 const OPEN_MAX: usize = 2_000;
-/// For how long an event is published again and again.
+/// How long an event is retried.
 const GIVES_UP: Duration = Duration::from_secs(120);
-/// Between two tries.
+/// The delay between two tries.
 const PAUSE: Duration = Duration::from_millis(200);
-/// One event in so many is of the type that tables refuse: most batches have none, or one.
+/// One in this many events has the type that tables reject, so that most batches contain at most one.
 const UNFIT_IN: u32 = 50;
 
-/// Publishes.
+/// Publishes events.
 pub(super) struct Publish;
 
 #[async_trait]
@@ -58,7 +58,7 @@ impl Workload for Publish {
     }
 }
 
-/// An event like no other.
+/// Returns a random event with a unique payload.
 fn event(number: u64, chance: &mut Chance) -> v1::NewEvent {
     let length = if chance.one_in(50) {
         chance.below(50_000)
@@ -85,7 +85,8 @@ fn event(number: u64, chance: &mut Chance) -> v1::NewEvent {
     }
 }
 
-/// Publishes one event until that is done, or may have been done where a repeat could do it twice.
+/// Retries an event until it is accepted. An event without a key is not retried after an unknown outcome, because that
+/// could create a duplicate.
 async fn publish(world: Arc<World>, event: v1::NewEvent, mut chance: Chance) {
     let keyed = !event.idempotency_key.is_empty();
     let began = Instant::now();
@@ -104,7 +105,7 @@ async fn publish(world: Arc<World>, event: v1::NewEvent, mut chance: Chance) {
     }
 }
 
-/// One call to one node, on record.
+/// Makes and records one call to a random node.
 async fn call(world: &World, event: &v1::NewEvent, chance: &mut Chance) -> Option<Answer> {
     let (node, client) = world.cluster.any(chance)?;
     let request = v1::PublishRequest {

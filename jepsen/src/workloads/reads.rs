@@ -1,4 +1,4 @@
-//! Reads of what was acknowledged before, at each consistency and from every node.
+//! The `reads` workload, which reads acknowledged data at each consistency level and from every node.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,12 +16,12 @@ use crate::recorder::hash;
 use crate::workloads::Workload;
 use crate::world::{Known, World};
 
-/// Who read at the same time: some wait for a node that is away.
+/// The number of concurrent readers. There are several because some will be blocked on a node that is down.
 const READERS: usize = 6;
-/// Between two reads of one of them.
+/// The pause between two reads of one reader.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Reads.
+/// Reads events and destinations.
 pub(super) struct Reads;
 
 #[async_trait]
@@ -40,7 +40,7 @@ impl Workload for Reads {
     }
 }
 
-/// One reader.
+/// Runs one reader.
 async fn read(world: &World, mut chance: Chance, stop: &CancellationToken) {
     while timeout(PAUSE, stop.cancelled()).await.is_err() {
         let known = world.any_known(&mut chance);

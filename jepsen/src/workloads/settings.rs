@@ -1,4 +1,4 @@
-//! Destinations that are paused and resumed, and whose secrets are rotated.
+//! The `settings` workload, which pauses and resumes destinations and rotates their secrets.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,14 +14,15 @@ use crate::plan::{LEDGER, TENANTS};
 use crate::workloads::Workload;
 use crate::world::World;
 
-/// Between two tries of an order that was not acknowledged.
+/// The delay before an unacknowledged command is retried.
 const PAUSE: Duration = Duration::from_millis(200);
-/// Longer than a cluster is without a majority.
+/// How long a command is retried, which is longer than the cluster is ever without a majority.
 const GIVES_UP: Duration = Duration::from_secs(120);
-/// For how long the secret before a new one signs, too: longer than an answer may take that names the new one.
+/// How long the previous secret keeps signing after a rotation. This is longer than the response with the new secret
+/// can take.
 const OVERLAP_SECONDS: i64 = 60;
 
-/// Pauses, resumes and rotates.
+/// Pauses and resumes destinations, and rotates their secrets.
 pub(super) struct Settings;
 
 #[async_trait]
@@ -51,11 +52,11 @@ impl Workload for Settings {
 
 async fn rest(chance: &mut Chance, stop: &CancellationToken, least: u64, most: u64) {
     let rest = chance.between(Duration::from_millis(least), Duration::from_millis(most));
-    // Either way it goes on.
+    // Continue after either the timeout or the stop signal.
     timeout(rest, stop.cancelled()).await.ok();
 }
 
-/// Gives an order again and again until it is acknowledged, and puts it on record.
+/// Retries a command until it is acknowledged, and records it.
 async fn order(world: &World, tenant: &str, what: What) {
     let began = world.recorder.now();
     let request_id = random_id("order");
@@ -66,7 +67,7 @@ async fn order(world: &World, tenant: &str, what: What) {
             };
             match call(&client, tenant, what, &request_id).await {
                 Ok(secret) => return Some(secret),
-                // So many earlier secrets still sign that there is no room for another.
+                // Too many earlier secrets are still active to add another.
                 Err(error) if is_refused(&error) => return None,
                 Err(_) => sleep(PAUSE).await,
             }
@@ -135,7 +136,7 @@ async fn call(
     Ok(None)
 }
 
-/// The signing secret in a credential as it is shown once.
+/// Extracts the signing secret from a newly issued credential.
 pub(crate) fn secret(credential: &str) -> Option<String> {
     let credential: serde_json::Value = serde_json::from_str(credential).ok()?;
     Some(credential.get("secret")?.as_str()?.to_owned())
