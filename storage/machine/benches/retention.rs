@@ -1,6 +1,6 @@
-//! What a day's drop costs the one thread that applies, on a disk that holds a million attempts (or as many as the
-//! first argument says): attempts by their day, events with their deliveries, dead letters, idempotency keys. For each
-//! job the whole of it, and its longest step, committing to RocksDB included; the times are this machine's.
+//! Measures the apply thread's cost of deleting one day's attempts, events, deliveries, dead letters and idempotency
+//! keys. The store holds a million attempts, or as many as the first argument says. For each task it reports the total
+//! time and the longest step, including the commit to RocksDB. The times depend on the machine.
 
 #![allow(
     clippy::print_stdout,
@@ -39,18 +39,18 @@ use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::verdict::{DeathReason, Verdict};
 use pushrail_rocks::{RocksOptions, RocksStore};
 
-/// Days over which everything is spread: as long as all of it is kept.
+/// The number of days that the data is spread over, which is also its retention.
 const DAYS: u64 = 10;
 const TENANTS: usize = 8;
 const IN_ENTRY: usize = 250;
-/// One of so many deliveries dies.
+/// One in this many deliveries becomes a dead letter.
 const DEATHS: u64 = 50;
 const PAYLOAD_BYTES: usize = 512;
 const BEGINNING: Timestamp = Timestamp(20_000 * Span::DAY.0);
 
 fn main() {
     if std::env::args().any(|argument| argument == "--list") {
-        // A test runner asks every program for its tests: here are none.
+        // Test runners ask every binary to list its tests. This one has none.
         return;
     }
     let attempts = std::env::args().find_map(|argument| argument.parse::<u64>().ok());
@@ -66,7 +66,7 @@ fn main() {
         built.elapsed()
     );
 
-    // Keys are kept for a week at most: those of the days before go first, unmeasured, as they would have gone.
+    // Idempotency keys are kept for at most a week, so first delete those that would already have expired.
     log.time = BEGINNING.plus(Span(DAYS * Span::DAY.0));
     keys(&mut log);
     log.rest();
@@ -77,26 +77,26 @@ fn main() {
     }
 }
 
-/// What this thread has had of a processor; others work on this machine too.
+/// Returns this thread's CPU time, which other processes on the machine do not affect.
 fn on_cpu() -> Duration {
     let spent = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap_or_default();
     let nanos = spent.split(' ').next().and_then(|nanos| nanos.parse().ok());
     Duration::from_nanos(nanos.unwrap_or_default())
 }
 
-/// What this thread has had read from files, be it out of the kernel's cache.
+/// Returns the bytes that this thread has read from files, including reads from the page cache.
 fn bytes_read() -> u64 {
     let all = std::fs::read_to_string("/proc/thread-self/io").unwrap_or_default();
     let read = all.lines().find_map(|line| line.strip_prefix("rchar: "));
     read.and_then(|bytes| bytes.parse().ok()).unwrap_or_default()
 }
 
-/// Entries are decoded, applied and committed: all that the apply thread does.
+/// Decodes, applies and commits entries, which is all the work of the apply thread.
 struct Log {
     store: RocksStore,
     index: u64,
     time: Timestamp,
-    /// Of each step: by the clock, and on a processor.
+    /// The wall-clock time and CPU time of each step.
     steps: Vec<(Duration, Duration)>,
     /// Bytes read from files in all steps.
     read: u64,
@@ -135,7 +135,7 @@ impl Log {
         self.read += bytes_read() - read;
     }
 
-    /// Waits until everything is on disk and nothing is left to be compacted.
+    /// Resets the measurements, flushes, and waits until no compaction is running.
     fn rest(&mut self) {
         self.steps.clear();
         self.read = 0;
@@ -145,7 +145,7 @@ impl Log {
         }
     }
 
-    /// Says what a job took, and forgets it.
+    /// Prints a task's measurements and resets them.
     fn lap(&mut self, job: &str, rows: u64, looked: Duration) {
         let steps = std::mem::take(&mut self.steps);
         let read = std::mem::take(&mut self.read) / 1024;
@@ -250,7 +250,7 @@ fn retained(log: &mut Log) {
     log.lap("carried events", rows, spent);
 }
 
-/// Everything is kept for as many days as there are, so that each day one day's worth goes.
+/// Creates tenants whose retention equals the age of the oldest data, so that each day one day's data expires.
 fn set_up(log: &mut Log) -> Vec<Tenant> {
     let kept = Some(Span(DAYS * Span::DAY.0));
     for place in 0..TENANTS {

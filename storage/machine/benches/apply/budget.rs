@@ -1,9 +1,9 @@
-//! Counts the instructions of `apply` under Callgrind. Unlike times, they do not depend on what else the machine does.
+//! Counts the instructions of `apply` under Callgrind. Unlike timings, the counts do not depend on the machine's load.
 
 use std::process::Command;
 
-/// The parts of the work by their numbers, with the instructions that each may take for one event: about 15 % more than
-/// an optimised build for x86-64 does. Parts 1 and 4 set the state up.
+/// The number, name and instruction budget per event of each measured part. A budget is about 15% above the count of an
+/// optimised x86-64 build. Parts 1 and 4 only set up the state.
 const BUDGETS: [(usize, &str, usize); 4] = [
     (2, "event accepted, among 64", 17_300),
     (3, "attempt recorded, among 64", 22_900),
@@ -38,7 +38,7 @@ pub(crate) fn check(events: usize, work: impl FnOnce()) {
             .unwrap();
         let used = total.parse::<usize>().unwrap() / events;
         println!("{what:<28} {used:>6} instructions of {budget:>6}");
-        // Far less means that nothing was counted, or that the budget guards nothing any more.
+        // A much lower count means that nothing was counted, or that the budget is too loose to catch regressions.
         if !(budget / 2..=budget).contains(&used) {
             missed.push(what);
         }
@@ -49,13 +49,13 @@ pub(crate) fn check(events: usize, work: impl FnOnce()) {
     );
 }
 
-/// Only instructions within this function count.
+/// Runs `work`. Callgrind counts only the instructions inside this function.
 #[inline(never)]
 pub(crate) fn counted<T>(work: impl FnOnce() -> T) -> T {
     std::hint::black_box(work())
 }
 
-/// Callgrind writes its count when this is called, and begins anew.
+/// Makes Callgrind write its count and reset it.
 #[inline(never)]
 pub(crate) fn end_part() {
     std::hint::black_box(INSIDE);

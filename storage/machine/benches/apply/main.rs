@@ -1,6 +1,6 @@
-//! What an entry costs the one thread that applies: events accepted and attempts recorded, alone and 64 to an entry, and
-//! with and without the rows by which they are found. The ratios are what joining them in batches is worth, and what
-//! those rows cost; the times are this machine's. With `--budget` it counts instructions instead.
+//! Measures the apply thread's cost of accepting events and recording attempts: one or 64 per entry, and with and
+//! without the search indexes. The ratios show the gain from batching and the cost of the indexes, while the absolute
+//! times depend on the machine. With `--budget`, it counts instructions instead.
 
 #![allow(
     clippy::print_stdout,
@@ -43,12 +43,12 @@ use pushrail_model::verdict::{DeathReason, Verdict};
 
 const EVENTS: usize = 4096;
 const PAYLOAD_BYTES: usize = 1024;
-/// Measurements with the indexes and without.
+/// The number of rounds that compare the costs with and without the indexes.
 const ROUNDS: usize = 15;
 
 fn main() {
     if std::env::args().any(|argument| argument == "--list") {
-        // A test runner asks every program for its tests: here are none.
+        // Test runners ask every binary to list its tests. This one has none.
         return;
     }
     if std::env::args().any(|argument| argument == "--budget") {
@@ -83,7 +83,7 @@ fn main() {
     }
 }
 
-/// What is published, and what comes of it.
+/// The workload: the kind of events, and the outcome of their attempts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Sort {
     /// Events without attributes or keys, all delivered.
@@ -92,7 +92,7 @@ enum Sort {
     Found,
 }
 
-/// The least that it costs with the indexes and without: in turn, so that both meet the same machine.
+/// Returns the minimum costs with and without the indexes. The runs alternate, so both see the same machine load.
 fn compare(sort: Sort) -> (Costs, Costs) {
     let least = |one: Costs, other: Costs| Costs {
         accept: one.accept.min(other.accept),
@@ -109,7 +109,7 @@ struct Costs {
     record: Duration,
 }
 
-/// Entries are decoded, applied and turned into changes; committing these to memory is not counted.
+/// Times decoding entries, applying them and collecting their changes. Committing them to memory is not timed.
 struct Log {
     store: MemoryStore,
     index: u64,
@@ -144,7 +144,7 @@ impl Log {
         }
     }
 
-    /// What an entry took since the last time, for each of its events: the median, which other processes hardly disturb.
+    /// Returns the time per event since the last call. It uses the median entry, which other processes hardly affect.
     fn lap(&mut self, events_in_entry: usize) -> Duration {
         budget::end_part();
         let mut spent = std::mem::take(&mut self.spent);

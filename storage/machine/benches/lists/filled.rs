@@ -1,4 +1,4 @@
-//! A state on disk with many attempts in it: filled by applying entries, as a node's is.
+//! Builds an on-disk state with many attempts by applying entries, as a node does.
 
 use std::collections::BTreeMap;
 
@@ -29,33 +29,34 @@ use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::verdict::{DeathReason, Verdict};
 use pushrail_rocks::{RocksOptions, RocksStore};
 
-/// Destinations of the tenant; each event goes to one of them.
+/// The number of the tenant's regular destinations. Each event goes to one of them.
 pub(crate) const DESTINATIONS: u64 = 10;
-/// A further destination, where one event in some 16,000 goes.
+/// An additional destination, which gets about one event in 16,000.
 pub(crate) const RARE: DestinationNo = DestinationNo(11);
 const PAYLOAD_BYTES: usize = 1024;
 const BEGINNING: Timestamp = Timestamp(20_000 * Span::DAY.0);
-/// All that is stored at first happened within so many days.
+/// The number of days that the initial data is spread over.
 const DAYS: u64 = 10;
-/// Events of one entry while it is filled.
+/// The number of events per entry while the state is being filled.
 const TOGETHER: usize = 256;
 
-/// The state, and who is in it.
+/// The filled store and its tenant.
 pub(crate) struct Filled {
     pub(crate) store: RocksStore,
-    /// Every event of the first filling.
+    /// The ids of all initial events.
     pub(crate) ids: Vec<EventId>,
     tenant: Tenant,
     index: u64,
     now: Timestamp,
     step: Span,
-    // Last, so that the database is closed before its files go.
+    // Declared last, so that the database is closed before its files are deleted.
     _folder: TempDir,
 }
 
 impl Filled {
-    /// With so many events, and one attempt of each; one in ten died, mostly of one of two causes. Each event has an
-    /// attribute and an idempotency key of its own; one in some 130,000 has no destination.
+    /// Fills a store with `attempts` events and one attempt for each. One in ten becomes a dead letter, mostly with one
+    /// of two causes. Each event has a unique attribute and idempotency key, and about one in 130,000 has no
+    /// destination.
     pub(crate) fn with(attempts: usize) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let store = RocksStore::open(folder.path(), &RocksOptions::default()).unwrap();
@@ -76,7 +77,7 @@ impl Filled {
         }
         filled.ids = ids;
         filled.store.flush().unwrap();
-        // What comes from now on comes as fast as it really does.
+        // From here on, entries arrive at a realistic rate.
         filled.step = Span::from_millis(50);
         filled
     }
@@ -85,7 +86,7 @@ impl Filled {
         (Partition::of(&self.tenant.id), self.tenant.number)
     }
 
-    /// An entry of events, and one of an attempt of each.
+    /// Applies one entry that accepts `count` events, and one that records an attempt for each.
     pub(crate) fn accept_and_record(&mut self, count: usize) -> Vec<EventId> {
         let partition = self.of().0;
         let first = self.index;
@@ -200,7 +201,7 @@ impl Filled {
 
     fn event(&self, entry: u64, place: usize) -> NewEvent {
         let destination = destination_of(entry, place);
-        // Payloads that no compression shortens to nothing.
+        // Generate payloads that do not compress well.
         let seed = entry.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ u64::try_from(place).unwrap();
         let number = order(entry, place);
         let body = (0..PAYLOAD_BYTES / 8).map(|word| seed.wrapping_mul(2 * u64::try_from(word).unwrap() + 1));
@@ -274,7 +275,7 @@ impl Filled {
     }
 }
 
-/// The attribute and the idempotency key of an event.
+/// Returns the value of an event's attribute and idempotency key.
 pub(crate) fn order(entry: u64, place: usize) -> String {
     format!("{entry}-{place}")
 }
@@ -312,7 +313,7 @@ fn spec() -> DestinationSpec {
     }
 }
 
-/// Until the state has given the tenant its number.
+/// Returns a placeholder that is used until the tenant has been created.
 fn nobody() -> Tenant {
     Tenant {
         id: "acme".parse().unwrap(),

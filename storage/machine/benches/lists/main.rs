@@ -1,7 +1,7 @@
-//! What a list and an event's story cost a node's own copy, on disk, while it goes on applying: with 10,000 attempts
-//! stored and with 1,000,000 (`ATTEMPTS=…` for another number). The figures are this machine's; what must hold anywhere is
-//! that they hardly grow with what is stored, and that a filter that matches nothing costs a bounded number of rows. Those
-//! called a search go on, as the command line does, until a page is full or all has been seen.
+//! Measures list and explain queries on RocksDB while entries are being applied, with 10,000 and with 1,000,000 stored
+//! attempts (set `ATTEMPTS=…` for another number). The times depend on the machine. Everywhere, they should hardly grow
+//! with the stored data, and a filter that matches nothing should read a bounded number of rows. A "search" follows
+//! cursors, as the command line does, until it has a full page or reaches the end.
 
 #![allow(
     clippy::print_stdout,
@@ -31,17 +31,17 @@ use pushrail_model::time::Span;
 
 use crate::filled::Filled;
 
-/// Questions of each sort.
+/// How often each query is run.
 const QUESTIONS: u64 = 200;
-/// The few that the other is compared with.
+/// The number of attempts in the small baseline store.
 const FEW: usize = 10_000;
-/// Entries that are applied a second meanwhile, of [`MEANWHILE_EVENTS`] events and as many attempts each.
+/// The interval of the background writes. Each has [`MEANWHILE_EVENTS`] events and as many attempts.
 const MEANWHILE_EVERY: Duration = Duration::from_millis(50);
 const MEANWHILE_EVENTS: usize = 64;
 
 fn main() {
     if std::env::args().any(|argument| argument == "--list") {
-        // A test runner asks every program for its tests: here are none.
+        // Test runners ask every binary to list its tests. This one has none.
         return;
     }
     let many = std::env::var("ATTEMPTS").map_or(1_000_000, |number| number.parse().unwrap());
@@ -103,7 +103,7 @@ fn measure(count: usize) -> Took {
     })
 }
 
-/// Asks as a service does: a page of the default size, with what is looked up beside each row.
+/// Runs queries as a service does: one page of the default size, with the additional lookups for each row.
 struct Asker<'a> {
     of: (Partition, TenantNo),
     ids: &'a [EventId],
@@ -278,7 +278,7 @@ impl Asker<'_> {
         ]
     }
 
-    /// Some event, far from the one asked about before.
+    /// Returns a pseudo-random event, far from the previous one.
     fn event(&self, number: u64) -> EventId {
         let place = number.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 16;
         self.ids[usize::try_from(place).unwrap() % self.ids.len()]
@@ -322,7 +322,7 @@ impl Asker<'_> {
         self.show(view, &page);
     }
 
-    /// The names of the destinations.
+    /// Looks up the destinations' names, as a service does to display a page.
     fn show<T>(&self, view: &dyn Read, page: &Page<T>) {
         let (partition, tenant) = self.of;
         for number in 1..=filled::DESTINATIONS {

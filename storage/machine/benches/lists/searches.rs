@@ -1,4 +1,4 @@
-//! What support asks: for an event of which something is known, and for failures.
+//! The searches that support staff run: for an event with a known property, and for failures.
 
 use std::collections::BTreeMap;
 
@@ -117,7 +117,7 @@ impl Asker<'_> {
         searches
     }
 
-    /// What is known of some event: its attribute, and when it was accepted.
+    /// Returns the attribute value and acceptance time of a pseudo-random event.
     fn known(&self, view: &dyn Read, number: u64) -> (String, Timestamp) {
         let event = pushrail_machine::query::event::event(view, self.of.1, self.event(number));
         let event = event.unwrap().unwrap();
@@ -147,7 +147,7 @@ impl Asker<'_> {
     }
 }
 
-/// As many pages as it takes to fill one, or to see all.
+/// Follows cursors until it has a full page of rows or reaches the end.
 fn whole<T>(mut ask: impl FnMut(Option<&[u8]>) -> Page<T>) -> Vec<T> {
     let (mut found, mut next) = (Vec::new(), None::<Vec<u8>>);
     loop {

@@ -1,4 +1,4 @@
-//! Keys for the API, and requests that were refused, as the state keeps them.
+//! Tests how API keys and denied requests are stored.
 
 use pushrail_machine::command::{Command, PutApiKey, RecordDenied, RemoveApiKey, RemoveTenant};
 use pushrail_machine::query::api_keys;

@@ -1,4 +1,4 @@
-//! What happens at the bounds: long lives, full tenants, commands that are too large.
+//! Tests behaviour at the limits: deliveries with many attempts, full tenants and oversized commands.
 
 use pushrail_machine::command::{Command, StartReplay};
 use pushrail_machine::query;
@@ -15,7 +15,7 @@ use pushrail_model::verdict::{DeathReason, Verdict};
 use crate::samples;
 use crate::world::World;
 
-/// A tenant with a destination and a route to it.
+/// Returns a world with a tenant, a destination and a route to it.
 fn world() -> World {
     let mut world = World::new();
     world.run(samples::tenant("acme", "r1"));

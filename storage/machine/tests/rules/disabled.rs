@@ -1,4 +1,4 @@
-//! Destinations at which nothing arrives for days, and what waits there.
+//! Tests the disabling of destinations that fail for days, and what happens to their waiting deliveries.
 
 use pushrail_machine::command::{Command, DisableDestination, MoveKind, SetDestinationState, WantedState};
 use pushrail_machine::query::upkeep::{failing, held, keepers};
@@ -30,7 +30,7 @@ fn hook(world: &World) -> Destination {
     hook.unwrap().unwrap()
 }
 
-/// Its attempts fail every six hours for so many days.
+/// Returns a world whose destination has failed every six hours for `days` days.
 fn failing_for(days: u64) -> (World, DeliveryKey) {
     let mut world = world(pushrail_model::format::SECOND);
     let key = publish(&mut world);
@@ -38,7 +38,7 @@ fn failing_for(days: u64) -> (World, DeliveryKey) {
         fail(&mut world, key);
         world.time = world.time.plus(Span(6 * Span::HOUR.0));
     }
-    // Each entry has a time of its own.
+    // Advance the clock, so that the next entry has a distinct time.
     world.time = world.time.plus(Span::from_secs(1));
     (world, key)
 }

@@ -1,4 +1,4 @@
-//! What changes when a cluster's data take up the next format.
+//! Tests what changes when a cluster's data format is raised.
 
 use pushrail_machine::command::{Command, InitCluster, RaiseFormat};
 use pushrail_machine::query;
@@ -59,7 +59,7 @@ fn no_id_is_given_twice_by_a_cluster_that_was_restored() {
     let copy = (world.store.clone(), world.entries.clone());
     let lost: Vec<EventId> = (0..50).map(|_| publish(&mut world)).collect();
 
-    // The copies are put back, a little later; some node is elected.
+    // Restore the copy a little later, and elect a new leader.
     (world.store, world.entries) = copy;
     world.time = world.time.plus(Span::from_secs(1));
     world.term += 1;

@@ -1,5 +1,5 @@
-//! Golden bytes: every command, answer and stored row as it was first written. A difference here means that an old
-//! log or an old state would be read as something else. `UPDATE=1` adds what is new; nothing may change.
+//! Compares the encoding of every command, response and stored row with golden files. A difference means that an old
+//! log or state would be misread. `UPDATE=1` adds new files, but existing ones must never change.
 
 mod asking_world;
 mod format;
@@ -49,7 +49,7 @@ use crate::payloads::private_world;
 use crate::samples;
 use crate::world::{BEGINNING, World};
 
-/// The bytes kept under `name`; with `UPDATE=1` those that come now.
+/// Checks that `comes` equals the golden file `name`, and returns the file's bytes. `UPDATE=1` writes the file first.
 fn golden(name: &str, comes: &[u8]) -> Bytes {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR"))
         .join("golden")
@@ -76,7 +76,7 @@ fn batch_of(command: Command) -> Batch {
     }
 }
 
-/// A kind of command, as its files are named.
+/// Returns the name of a command in golden file names.
 fn name_of(command: &Command) -> &'static str {
     match command {
         Command::InitCluster(_) => "init_cluster",
@@ -170,7 +170,7 @@ fn is_of_jobs(command: &Command) -> bool {
     )
 }
 
-/// A command of upkeep, or a field that came with it.
+/// Whether this is a retention command, or uses a field that was introduced with retention.
 fn is_of_upkeep(command: &Command) -> bool {
     let upkeep = matches!(
         command,
@@ -327,7 +327,7 @@ fn every_answer_about_jobs_is_written_as_it_was() {
 
 #[test]
 fn every_table_is_written_as_it_was_and_read_as_it_was_meant() {
-    // The first world stands as it was first written; what came later has rows in the others.
+    // The first world must never change, so rows of later features are in the other worlds.
     let worlds = [
         ("", full_world()),
         ("kept-", kept_world()),
@@ -362,7 +362,7 @@ fn every_table_is_written_as_it_was_and_read_as_it_was_meant() {
     assert_eq!(worlds[0].1.time, BEGINNING.plus(Span::from_secs(3)));
 }
 
-/// All rows of a table: length and bytes of each key and value.
+/// Serializes all rows of a table as length-prefixed keys and values.
 fn rows_of(store: &MemoryStore, table: Table) -> Vec<u8> {
     let mut comes = Vec::new();
     store
@@ -377,7 +377,7 @@ fn rows_of(store: &MemoryStore, table: Table) -> Vec<u8> {
     comes
 }
 
-/// The same rows, to be put again.
+/// Parses the output of `rows_of` into puts.
 fn puts(table: Table, mut kept: Bytes) -> Vec<Change> {
     let mut changes = Vec::new();
     while kept.has_remaining() {

@@ -1,5 +1,5 @@
-//! What is on record outlives its event and its destination's name: lists find it all the same, and read no event for
-//! what attempts and dead letters tell themselves.
+//! Tests that attempts and dead letters can be listed after their event is deleted or their destination is removed, and
+//! that lists do not read events for fields that these records contain.
 
 use std::cell::Cell;
 
@@ -22,7 +22,7 @@ use crate::samples;
 use crate::upkeep::run_upkeep;
 use crate::world::World;
 
-/// A tenant that keeps events for a day and attempts for ten, with two destinations that get every event.
+/// Returns a world whose tenant keeps events for a day and attempts for ten, and has two destinations for all events.
 fn world() -> World {
     let mut world = World::new();
     let retention = Retention {
@@ -45,7 +45,7 @@ fn acme(world: &World) -> (Partition, TenantNo) {
     (Partition::of(&acme.id), acme.number)
 }
 
-/// Publishes one, and has each of its deliveries tried once, as an owner tells it.
+/// Publishes an event, and records one attempt for each of its deliveries, as an owner would report it.
 fn publish(world: &mut World, event_type: &str, outcome: &Outcome) -> EventId {
     let acme = config::tenant(&world.store, &"acme".parse().unwrap())
         .unwrap()
@@ -119,7 +119,7 @@ fn attempts_are_found_by_the_type_of_an_event_that_has_gone() {
 #[test]
 fn the_attempts_of_an_event_are_the_same_when_it_has_gone_and_pages_go_on_from_before() {
     let mut world = world();
-    // Keys that tell by themselves that they are of other events cost little: it takes many to fill a page.
+    // Skipping the index keys of other events is cheap, so it takes many events to exhaust a page's budget.
     for _ in 0..60 {
         publish(&mut world, "order.paid", &Outcome::Delivered);
     }
@@ -194,7 +194,7 @@ fn a_name_leads_to_who_bears_it_and_else_to_who_bore_it_last() {
     remove(&mut world, "hook", "x2");
     assert_eq!(last(&world, "hook"), Some(3));
 
-    // A tenant's own name begins anew, and so do all in it.
+    // A new tenant with the same id does not inherit the removed destinations.
     remove(&mut world, "bill", "x3");
     world.run(Command::RemoveTenant(RemoveTenant {
         id: "acme".parse().unwrap(),
@@ -206,7 +206,7 @@ fn a_name_leads_to_who_bears_it_and_else_to_who_bore_it_last() {
     assert_eq!(last(&world, "hook"), None);
 }
 
-/// Counts the events that are read.
+/// A store that counts reads of the events table.
 struct Counting<'a> {
     store: &'a MemoryStore,
     events: Cell<usize>,
@@ -263,13 +263,13 @@ fn dead_letters_are_found_without_their_events() {
     let lost = lost.unwrap().rows;
     assert_eq!((lost.len(), read.events.get()), (40, 0));
 
-    // To be replayed they are named by their events and their places there.
+    // A replay identifies deliveries by event and index.
     let id = |event, place| DeliveryId { event, place };
     let mut ids: Vec<DeliveryId> = world.events.iter().map(|(_, event)| id(*event, 1)).collect();
     ids.extend(world.events.iter().map(|(_, event)| id(*event, 0)));
     ids.push(id(world.events[0].1, 2));
     let found = delivery::keys(&read, (partition, tenant), &ids).unwrap();
-    // One for each destination, and one for what is not there.
+    // One event is read for each destination, and one for the id that does not exist.
     assert_eq!(read.events.get(), 3);
     let one_by_one = ids
         .iter()

@@ -1,4 +1,4 @@
-//! What is counted of attempts by the minute, and what health follows from it.
+//! Tests the per-minute attempt counters, and the health that is derived from them.
 
 use pushrail_machine::command::{Command, RaiseFormat};
 use pushrail_machine::query::{self, stats};
@@ -81,7 +81,7 @@ fn judged(world: &World) -> (Health, Reason, Latest) {
     (health, reason, signs.latest)
 }
 
-/// A world that knows what came of an attempt that failed, and of one that delivered.
+/// Returns a world with counters for one successful and one failed attempt.
 pub(crate) fn counted_world() -> World {
     let mut world = world(format::SECOND);
     let first = publish(&mut world);
@@ -120,7 +120,7 @@ fn attempts_count_in_the_minute_in_which_they_are_recorded() {
     let later = counted(&world, world.time);
     assert_eq!((later.delivered, later.dead, later.failed), (1, 1, 1));
 
-    // A repeat of a record counts nothing.
+    // Recording the same attempt again does not change the counters.
     let batch = world.entries.last().unwrap().batches[0].commands.clone();
     world.run(batch[0].clone());
     assert_eq!(counted(&world, begun), all);
@@ -138,7 +138,7 @@ fn health_counts_a_quarter_of_an_hour_at_every_minute_of_an_hour() {
 
         let recent =
             query::health::recent(&world.store, (partition, key.tenant), key.destination, world.time);
-        // Fifteen whole minutes, and the present one.
+        // The period covers 15 full minutes and the current one.
         assert_eq!(recent.unwrap().delivered, minutes.min(16));
     }
 }
@@ -154,7 +154,7 @@ fn destinations_are_judged_together_as_each_is_alone() {
         let found = query::config::destination(&world.store, &tenant, &id.parse().unwrap());
         found.unwrap().unwrap()
     });
-    // Not in the order of their keys.
+    // The destinations are deliberately not in key order.
     let asked = [&flaky, &idle, &hook].map(|one| (Partition::of(&tenant.id), tenant.number, one));
 
     let mut degraded = 0;
@@ -162,7 +162,8 @@ fn destinations_are_judged_together_as_each_is_alone() {
         world.time = world.time.plus(Span::from_secs(20));
         let key = publish(&mut world);
         let to = |destination| DeliveryKey { destination, ..key };
-        // Three times, each at another second of its minute. A success follows, so only the rate tells of it.
+        // Fail in three bursts, each at a different second of the minute. A success follows, so only the rate shows
+        // them.
         for _ in 0..if step % 70 == 30 { 5 } else { 0 } {
             let failed = samples::failed(FailureClass::Transient, Cause::Server);
             attempt(&mut world, to(flaky.number), failed, RETRY);
@@ -179,7 +180,7 @@ fn destinations_are_judged_together_as_each_is_alone() {
         assert_eq!(together[1..], [Health::Healthy; 2]);
         degraded += usize::from(together[0] == Health::Degraded);
     }
-    // Each time for 15 to 16 minutes.
+    // Each burst degrades the destination for 15 to 16 minutes.
     assert!((3 * 45..=3 * 48).contains(&degraded), "{degraded}");
 }
 

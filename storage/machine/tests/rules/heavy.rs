@@ -1,5 +1,5 @@
-//! Upkeep of what is heavy: large payloads, events that go to many destinations. What one command makes `apply` read and
-//! write is bounded by that, and not by the number of events alone.
+//! Tests maintenance with large payloads and with events that have many destinations. One command's work must be
+//! limited by bytes and deliveries, not only by the number of events.
 
 use pushrail_machine::command::Command;
 use pushrail_machine::query;
@@ -17,7 +17,7 @@ use crate::samples;
 use crate::upkeep::run_upkeep;
 use crate::world::World;
 
-/// So many events with payloads of so many bytes, each dead at so many destinations.
+/// Returns a world with `events` events of `payload_bytes` bytes, each a dead letter at `destinations` destinations.
 fn world(events: usize, payload_bytes: usize, destinations: usize) -> World {
     let mut world = World::new();
     let days = |number: u64| Some(Span(number * Span::DAY.0));
@@ -57,7 +57,7 @@ fn world(events: usize, payload_bytes: usize, destinations: usize) -> World {
     world
 }
 
-/// The events that each command of a whole upkeep drops, carries or strips, after so many days.
+/// Advances time by `days` and runs maintenance. Returns each command that deletes or retains events, with its events.
 fn named_after(world: &mut World, days: u64) -> Vec<(Command, Vec<EventSeq>)> {
     world.time = world.time.plus(Span(days * Span::DAY.0));
     let done = run_upkeep(world).into_iter().map(|(command, _)| command);
@@ -86,7 +86,7 @@ fn a_command_of_upkeep_names_no_more_bytes_of_events_than_it_may_read() {
         })
         .collect();
 
-    // Past their retention they are carried, since they are dead; then the payloads go; then all of it.
+    // The expired events are first retained for their dead letters. Their payloads are deleted once those expire.
     let mut commands = named_after(&mut world, 1);
     commands.extend(named_after(&mut world, 1));
 

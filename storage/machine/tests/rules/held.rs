@@ -1,12 +1,12 @@
-//! Held time and the window, by chance: whatever pauses and resumes there are, a delivery gets exactly its window of
-//! time in which its destination was served, and not a moment of the time in which it was not.
+//! A property test of the retry window. Under any sequence of pauses and resumes, the window counts exactly the time in
+//! which the destination was active.
 
 use proptest::prelude::*;
 use proptest::test_runner::Config;
 
 use crate::script::Script;
 
-/// What the scripts' retries carry as their window.
+/// The retry window that scripted attempts use.
 const WINDOW_MINUTES: u64 = 24 * 60;
 
 #[derive(Clone, Copy, Debug)]
@@ -14,7 +14,7 @@ enum Op {
     Wait(u64),
     Pause,
     Resume,
-    /// An attempt fails, and asks for a retry after this.
+    /// An attempt fails, and requests a retry after this many minutes.
     Fail(u64),
 }
 
@@ -28,7 +28,7 @@ fn ops() -> impl Strategy<Value = Vec<Op>> {
     prop::collection::vec(op, 1..60)
 }
 
-/// The same, reckoned minute by minute.
+/// A reference model of the retry window, in minutes.
 #[derive(Default)]
 struct Reckoned {
     served: u64,
@@ -54,7 +54,7 @@ proptest! {
             script.line(line);
         }
         let mut reckoned = Reckoned::default();
-        // Whatever was held before the delivery began is nothing to it.
+        // Pauses before the delivery was created do not affect its window.
         for (number, op) in before.into_iter().enumerate() {
             step(&mut script, &mut reckoned, op, number);
         }

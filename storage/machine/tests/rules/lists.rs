@@ -1,5 +1,5 @@
-//! Lists in pages: however small a page and however little may be read for it, all pages together are what the filter
-//! lets through, once each, in order; and each page goes on from the one before.
+//! Tests pagination. For any page size and read budget, the pages together contain each matching row once and in order,
+//! and every page makes progress.
 
 use std::fmt::Debug;
 
@@ -20,7 +20,7 @@ use crate::world::{BEGINNING, World};
 
 const TYPES: [&str; 3] = ["order.paid", "order.lost", "user.made"];
 
-/// Two tenants with two destinations each and twelve events, half a day apart; what came of their attempts differs.
+/// Returns a world of two tenants, each with two destinations and twelve events half a day apart, with mixed outcomes.
 pub(crate) fn world() -> World {
     let mut world = World::new();
     for tenant in ["acme", "globex"] {
@@ -80,7 +80,7 @@ fn half_day(number: u64) -> Timestamp {
     BEGINNING.plus(Span(number * Span::DAY.0 / 2))
 }
 
-/// All rows, in pages of every small size and every small cost: always the same, and never more pages than reads.
+/// Lists all rows with various small page sizes and budgets, in both directions, and checks that the results are equal.
 pub(crate) fn in_any_pages<T: Clone + PartialEq + Debug>(
     mut ask: impl FnMut(Direction, Option<&[u8]>, &mut Budget) -> Page<T>,
 ) -> Vec<T> {
@@ -174,7 +174,7 @@ fn attempts_come_whole_in_any_pages_under_any_filter() {
                 && (filter.event_type.is_none() || lost.contains(&record.attempt.delivery.seq))
         };
         let mut wanted: Vec<AttemptRecord> = all.iter().filter(wanted).cloned().collect();
-        // Two destinations' attempts may begin at the same moment.
+        // Attempts at two destinations can start at the same time.
         wanted.sort_by_key(|record| (record.attempt.start, record.attempt.delivery.destination));
         assert_eq!(found, wanted, "{filter:?}");
         counts.push(found.len());
@@ -284,7 +284,7 @@ fn finding_a_span_of_time_is_part_of_what_a_page_of_deliveries_may_read() {
         ..deliveries::Filter::default()
     });
 
-    // The first event, the last one, and some between: for each end.
+    // The search for each end reads the first event, the last one and some in between.
     assert!(between >= all + 8, "{between} rows and {all}");
 }
 
@@ -392,7 +392,7 @@ fn who_has_seen_a_state_to_its_end_is_shown_what_came_after_it_and_nothing_twice
             .collect::<Vec<_>>()
     };
 
-    // Ids follow the log alone, then the time, too, and rise once more with each new leader.
+    // Ids first follow only the log, then also the time, and then jump again with each new leader.
     for format in [format::FIRST, format::SECOND, format::SECOND] {
         world.run(Command::RaiseFormat(RaiseFormat { format }));
         publish(&mut world, "acme", 1);

@@ -1,4 +1,4 @@
-//! The state machine from outside: scenarios in plain text, random commands, golden bytes.
+//! Tests the state machine through its public interface, with text scenarios, property tests and golden files.
 
 #![allow(
     clippy::unwrap_used,

@@ -1,4 +1,4 @@
-//! Who is to be a member of the cluster, as the state keeps it.
+//! Tests how the requested cluster membership is stored.
 
 use std::collections::BTreeMap;
 

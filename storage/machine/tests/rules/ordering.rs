@@ -1,4 +1,4 @@
-//! Events with an ordering key go one at a time.
+//! Tests that events with the same ordering key are delivered one at a time.
 
 use pushrail_machine::command::{
     Command, DiscardDeadLetters, PutDestination, StartReplay, UpdateDestination,
@@ -32,7 +32,7 @@ fn tenant(world: &World) -> Tenant {
     tenant.unwrap().unwrap()
 }
 
-/// Publishes an event for each of these ordering keys, all at once.
+/// Publishes one event for each ordering key in `keys`, in a single command.
 fn publish(world: &mut World, keys: &[&str]) -> Vec<DeliveryKey> {
     let tenant = tenant(world);
     let known = world.events.len();
@@ -83,7 +83,7 @@ fn die(world: &mut World, key: &DeliveryKey) {
     world.run(samples::record(vec![attempt]));
 }
 
-/// A world in which an event waits for another with its ordering key.
+/// Returns a world in which an event waits behind another with the same ordering key.
 pub(crate) fn ordered_world() -> World {
     let mut world = world(true);
     publish(&mut world, &["a", "a"]);
@@ -102,7 +102,7 @@ fn events_of_one_key_go_one_at_a_time_and_others_beside_them() {
         Some(world.events[0].1)
     );
 
-    // A retry keeps its turn.
+    // A delivery that is retried stays at the head of its group.
     let failed = samples::failed(FailureClass::Transient, Cause::Server);
     let retry = Verdict::Retry {
         after: Span::from_secs(60),

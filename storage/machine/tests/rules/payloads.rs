@@ -1,4 +1,4 @@
-//! What transforms returned, keys of private events, and erasures.
+//! Tests transform results, keys of private events, and erasures.
 
 use std::ops::ControlFlow;
 
@@ -29,7 +29,7 @@ fn working_key() -> WorkingKey {
     }
 }
 
-/// Publishes a private event; returns its deliveries.
+/// Publishes a private event, and returns its deliveries.
 fn publish_private(world: &mut World) -> Vec<DeliveryKey> {
     let tenant = tenant(world);
     let mut event = samples::event(
@@ -46,7 +46,7 @@ fn publish_private(world: &mut World) -> Vec<DeliveryKey> {
     query::event::owed(&world.store, tenant, id).unwrap().unwrap()
 }
 
-/// An attempt that fails for good, with these words in its transformed payload, its error and its answer.
+/// Returns a permanently failed attempt with `words` in its transformed payload, its error and its response.
 fn refused(world: &World, key: DeliveryKey, words: &'static str) -> Attempt {
     let failed = samples::failed(FailureClass::Permanent, Cause::Rejected);
     let mut attempt = samples::attempt(
@@ -125,7 +125,7 @@ fn delivery(world: &World, key: DeliveryKey) -> Delivery {
     query::delivery::delivery(&world.store, &key).unwrap().unwrap()
 }
 
-/// The table of each row that has these words.
+/// Returns the table of each row that contains `words`.
 fn rows_with(world: &World, words: &str) -> Vec<Table> {
     let mut found = Vec::new();
     for table in Table::ALL {
@@ -138,7 +138,7 @@ fn rows_with(world: &World, words: &str) -> Vec<Table> {
     found
 }
 
-/// A world that has met every command of this page.
+/// Returns a world built with every command that this file tests.
 pub(crate) fn private_world() -> World {
     let mut world = world(SECOND);
     let erased = publish(&mut world);

@@ -1,5 +1,5 @@
-//! Random commands: after each entry everything holds that must; and however the entries are cut into commits, in
-//! memory or in RocksDB with restarts between, the same state, answers and hints come out.
+//! Property tests with random commands. All invariants hold after each entry. The state, responses and hints are the
+//! same however the entries are grouped into commits, both in memory and in RocksDB with restarts.
 
 mod chance;
 
@@ -34,12 +34,12 @@ fn ops(length: usize) -> impl Strategy<Value = Vec<Op>> {
     prop::collection::vec(any::<(u8, u8, u8, u8, u8, u8)>().prop_map(Op::from), 1..length)
 }
 
-/// After how many entries each commit comes: from a string of small numbers, used over and over.
+/// Generates the numbers of entries per commit, as a short list that is cycled through.
 fn cuts() -> impl Strategy<Value = Vec<usize>> {
     prop::collection::vec(1..9usize, 1..6)
 }
 
-/// The entries, cut into pieces of these sizes.
+/// Splits the entries into groups of the sizes in `cuts`.
 fn pieces<'a>(entries: &'a [Entry], cuts: &'a [usize]) -> impl Iterator<Item = &'a [Entry]> {
     let mut rest = entries;
     let mut sizes = cuts.iter().cycle();
@@ -71,8 +71,8 @@ fn in_memory(entries: &[Entry], cuts: &[usize]) -> (Digest, Vec<Applied>) {
     (digest(&store).unwrap(), all)
 }
 
-/// The same on disk. Between some commits the database is closed and opened; each time it goes on behind the entry
-/// that its own row names, as a node does.
+/// Like `in_memory`, but in RocksDB, which is reopened between some commits. As on a node, applying continues after the
+/// stored applied index.
 fn on_disk(entries: &[Entry], cuts: &[usize], restart_every: usize) -> (Digest, Vec<Applied>) {
     let folder = tempfile::tempdir().unwrap();
     let open = || RocksStore::open(folder.path(), &RocksOptions::default()).unwrap();
@@ -141,7 +141,7 @@ proptest! {
         let owed = scheduled(&world);
         world.received_by = NodeId(9);
 
-        // What is dead expires, and is on record for as long as attempts are kept; then that goes too.
+        // The first round expires the dead letters. The second deletes their deliveries, after the attempt retention.
         for _ in 0..2 {
             world.time = world.clock().plus(Span(100 * Span::DAY.0));
             run_upkeep(&mut world);
@@ -190,8 +190,8 @@ proptest! {
     }
 }
 
-/// Requests on settings that are retained out within the last day, each with its answer. How long one is known is
-/// counted from there, and not from its repeats.
+/// Returns the settings requests that were applied within the last day, with their responses. A request's age counts
+/// from when it was first applied, not from its repeats.
 fn granted(world: &World, applied: &[Applied]) -> Vec<(Command, Response)> {
     let mut found = Vec::new();
     let mut first_times = BTreeMap::new();
@@ -202,7 +202,7 @@ fn granted(world: &World, applied: &[Applied]) -> Vec<(Command, Response)> {
             let BatchAnswer::Answered(answers) = answer else {
                 continue;
             };
-            // A node's repeat is answered from the sender's row, however long ago that was.
+            // A repeated batch gets its stored responses however old they are, so skip it.
             if answers.index != entry.index {
                 continue;
             }
@@ -221,7 +221,7 @@ fn granted(world: &World, applied: &[Applied]) -> Vec<(Command, Response)> {
     found
 }
 
-/// All rows, but the clock and what belongs to nodes.
+/// Returns all rows except the nodes' sessions and the cluster-wide singletons, such as the clock.
 fn rows(world: &World) -> Vec<(Table, Vec<u8>, Vec<u8>)> {
     let mut found = Vec::new();
     for table in Table::ALL {
@@ -237,7 +237,7 @@ fn rows(world: &World) -> Vec<(Table, Vec<u8>, Vec<u8>)> {
     found
 }
 
-/// All deliveries of all events that the world has ever accepted, as far as they are there.
+/// Returns all deliveries that are still stored.
 fn deliveries(world: &World) -> BTreeMap<DeliveryKey, DeliveryState> {
     let mut found = BTreeMap::new();
     for (tenant, id) in &world.events {
@@ -259,7 +259,7 @@ fn scheduled(world: &World) -> BTreeMap<DeliveryKey, DeliveryState> {
     all
 }
 
-/// How many deliveries the events have that something is owed of: they stay together.
+/// Counts all deliveries of the events that have one in `owed`. An event's deliveries are deleted together.
 fn deliveries_of_events_of(world: &World, owed: &BTreeMap<DeliveryKey, DeliveryState>) -> usize {
     let events: BTreeSet<_> = owed
         .keys()
@@ -280,7 +280,7 @@ fn deliveries_of_events_of(world: &World, owed: &BTreeMap<DeliveryKey, DeliveryS
     events.iter().map(of).sum()
 }
 
-/// Chance that never meets a rule proves nothing about it.
+/// Checks that the generator reaches every response, because the property tests say nothing about cases that it misses.
 #[test]
 fn chance_meets_every_answer() {
     let mut runner = TestRunner::deterministic();

@@ -1,4 +1,4 @@
-//! Questions that come in pages, and those that an owner asks.
+//! Tests paginated queries, and the queries that a shard's owner runs.
 
 use std::collections::BTreeMap;
 
@@ -22,10 +22,10 @@ use pushrail_model::verdict::{DeathReason, Verdict};
 use crate::samples;
 use crate::world::{BEGINNING, World};
 
-/// Pages of two.
+/// A budget for pages of two rows.
 const TWO: Budget = Budget { rows: 2, reads: 100 };
 
-/// Two tenants with two destinations each, and five events a day apart for each of them.
+/// Returns a world of two tenants, each with two destinations and five events a day apart.
 fn world() -> World {
     let mut world = World::new();
     for tenant in ["acme", "globex"] {
@@ -68,7 +68,7 @@ fn queue(world: &World) -> QueueKey {
     }
 }
 
-/// Deliveries of acme's hook, oldest first.
+/// Returns the deliveries to `acme/hook`, oldest first.
 fn deliveries(world: &World) -> Vec<DeliveryKey> {
     let due = query::due::after(
         &world.store,
@@ -92,7 +92,7 @@ fn record(world: &mut World, key: DeliveryKey, outcome: Outcome, verdict: Verdic
     world.run(samples::record(vec![attempt]));
 }
 
-/// All rows of a question that comes in pages of two.
+/// Collects all rows of a query that returns pages of two.
 fn all_pages<T>(mut ask: impl FnMut(Option<&[u8]>) -> Page<T>) -> Vec<T> {
     let mut rows = Vec::new();
     let mut next: Option<Vec<u8>> = None;
@@ -176,7 +176,7 @@ fn attempts_of_a_destination_come_in_pages_over_days_both_ways() {
     assert!(none.is_empty(), "{none:?}");
 }
 
-/// Two attempts at each of an event's two destinations, a minute apart; the second one of each delivers.
+/// Records two attempts at each of an event's two destinations, a minute apart. Each second attempt succeeds.
 fn two_attempts_each(world: &mut World) -> Event {
     let (tenant, id) = world.events[0];
     let story = query::event::explain(&world.store, tenant, id, usize::MAX).unwrap();
@@ -414,7 +414,7 @@ fn jobs_are_told_in_turns_however_many_wait() {
         last = turns.last().copied();
     }
 
-    // Twelve places for four jobs: each had three turns.
+    // Twelve results for four jobs: each job was returned three times.
     let mut times = BTreeMap::new();
     for turn in turns {
         *times.entry(turn).or_insert(0) += 1;

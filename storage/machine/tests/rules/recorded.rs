@@ -1,4 +1,4 @@
-//! Attempts in the order in which they were recorded: nothing that is shown is shown again, and nothing is left out.
+//! Tests that listing attempts in recording order returns each attempt exactly once.
 
 use pushrail_machine::query::attempts::{Came, Filter};
 use pushrail_machine::query::page::Budget;
@@ -48,7 +48,7 @@ fn deliver(world: &mut World, keys: &[DeliveryKey], start: Timestamp) {
     world.run(command);
 }
 
-/// All that lies behind `from`, in pages of so many rows; and where the next page begins.
+/// Reads all attempts after `from` in pages of `rows`. Returns them, and the cursor to continue from.
 fn follow(
     world: &World,
     filter: &Filter,
@@ -104,7 +104,7 @@ fn pages_of_any_size_hold_each_attempt_once_over_entries_days_and_formats() {
         for count in [1, 3, 2] {
             let keys: Vec<_> = (0..count).map(|_| publish(&mut world)).collect();
             let start = world.time;
-            // Some begin before midnight and end after it.
+            // Some attempts start before midnight and end after it.
             world.time = world.time.plus(Span::from_secs(5 * 3600));
             deliver(&mut world, &keys, start);
             wanted.extend(keys);

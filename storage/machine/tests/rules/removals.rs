@@ -1,4 +1,4 @@
-//! A removed destination with more that is open than one step ends: each step goes on where the last one ended.
+//! Tests that a removal which takes several steps continues each one where the previous one ended.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -20,7 +20,7 @@ use pushrail_model::verdict::{DeathReason, Verdict};
 use crate::samples;
 use crate::world::World;
 
-/// A state as a disk has it: what was deleted leaves a tombstone, and who scans over one pays for it.
+/// A store that counts the tombstones of deleted rows that a scan would iterate over in RocksDB.
 struct Tombstones<'a> {
     store: &'a MemoryStore,
     deleted: &'a BTreeSet<(Table, Vec<u8>)>,
@@ -48,7 +48,7 @@ impl Read for Tombstones<'_> {
     }
 }
 
-/// Carries out a step, and says how many tombstones it walked over.
+/// Applies one step, and returns the number of tombstones that it iterated over.
 fn step(world: &mut World, deleted: &mut BTreeSet<(Table, Vec<u8>)>, step: CancelDeliveries) -> usize {
     let batch = world.batch(vec![Command::CancelDeliveries(step)]);
     let entry = Entry {
@@ -74,7 +74,7 @@ fn step(world: &mut World, deleted: &mut BTreeSet<(Table, Vec<u8>)>, step: Cance
     walked
 }
 
-/// So many events, each owed to the one destination.
+/// Publishes `count` events for the only destination, and returns their deliveries.
 fn publish(world: &mut World, count: usize) -> Vec<DeliveryKey> {
     let acme = query::config::tenant(&world.store, &"acme".parse().unwrap());
     let acme = acme.unwrap().unwrap();
@@ -125,7 +125,7 @@ fn no_step_of_a_removal_walks_over_what_the_steps_before_have_ended() {
     let mut deleted = BTreeSet::new();
     while let Some(next) = query::removals::steps(&world.store, 1).unwrap().pop() {
         walked.push(step(&mut world, &mut deleted, next));
-        // What was under way comes back meanwhile, and would be tried again or dead-lettered.
+        // Meanwhile, in-flight attempts fail with verdicts that would retry or dead-letter their deliveries.
         let late = &waiting[waiting.len() - 2..];
         let retry = Verdict::Retry {
             after: Span::ZERO,
@@ -141,7 +141,7 @@ fn no_step_of_a_removal_walks_over_what_the_steps_before_have_ended() {
     }
 
     assert_eq!(walked.len(), 4);
-    // A step begins at the last row that was met, in the queue and among the dead letters.
+    // Each step starts at the last row that it saw, both in the queue and among the dead letters.
     assert!(walked.iter().all(|walked| *walked <= 2), "{walked:?}");
     for key in waiting.iter().chain(&dead) {
         let delivery = query::delivery::delivery(&world.store, key).unwrap().unwrap();

@@ -1,4 +1,5 @@
-//! What scenarios say of answers, hints and rows: events and destinations by their names, times since the beginning.
+//! Renders responses, hints and rows for scenarios. Events and destinations appear by name, and times relative to the
+//! start.
 
 use std::ops::ControlFlow;
 
@@ -22,7 +23,7 @@ use pushrail_model::time::{Span, Timestamp};
 
 use crate::world::{BEGINNING, World};
 
-/// What came of an entry of one batch.
+/// Renders the result of an entry.
 pub(crate) fn applied(world: &World, applied: &Applied) -> Vec<String> {
     let mut lines = Vec::new();
     for answer in &applied.answers {
@@ -134,8 +135,9 @@ fn span(span: Span) -> String {
     if text.is_empty() { "0s".to_owned() } else { text }
 }
 
-/// `show e1`, `show acme/hook`, `show due acme/hook`, `show dead acme`, `show causes acme`, `show jobs acme`,
-/// `show shard acme/hook`, `show sessions`, `show changes acme`, `show changes`, `show credentials acme/hook`, `show clock`.
+/// Runs a `show` command: `show e1`, `show acme/hook`, `show due acme/hook`, `show dead acme`, `show causes acme`,
+/// `show jobs acme`, `show shard acme/hook`, `show sessions`, `show changes acme`, `show changes`,
+/// `show credentials acme/hook` or `show clock`.
 pub(crate) fn show(world: &World, words: &[&str]) -> Vec<String> {
     match *words {
         ["clock"] => vec![format!("clock {}", time(world.clock()))],
@@ -313,7 +315,7 @@ fn shard(world: &World, name: &str) -> String {
     }
 }
 
-/// How many rows there are of what is dropped at its time.
+/// Renders the row counts of the tables that retention deletes from.
 fn rows(world: &World) -> String {
     let tables = [
         (Table::Events, "events"),
@@ -326,7 +328,7 @@ fn rows(world: &World) -> String {
     counts(world, &tables)
 }
 
-/// How many rows are left of requests.
+/// Renders the row counts of replay results, jobs and remembered requests.
 fn requests(world: &World) -> String {
     let tables = [
         (Table::Replays, "replays"),
@@ -351,7 +353,7 @@ fn counts(world: &World, tables: &[(Table, &str)]) -> String {
     counts.collect::<Vec<_>>().join(", ")
 }
 
-/// A command of upkeep, and what came of it.
+/// Renders a maintenance command and its response.
 pub(crate) fn upkeep(world: &World, (command, answer): &(Command, Response)) -> String {
     let name = if let Command::DropBuckets(drop) = command {
         format!("{:?}", drop.rows).to_lowercase()

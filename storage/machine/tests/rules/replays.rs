@@ -1,4 +1,4 @@
-//! What a replay of a span of time would send: counted in parts, and read ahead for.
+//! Tests time-range replays: counting their deliveries in intervals, and skipping ahead.
 
 use pushrail_machine::command::{AdvanceJob, Command, StartJob};
 use pushrail_machine::query;
@@ -15,7 +15,7 @@ use pushrail_model::verdict::{DeathReason, Verdict};
 use crate::samples;
 use crate::world::{BEGINNING, World};
 
-/// One destination, and so many events of which the last one is dead; the others are delivered.
+/// Returns a world with one destination and `events` events. The last is a dead letter, and the others are delivered.
 fn world(events: usize) -> (World, (Partition, TenantNo), Vec<DeliveryKey>) {
     let mut world = World::new();
     world.run(samples::tenant("acme", "r1"));

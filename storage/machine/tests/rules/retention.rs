@@ -1,4 +1,4 @@
-//! Retention where scenarios do not look: bounds, repeats, what is dropped in ranges, what others left standing.
+//! Tests retention beyond the scenarios: limits, repeated commands, range deletions and rows that must be kept.
 
 use std::ops::ControlFlow;
 
@@ -30,7 +30,7 @@ fn days(number: u64) -> Span {
     Span(number * Span::DAY.0)
 }
 
-/// A tenant that keeps all for a day, with a destination and a route to it.
+/// Returns a world whose tenant keeps its data for a day, and has a destination and a route to it.
 fn world() -> World {
     let mut world = World::new();
     add(&mut world, "acme", 1);
@@ -55,7 +55,7 @@ fn tenant(world: &World, id: &str) -> Tenant {
         .unwrap()
 }
 
-/// So many events in one command, with keys of their own.
+/// Publishes `count` events with distinct idempotency keys in one command.
 fn publish(world: &mut World, id: &str, count: usize) -> Vec<DeliveryKey> {
     let tenant = tenant(world, id);
     let known = world.events.len();
@@ -299,7 +299,7 @@ fn a_command_beyond_its_bounds_is_refused_whole() {
 #[test]
 fn neighbours_days_go_in_one_range_and_leave_whom_they_do_not_concern() {
     let mut world = World::new();
-    // All tenants of one partition, in the order of their numbers; every fourth keeps its rows.
+    // All tenants are in one partition, in the order of their numbers. Every fourth has a long retention.
     let names: Vec<String> = (0..2000)
         .map(|number| format!("t-{number}"))
         .filter(|name| Partition::of(&name.parse().unwrap()) == Partition::of(&"t-0".parse().unwrap()))
@@ -322,7 +322,7 @@ fn neighbours_days_go_in_one_range_and_leave_whom_they_do_not_concern() {
 #[test]
 fn owed_events_are_carried_through_many_runs_and_gone_when_they_are_not() {
     let mut world = world();
-    // Dead letters stay as long as they can; every third is dead, every third still scheduled.
+    // Dead letters have the maximum retention. A third of the deliveries are dead, and a third stay scheduled.
     world.run(samples::tenant_keeping(
         "globex",
         "r1",
@@ -350,7 +350,8 @@ fn owed_events_are_carried_through_many_runs_and_gone_when_they_are_not() {
     assert_eq!(rows(&world, Table::RetainedEvents), 100);
     assert_eq!(proposals(&world), [], "what is still owed is not proposed again");
 
-    // The scheduled ones are delivered at last, and go at the next look; the dead ones expire and stay on record.
+    // The scheduled deliveries succeed and are deleted by the next run. The dead ones expire, but their metadata is
+    // kept.
     deliver(&mut world, &every(2));
     run_upkeep(&mut world);
     assert_eq!(rows(&world, Table::Events), 50);
@@ -367,7 +368,7 @@ fn owed_events_are_carried_through_many_runs_and_gone_when_they_are_not() {
         .unwrap();
     assert!(matches!(delivery.state, DeliveryState::Expired { at, .. } if at == world.time));
 
-    // For as long as attempts are kept.
+    // The metadata is kept for as long as attempts are.
     world.time = world.time.plus(days(1));
     run_upkeep(&mut world);
     assert_eq!(rows(&world, Table::Events), 0);

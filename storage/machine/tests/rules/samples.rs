@@ -1,4 +1,4 @@
-//! The parts that commands of tests are made of.
+//! Builders for the commands that tests use.
 
 use bytes::Bytes;
 
@@ -26,7 +26,7 @@ use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::verdict::Verdict;
 use xxhash_rust::xxh3::xxh3_128;
 
-/// The same command, asked for by somebody of this name.
+/// Returns the command with an actor named `name`.
 pub(crate) fn by(mut command: Command, name: &str) -> Command {
     let actor = match &mut command {
         Command::PutTenant(command) => &mut command.actor,
@@ -81,7 +81,7 @@ pub(crate) fn by(mut command: Command, name: &str) -> Command {
     command
 }
 
-/// What makes a request for a change of settings the one it is: what it does to which object, and its id.
+/// Returns the identity of a settings request: its action, its object and its id.
 pub(crate) fn request(command: &Command) -> Option<String> {
     let none = String::new;
     let (act, tenant, object, id) = match command {
@@ -154,7 +154,7 @@ pub(crate) fn request(command: &Command) -> Option<String> {
     (!id.is_empty()).then(|| format!("{act} {tenant}{object} {id}"))
 }
 
-/// What a node makes of what a caller said, so that a repeat is known by it.
+/// Hashes a request's content, as a node does to recognise a repeat.
 pub(crate) fn said(parts: &[&str]) -> u128 {
     xxh3_128(parts.join("\0").as_bytes())
 }
@@ -210,7 +210,7 @@ pub(crate) fn route(tenant: &str, id: &str, pattern: &str, destination: &str, re
     })
 }
 
-/// An event as a node would make it: routed under the state that the node has applied.
+/// Builds an event as a node would, routed under the state in `read`.
 pub(crate) fn event(
     read: &dyn Read,
     tenant: &Tenant,
@@ -266,7 +266,7 @@ pub(crate) fn accept(tenant: &Tenant, events: Vec<NewEvent>) -> Command {
     })
 }
 
-/// The next attempt that the present owner would make of a delivery; its outcome and verdict are the caller's.
+/// Builds the next attempt that the current owner would make for a delivery, with the given outcome and verdict.
 pub(crate) fn attempt(
     read: &dyn Read,
     key: DeliveryKey,

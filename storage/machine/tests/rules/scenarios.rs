@@ -1,5 +1,5 @@
-//! Runs every file in `scenarios/`: commands above a line of dashes, what came of them below, a blank line between.
-//! `UPDATE=1` writes what comes now; the difference is read in review.
+//! Runs every file in `scenarios/`. A file consists of blocks separated by blank lines, each with commands, a line of
+//! dashes and the expected output. `UPDATE=1` rewrites the expected output, and the diff must then be reviewed.
 
 use std::fs;
 use std::path::PathBuf;
@@ -39,7 +39,7 @@ fn every_scenario_comes_out_as_written() {
     );
 }
 
-/// The scenario with what comes of its commands now.
+/// Runs a scenario, and returns its text with the actual output.
 fn play(written: &str) -> String {
     let mut script = Script::new();
     let mut comes = String::new();

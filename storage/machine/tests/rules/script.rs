@@ -1,9 +1,9 @@
-//! The language of scenarios: one line, one thing done to a world, and the lines that say what came of it.
-//! `wait 5s` · `tenant acme request=r1 keys=1h dead=2d` · `destination acme/hook` · `route acme all pattern=** to=hook` ·
-//! `publish acme order.paid body=x key=k revision=3` · `attempt e1/hook delivered` ·
-//! `attempt e1/hook failed 500 retry=5s` · `pause acme/hook` · `resume acme/hook` · `replay acme e1/hook` ·
-//! `upkeep by=retention` (all that a leader would drop now) · `discard acme e1/hook by=ann` · `job replay acme/hook` ·
-//! `advance acme job=1 take=2 read=9` · `cancel acme job=1` · `count read=9` · `give …` · `batch … | …` · `show …`: see `line`
+//! The scenario language. Each line runs one action on a world and returns its output. `line` has all actions, such as
+//! `wait 5s`, `tenant acme request=r1 keys=1h dead=2d`, `destination acme/hook`, `route acme all pattern=** to=hook`,
+//! `publish acme order.paid body=x key=k revision=3`, `attempt e1/hook delivered`,
+//! `attempt e1/hook failed 500 retry=5s`, `pause acme/hook`, `resume acme/hook`, `replay acme e1/hook`,
+//! `discard acme e1/hook by=ann`, `job replay acme/hook`, `advance acme job=1 take=2 read=9`, `cancel acme job=1`,
+//! `count read=9`, `give …`, `batch … | …`, `show …`, and `upkeep by=retention` (which deletes all expired rows).
 
 mod settings;
 
@@ -37,13 +37,13 @@ use crate::samples;
 use crate::upkeep::run_upkeep_by;
 use crate::world::World;
 
-/// A scenario on its way.
+/// A running scenario.
 pub(crate) struct Script {
     world: World,
     last: Option<Batch>,
 }
 
-/// A line's words: those that stand alone, and those of the form `name=value`.
+/// The arguments of a line: positional words, and `name=value` pairs.
 struct Words<'a> {
     plain: Vec<&'a str>,
     named: BTreeMap<&'a str, &'a str>,
@@ -103,7 +103,7 @@ impl<'a> Words<'a> {
     }
 }
 
-/// `5s`, `90m`, `24h`, `2d`.
+/// Parses a duration such as `5s`, `90m`, `24h` or `2d`.
 fn span(text: &str) -> Span {
     let (number, unit) = text.split_at(text.len() - 1);
     let number: u64 = number.parse().unwrap();
@@ -124,7 +124,7 @@ impl Script {
         }
     }
 
-    /// Does what a line says; says what came of it.
+    /// Runs one line, and returns its output.
     pub(crate) fn line(&mut self, line: &str) -> Vec<String> {
         let (head, rest) = line.split_once('|').unwrap_or((line, ""));
         let words = Words::of(head);
@@ -266,7 +266,7 @@ impl Script {
     fn publish(&self, words: &Words<'_>) -> Command {
         let id = words.plain(1).parse().unwrap();
         let tenant = query::config::tenant(&self.world.store, &id).unwrap();
-        // A node never publishes for a tenant that it does not know; a late one may for one that is gone.
+        // A node never publishes for an unknown tenant, but a lagging node may publish for a removed one.
         let tenant = tenant.unwrap_or_else(|| Tenant {
             id,
             number: pushrail_model::ids::TenantNo(99),
@@ -340,7 +340,7 @@ impl Script {
         named.map(|name| self.delivery(name)).collect()
     }
 
-    /// The delivery called `e1/hook`; one that never was, where there is no event of that name.
+    /// Resolves a name such as `e1/hook`. If there is no such event, it returns the key of a nonexistent delivery.
     fn delivery(&self, name: &str) -> DeliveryKey {
         let (event, destination) = name.split_once('/').unwrap();
         let place: usize = event.strip_prefix('e').unwrap().parse().unwrap();
@@ -359,7 +359,7 @@ impl Script {
             let mut owed = explained.deliveries.into_iter();
             owed.find(|delivery| delivery.destination.id.as_str() == destination)
         });
-        // One that was removed since is found by what is owed to it alone.
+        // A removed destination can be found only through its deliveries.
         if let Some(owed) = owed {
             return owed.key;
         }
@@ -372,7 +372,7 @@ impl Script {
         }
     }
 
-    /// A step of a job from where it stands; from its beginning, where that is stale.
+    /// Builds a step from the job's cursor, or from its beginning if the line says `stale`.
     fn advance(&self, words: &Words<'_>) -> Command {
         let tenant: TenantId = words.plain(1).parse().unwrap();
         let partition = Partition::of(&tenant);
@@ -393,7 +393,7 @@ impl Script {
         })
     }
 
-    /// A job over `acme/hook`, or over all of `acme`: `job retry acme/hook`, `job window acme since=2h until=1h failed`.
+    /// Builds a job for a destination or a tenant: `job retry acme/hook`, `job window acme since=2h until=1h failed`.
     fn job(&self, words: &Words<'_>) -> Command {
         let (tenant, destination) = words.plain(2).split_once('/').unwrap_or((words.plain(2), ""));
         let tenant: TenantId = tenant.parse().unwrap();
@@ -478,7 +478,7 @@ fn set_state(words: &Words<'_>, wanted: WantedState) -> Command {
     })
 }
 
-/// The shard of a destination called `acme/hook`, whether there is one or not.
+/// Returns the shard for a name such as `acme/hook`, whether or not the destination exists.
 fn shard(name: &str) -> ShardId {
     let (tenant, destination) = name.split_once('/').unwrap();
     ShardId::of(
@@ -487,7 +487,7 @@ fn shard(name: &str) -> ShardId {
     )
 }
 
-/// The destination of this name of the tenant of this number.
+/// Returns the destination `name` of the tenant with this number.
 fn destination_of(
     world: &World,
     partition: Partition,

@@ -1,4 +1,5 @@
-//! What has an index is found by it as by looking at everything, whenever it was stored; and it costs little.
+//! Tests that indexed searches return the same rows as a full scan, also for data that predates the index, and are
+//! cheap.
 
 use pushrail_machine::command::{Command, IndexAttempts, RaiseFormat};
 use pushrail_machine::query::page::Budget;
@@ -19,7 +20,7 @@ fn raise(world: &mut World) {
     world.run(Command::RaiseFormat(RaiseFormat { format: SECOND }));
 }
 
-/// Takes a step that looks at so many attempts; whether there was one to take.
+/// Runs one backfill step over `read_max` attempts. Returns whether there was a step to run.
 fn index(world: &mut World, read_max: u32) -> bool {
     match index::next_step(&world.store).unwrap() {
         Indexing::Step(step) => {
@@ -114,7 +115,7 @@ fn a_failure_that_is_rare_costs_no_more_than_one_that_is_frequent() {
     assert!(none.1 < frequent.1, "{none:?} and {frequent:?}");
 }
 
-/// Publishes an event of every sort: with a key, with an attribute, with both, and one that no route matches.
+/// Publishes three events: a plain one, one with an idempotency key and an unrouted one. All may have attributes.
 fn publish(world: &mut World, round: usize, attributes: bool) {
     let tenant = config::tenant(&world.store, &"acme".parse().unwrap());
     let tenant = tenant.unwrap().unwrap();
@@ -206,7 +207,7 @@ fn events_are_found_by_what_is_known_of_them_whenever_they_were_accepted() {
     ]
     .map(|filter| found(&world, &filter).len());
 
-    // Rounds 4, 7 and 10 have the order 1; 5, 8 and 11 the order 2.
+    // The attribute `order` is 1 in rounds 4, 7 and 10, and 2 in rounds 5, 8 and 11.
     assert_eq!(all.len(), 36);
     assert_eq!(counts, [12, 1, 1, 9, 3, 2, 3, 0]);
 }

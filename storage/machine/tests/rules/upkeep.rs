@@ -1,4 +1,4 @@
-//! What a leader's upkeep would propose in a world, and doing it to the end.
+//! Runs the maintenance that a leader would propose in a world.
 
 use pushrail_machine::command::{Bucketed, Command};
 use pushrail_machine::query::upkeep;
@@ -7,7 +7,7 @@ use pushrail_model::response::Response;
 use crate::samples;
 use crate::world::World;
 
-/// Commands for all that is over now, as far as one question each finds.
+/// Returns the commands that one round of maintenance queries finds for expired rows.
 pub(crate) fn proposals(world: &World) -> Vec<Command> {
     let (read, now) = (&world.store, world.time.max(world.clock()));
     let keepers = upkeep::keepers(read).unwrap();
@@ -38,17 +38,17 @@ pub(crate) fn proposals(world: &World) -> Vec<Command> {
     found
 }
 
-/// Proposes until nothing is over any more; gives each command with its answer.
+/// Runs maintenance until no expired rows are left. Returns each command with its response.
 pub(crate) fn run_upkeep(world: &mut World) -> Vec<(Command, Response)> {
     run_upkeep_of(world, None, |_| true)
 }
 
-/// The same, in somebody's name.
+/// Like `run_upkeep`, with `by` as the actor.
 pub(crate) fn run_upkeep_by(world: &mut World, by: Option<&str>) -> Vec<(Command, Response)> {
     run_upkeep_of(world, by, |_| true)
 }
 
-/// The same with these commands only.
+/// Like `run_upkeep_by`, but runs only the commands that satisfy `wanted`.
 pub(crate) fn run_upkeep_of(
     world: &mut World,
     by: Option<&str>,

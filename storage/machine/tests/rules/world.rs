@@ -1,4 +1,4 @@
-//! A state in memory, and the entries applied to it one by one: after each, everything that must hold is looked for.
+//! The test world: an in-memory state that applies entries one by one, and checks all invariants after each.
 
 use std::collections::BTreeSet;
 
@@ -12,21 +12,21 @@ use pushrail_model::ids::{BatchNumber, BootId, EventId, LogIndex, NodeId, Tenant
 use pushrail_model::response::{EventAnswer, Response};
 use pushrail_model::time::{Span, Timestamp};
 
-/// When every world begins.
+/// The start time of every world.
 pub(crate) const BEGINNING: Timestamp = Timestamp(20_000 * Span::DAY.0);
 
-/// A state, and what led to it.
+/// A state, and the entries that produced it.
 pub(crate) struct World {
     pub(crate) store: MemoryStore,
-    /// What the leader's clock says.
+    /// The leader's clock.
     pub(crate) time: Timestamp,
     /// The leader's term.
     pub(crate) term: u64,
     /// Every entry so far.
     pub(crate) entries: Vec<Entry>,
-    /// Every event accepted so far: the first is `e1`.
+    /// All accepted events. Scenarios call the first one `e1`.
     pub(crate) events: Vec<(TenantNo, EventId)>,
-    /// Through whom [`World::run`] sends.
+    /// The node that [`World::run`] sends from.
     pub(crate) received_by: NodeId,
     next_batch: u64,
 }
@@ -44,7 +44,7 @@ impl World {
         }
     }
 
-    /// The batch that the node would send next.
+    /// Builds the node's next batch.
     pub(crate) fn batch(&mut self, commands: Vec<Command>) -> Batch {
         let number = BatchNumber(self.next_batch);
         self.next_batch += 1;
@@ -57,7 +57,7 @@ impl World {
         }
     }
 
-    /// Applies one entry of these batches, by way of its bytes, and checks all that must hold.
+    /// Encodes, decodes and applies an entry with these batches, and checks all invariants.
     pub(crate) fn apply(&mut self, batches: Vec<Batch>) -> Applied {
         let index = LogIndex(u64::try_from(self.entries.len()).unwrap() + 1);
         let bytes: Vec<_> = batches.iter().map(encode_batch).collect();
@@ -83,7 +83,7 @@ impl World {
         applied
     }
 
-    /// Applies one command, in a batch and an entry of its own.
+    /// Applies one command, in its own batch and entry.
     pub(crate) fn run(&mut self, command: Command) -> Response {
         let batch = self.batch(vec![command]);
         let applied = self.apply(vec![batch]);
@@ -118,14 +118,13 @@ impl World {
         }
     }
 
-    /// The state's time.
+    /// Returns the cluster time.
     pub(crate) fn clock(&self) -> Timestamp {
         query::clock(&self.store).unwrap()
     }
 }
 
-/// An entry whose every command was rejected, or whose every batch was answered before, writes nothing but the clock
-/// and the rows of its nodes.
+/// Checks that an entry whose commands were all rejected or ignored writes only the clock and the nodes' sessions.
 fn only_the_clock_moves_where_all_is_rejected(applied: &Applied, changes: &Changes) {
     let refused = applied.answers.iter().all(|answer| match answer {
         BatchAnswer::Retired => true,

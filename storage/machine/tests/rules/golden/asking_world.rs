@@ -18,12 +18,12 @@ use pushrail_model::verdict::{DeathReason, Verdict};
 use crate::samples;
 use crate::world::World;
 
-/// Eight dead letters; five of them are left, one runs again, two are discarded.
+/// Returns a world with eight dead letters, of which one was replayed, two were discarded and five remain.
 pub(crate) fn asking_world() -> World {
     world_of(|command| command)
 }
 
-/// The same world, each command signed by somebody or by nobody.
+/// Builds that world, passing each user command through `signed`, which may add an actor.
 pub(super) fn world_of(signed: impl Fn(Command) -> Command) -> World {
     let mut world = World::new();
     world.run(samples::tenant("acme", "r1"));
@@ -85,7 +85,7 @@ pub(super) fn acme(world: &World) -> Tenant {
         .unwrap()
 }
 
-/// A delivery that died, of one cause or the other.
+/// Creates a dead letter. `number` selects one of two causes.
 pub(super) fn dead(world: &mut World, number: usize) -> DeliveryKey {
     let tenant = acme(world);
     let event = samples::event(&world.store, &tenant, &"order.paid".parse().unwrap(), "x", None);

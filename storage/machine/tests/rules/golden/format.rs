@@ -1,4 +1,4 @@
-//! The second format, as it was first written.
+//! Golden tests for data format 2.
 
 use pushrail_machine::codec::{decode_batch, encode_batch};
 use pushrail_machine::command::{
@@ -154,7 +154,7 @@ fn commands_of_maintenance_are_written_as_they_were() {
     }
 }
 
-/// Backups name their digest, and nodes of two versions compare theirs. Later tables come after these forty.
+/// Backups store their digest, and nodes of different versions compare theirs. New tables must follow these forty.
 #[test]
 fn the_digest_of_a_state_stays_as_it_was() {
     let rows = Table::ALL.into_iter().take(40).map(|table| Change::Put {

@@ -1,4 +1,4 @@
-//! A world after its upkeep: rows that tell of what has gone, and every command of upkeep among what led there.
+//! A golden world after retention has run, built with the retention commands.
 
 use pushrail_machine::command::{Bucketed, Command};
 
@@ -13,7 +13,8 @@ use crate::samples;
 use crate::upkeep::run_upkeep_of;
 use crate::world::World;
 
-/// An expired delivery with its stripped event, one that is retained because it is still scheduled, and one that is gone.
+/// Returns a world with an expired delivery whose payload was deleted, an event that was retained while it was still
+/// scheduled, and a deleted event.
 pub(crate) fn kept_world() -> World {
     let mut world = World::new();
     let days = |number: u64| Some(Span(number * Span::DAY.0));
@@ -41,7 +42,7 @@ pub(crate) fn kept_world() -> World {
     run_upkeep(&mut world);
     record(&mut world, keys[3], Verdict::Settle);
     run_upkeep(&mut world);
-    // The day of the first attempts; the record of what expired goes with the next days.
+    // Let the first day's attempts expire. The records of the expired dead letters are kept a few days longer.
     world.time = world.time.plus(Span(3 * Span::DAY.0));
     run_upkeep(&mut world);
     let last = publish(&mut world, 5);
@@ -49,7 +50,7 @@ pub(crate) fn kept_world() -> World {
     world
 }
 
-/// All but requests, which are remembered since later: the places of all that follows stay as they were.
+/// Runs maintenance except for requests, whose deletion would shift the log indexes in the golden files.
 fn run_upkeep(world: &mut World) {
     run_upkeep_of(
         world,

@@ -1,4 +1,4 @@
-//! How an entry is read back: without a copy, and without a panic whatever its bytes are.
+//! Tests that decoding an entry copies no payload, and never panics on any input.
 
 use super::*;
 
@@ -56,7 +56,7 @@ fn a_command_of_tomorrow_stops_the_node() {
         ..batch_of(samples::tenant("acme", "r1"))
     })
     .to_vec();
-    // Field 5 of the batch: a command whose one choice has number 99.
+    // Append field 5 of the batch: a command with the unknown variant 99.
     batch.extend_from_slice(&[0x2a, 3, 0x9a, 0x06, 0]);
 
     let error = decode_entry(1, LogIndex(12), &encode_entry_payload(BEGINNING, &[batch.into()])).unwrap_err();

@@ -1,4 +1,4 @@
-//! A world in which what became of dead letters is in the change log, and what is left of its requests has gone.
+//! A golden world whose dead-letter operations are in the change log, and whose replay results and jobs have expired.
 
 use pushrail_machine::codec::{decode_batch, encode_batch};
 use pushrail_machine::command::{Command, RemoveRoute, StartReplay};
@@ -10,8 +10,8 @@ use crate::samples;
 use crate::upkeep::run_upkeep_by;
 use crate::world::World;
 
-/// A world of dead letters with every command in somebody's name, so that all of it is in the change log; then one is replayed by
-/// itself, a route goes, and a month later the rest expires and what is left of these requests is let go.
+/// Builds the dead-letter world with an actor on every command, so that all of them are in the change log. It then
+/// replays one dead letter and removes a route. A month later, the other dead letters and the request results expire.
 pub(crate) fn recorded_world() -> World {
     let mut world = world_of(|command| samples::by(command, "eve"));
     let acme = acme(&world);

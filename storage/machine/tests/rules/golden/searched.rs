@@ -1,4 +1,4 @@
-//! Golden bytes of what events and failed attempts are found by.
+//! Golden tests for the search indexes of events and failed attempts.
 
 use pushrail_machine::codec::{decode_batch, encode_batch};
 use pushrail_machine::command::{Command, RaiseFormat};
@@ -15,10 +15,10 @@ use crate::samples;
 use crate::upkeep::run_upkeep;
 use crate::world::World;
 
-/// The tables that are written from the second format on.
+/// The index tables, which are written from data format 2 on.
 pub(super) const TABLES: [Table; 2] = [Table::EventIndex, Table::FailedAttempts];
 
-/// An event with an attribute and an idempotency key, one that no route matched, and an attempt that failed.
+/// Returns a world with an event that has an attribute and an idempotency key, an unrouted event and a failed attempt.
 fn searched_world() -> World {
     let mut world = World::new();
     world.run(Command::RaiseFormat(RaiseFormat { format: SECOND }));

@@ -1,4 +1,4 @@
-//! A world whose data have the second format from the beginning.
+//! A golden world that starts in data format 2.
 
 use pushrail_machine::command::{Command, InitCluster};
 use pushrail_model::format;
@@ -7,7 +7,7 @@ use crate::golden::asking_world::dead;
 use crate::samples;
 use crate::world::World;
 
-/// Settings in somebody's name, and attempts.
+/// Returns a world with settings that an actor created, and with failed attempts.
 pub(super) fn second_world() -> World {
     let mut world = World::new();
     world.run(Command::InitCluster(InitCluster {

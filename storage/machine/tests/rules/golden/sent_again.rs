@@ -1,4 +1,4 @@
-//! Golden bytes of what is sent again beyond dead letters: its commands, its answers, and the jobs that it leaves.
+//! Golden tests for replays and retries of deliveries other than dead letters: their commands, responses and jobs.
 
 use pushrail_machine::codec::{decode_answers, decode_batch, encode_answers, encode_batch};
 use pushrail_machine::command::{

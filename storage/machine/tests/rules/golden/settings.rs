@@ -1,5 +1,5 @@
-//! Golden bytes of settings: the commands that change, remove and rotate, the answers that only they get, and the rows
-//! that they leave.
+//! Golden tests for settings: the commands that update, remove and rotate, their responses, and the rows that they
+//! write.
 
 use std::ops::ControlFlow;
 
@@ -62,7 +62,7 @@ fn publish(world: &mut World) -> DeliveryKey {
     explained.deliveries[0].key
 }
 
-/// A world in which every command on settings has been carried out.
+/// Returns a world in which every settings command has been applied.
 fn settings_world() -> World {
     let mut world = World::new();
     let run = |world: &mut World, command| {
@@ -135,7 +135,7 @@ fn settings_world() -> World {
     world.time = world.time.plus(Span::HOUR);
     rotate_and_rewrap(&mut world, run);
     remove(&mut world, run);
-    // What was asked in the first hour is forgotten.
+    // Let the requests of the first hour expire.
     world.time = world.time.plus(Span::DAY);
     run_upkeep(&mut world);
     world
@@ -221,7 +221,7 @@ fn remove(world: &mut World, run: impl Fn(&mut World, Command)) {
                 actor: None,
             }),
         );
-        // The other removal stays as it is, with what is open.
+        // Run only the first removal, so that the second one keeps its open deliveries.
         if let (0, Some(step)) = (place, query::removals::steps(&world.store, 1).unwrap().pop()) {
             run(world, Command::CancelDeliveries(step));
         }

@@ -1,5 +1,5 @@
-//! Makes commands of random numbers, such as nodes, owners and leaders could send in the state at hand: mostly
-//! sensible ones, late and repeated ones among them.
+//! Generates commands from random numbers, such as nodes, owners and leaders could send in the current state. Most are
+//! valid, and some are late or repeated.
 
 mod settings;
 
@@ -38,11 +38,11 @@ const PATTERNS: [&str; 4] = ["**", "order.*", "*.paid", "user.made"];
 const TYPES: [&str; 3] = ["order.paid", "order.lost", "user.made"];
 const REQUESTS: [&str; 5] = ["r1", "r2", "r3", "r4", ""];
 
-/// One step of chance.
+/// One random operation.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Op {
     what: u8,
-    /// Whether it goes into the batch of the step before.
+    /// Whether the operation joins the previous operation's batch.
     joined: bool,
     a: u8,
     b: u8,
@@ -63,11 +63,11 @@ impl From<(u8, u8, u8, u8, u8, u8)> for Op {
     }
 }
 
-/// Plays all steps; gives the world, and what came of each entry.
+/// Runs all operations, and returns the world and the result of each entry.
 pub(crate) fn play(ops: &[Op]) -> (World, Vec<Applied>) {
     let mut game = Game::new();
     for (number, &op) in ops.iter().enumerate() {
-        // Half of the games are played under the second format, from some step on.
+        // Half of the runs switch to data format 2 at some step.
         if number == usize::from(ops[0].a) / 16 && ops[0].b.is_multiple_of(2) {
             game.gathered.push(samples::raise_format());
         }
@@ -88,12 +88,13 @@ struct Game {
     numbers: [u64; 3],
 }
 
-/// One of them.
+/// Picks one of `choices`.
 fn of<T: Copy>(choices: &[T], chance: u8) -> T {
     choices[usize::from(chance) % choices.len()]
 }
 
-/// One that lets go soon, one that keeps dead letters for longer than their events, and one as by default.
+/// Creates a tenant with short retention, with dead letters that outlive their events, or with defaults, depending on
+/// `id`.
 fn tenant_as_played(id: &str) -> Command {
     let days = |number: u64| Some(Span(number * Span::DAY.0));
     let retention = match id {
@@ -126,7 +127,7 @@ impl Game {
             boots: [1; 3],
             numbers: [1; 3],
         };
-        // Something to begin with, so that most steps find what they speak of.
+        // Create some initial objects, so that most operations refer to something that exists.
         for tenant in &TENANTS[..2] {
             game.gathered.push(tenant_as_played(tenant));
             for destination in &DESTINATIONS[..2] {
@@ -169,7 +170,7 @@ impl Game {
         }
     }
 
-    /// Sends what has gathered as one batch, in an entry of its own.
+    /// Applies the gathered commands as one batch, in its own entry.
     fn send(&mut self) {
         if self.gathered.is_empty() {
             return;
@@ -203,7 +204,7 @@ impl Game {
         query::config::destination(&self.world.store, &self.tenant(tenant)?, &id).unwrap()
     }
 
-    /// A delivery of one of the newest events.
+    /// Picks a delivery of one of the newest events.
     fn delivery(&self, event: u8, place: u8) -> Option<DeliveryKey> {
         let back = usize::from(event) % self.world.events.len().clamp(1, 12);
         let (tenant, id) = *self.world.events.iter().rev().nth(back)?;
@@ -270,7 +271,7 @@ impl Game {
         };
         let now = self.world.time;
         let mut attempt = samples::attempt(&self.world.store, key, now, outcome, verdict);
-        // Now and then it comes late: from an earlier owner, run or number; or from nowhere.
+        // Some attempts are late, with an earlier epoch, run or number, and some are impossible.
         match op.d % 16 {
             0 => attempt.epoch = Epoch(attempt.epoch.0.saturating_sub(1)),
             1 => attempt.run = Run(attempt.run.0.saturating_sub(1)),
@@ -284,7 +285,7 @@ impl Game {
         self.gathered.push(samples::record(vec![attempt]));
     }
 
-    /// An attempt recorded before, once more.
+    /// Repeats an attempt that was already recorded.
     fn again(&mut self, op: Op) {
         let back = usize::from(op.a) % 8;
         if let Some(attempt) = self.attempts.iter().rev().nth(back) {
@@ -292,7 +293,7 @@ impl Game {
         }
     }
 
-    /// A request for a change of settings, once more, whatever has happened since.
+    /// Repeats an earlier settings request, regardless of what has happened since.
     fn ask_again(&mut self, op: Op) {
         let batches = self.world.entries.iter().flat_map(|entry| &entry.batches);
         let commands = batches.flat_map(|batch| &batch.commands);
@@ -359,7 +360,7 @@ impl Game {
             },
             cancelled_too: false,
         };
-        // Of a whole tenant, for a replay.
+        // Some replay jobs cover the whole tenant.
         let whole = op.b % 5 == 1 && op.c.is_multiple_of(3);
         let command = StartJob {
             tenant: of(&TENANTS, op.a).parse().unwrap(),
@@ -377,7 +378,7 @@ impl Game {
         self.signed(Command::StartJob(command), op);
     }
 
-    /// As a node sends it now, or as nodes did before such commands had an actor.
+    /// Queues the command, either with an actor or without one as older nodes sent it.
     fn signed(&mut self, command: Command, op: Op) {
         self.gathered.push(match op.d.is_multiple_of(2) {
             true => samples::by(command, "ann"),
@@ -385,7 +386,7 @@ impl Game {
         });
     }
 
-    /// A step of one of the running jobs, now and then from elsewhere.
+    /// Advances one of the running jobs, sometimes from a stale cursor.
     fn advance_job(&mut self, op: Op) {
         let running = query::jobs::running(&self.world.store, None, 8).unwrap();
         let Some((partition, tenant, job)) = running.get(usize::from(op.a) % running.len().max(1)) else {
@@ -404,7 +405,7 @@ impl Game {
     }
 
     fn cancel_job(&mut self, op: Op) {
-        // One that runs, where there is one.
+        // Prefer an unfinished job, if there is one.
         let jobs = self.tenant(op.a).map(|tenant| {
             query::jobs::list(&self.world.store, Partition::of(&tenant.id), tenant.number).unwrap()
         });
@@ -438,7 +439,7 @@ impl Game {
         }));
     }
 
-    /// Raises the format of the data, or takes a step of what follows.
+    /// Raises the data format, or runs one step of the index backfill.
     fn index(&mut self, op: Op) {
         match index::next_step(&self.world.store).unwrap() {
             Indexing::Step(step) => self.gathered.push(Command::IndexAttempts(IndexAttempts {
@@ -489,8 +490,8 @@ impl Game {
         self.signed(command, op);
     }
 
-    /// Some of what a leader's upkeep would propose now; now and then what an earlier look had found, or something
-    /// that is not over.
+    /// Applies some of the maintenance commands that a leader would propose now. Sometimes it adds stale commands, or
+    /// commands for rows that have not expired.
     fn run_upkeep(&mut self, op: Op) {
         self.send();
         let found = upkeep::proposals(&self.world);
@@ -540,7 +541,7 @@ impl Game {
             1 => Span::from_secs(60 * u64::from(op.b)),
             2 => Span::from_secs(900 * u64::from(op.b)),
             _ => {
-                // A new leader's clock may be behind the state's.
+                // A new leader's clock may be behind the cluster time.
                 self.world.time = self.world.time.minus(Span::from_secs(u64::from(op.b)));
                 return;
             }
@@ -548,7 +549,7 @@ impl Game {
         self.world.time = self.world.time.plus(span);
     }
 
-    /// A batch sent before arrives again, alone or beside another copy.
+    /// Applies an earlier batch again, once or twice in one entry.
     fn repeat_batch(&mut self, op: Op) {
         let back = usize::from(op.a) % 10;
         let Some(batch) = self.sent.iter().rev().nth(back).cloned() else {

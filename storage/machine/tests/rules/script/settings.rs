@@ -1,7 +1,8 @@
-//! The words for settings: `update tenant acme description=new events=2d version=1` · `update destination acme/hook
-//! concurrency=2 version=1` · `update route acme all pattern=order.* to=hook version=1` · `remove tenant acme` ·
-//! `remove destination acme/hook` · `remove route acme all` · `rotate acme/hook credential=new overlap=24h` ·
-//! `rewrap acme/hook from=0 credential=sealed` · `cancel acme destination=1`; each with `request=` and `by=`.
+//! The scenario commands for settings: `update tenant acme description=new events=2d version=1`,
+//! `update destination acme/hook concurrency=2 version=1`, `update route acme all pattern=order.* to=hook version=1`,
+//! `remove tenant acme`, `remove destination acme/hook`, `remove route acme all`,
+//! `rotate acme/hook credential=new overlap=24h`, `rewrap acme/hook from=0 credential=sealed` and
+//! `cancel acme destination=1`. Each accepts `request=` and `by=`.
 
 use bytes::Bytes;
 
@@ -110,7 +111,7 @@ fn update(what: &str, words: &Words<'_>) -> Command {
     }
 }
 
-/// All but what a repeat may say otherwise.
+/// Hashes the arguments, except those that may differ in a repeated request.
 fn said(words: &Words<'_>) -> u128 {
     let other = |name: &&str| !["version", "request", "by"].contains(name);
     let said = words.named.iter().filter(|(name, _)| other(name));

@@ -1,5 +1,5 @@
-//! Chance for settings: updates, removals, rotations, by people and by the leader; with versions and requests that fit
-//! and that do not.
+//! Generates random settings commands: updates, removals and rotations by users and by the leader, with valid and stale
+//! versions and request ids.
 
 use bytes::Bytes;
 
@@ -26,7 +26,7 @@ impl Game {
         }
     }
 
-    /// Mostly the present version, sometimes a late one.
+    /// Returns the current version most of the time, and sometimes a stale one.
     fn version(present: Option<u64>, op: Op) -> u64 {
         let present = present.unwrap_or(1);
         if op.d > 200 {
@@ -168,7 +168,7 @@ impl Game {
         }));
     }
 
-    /// As the leader does: the next step of any removal that is not through.
+    /// Runs the next step of an unfinished removal, as the leader does.
     fn cancel(&mut self, op: Op) {
         let steps = query::removals::steps(&self.world.store, 8).unwrap();
         if steps.is_empty() {
