@@ -11,13 +11,13 @@ use crate::keys::{Key, OrderedKey, prefix};
 use crate::store::{KeyRange, Read, StoreError};
 use crate::tables::{self, damaged};
 
-/// The group of an ordering key; `None`: the event has none. Two keys with equal hashes only wait for each other.
-/// Invariant: these hashes are stored, so that they never change.
+/// Returns the group of an ordering key, if there is a key. Keys with equal hashes merely share one order.
+/// Invariant: these hashes are stored, so they must never change.
 pub(crate) fn of(ordering_key: &str) -> Option<u64> {
     (!ordering_key.is_empty()).then(|| xxh3_64_with_seed(ordering_key.as_bytes(), 4))
 }
 
-/// A delivery joins its group; returns whether it has to wait.
+/// Adds a delivery to its group, and returns whether it has to wait.
 pub(crate) fn join(context: &mut Context<'_, '_>, key: &DeliveryKey, group: u64) -> Result<bool, StoreError> {
     let waits = first(context, key, group)?.is_some();
     let start = context.group_starts.entry(name(key, group)).or_insert(key.seq);
@@ -26,7 +26,7 @@ pub(crate) fn join(context: &mut Context<'_, '_>, key: &DeliveryKey, group: u64)
     Ok(waits)
 }
 
-/// A delivery leaves its group; returns the one whose turn has come.
+/// Removes a delivery from its group, and returns the one whose turn has come.
 pub(crate) fn leave(
     context: &mut Context<'_, '_>,
     key: &DeliveryKey,
@@ -58,7 +58,7 @@ pub(crate) fn is_in(read: &dyn Read, key: &DeliveryKey, group: u64) -> Result<bo
     tables::exists(read, &OrderedKey::of(key, group))
 }
 
-/// The event whose turn it is, if it is found among the first of its group.
+/// Returns the event whose turn it is, if it is among the first 100 of its group.
 pub(crate) fn present(
     read: &dyn Read,
     key: &DeliveryKey,

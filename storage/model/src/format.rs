@@ -1,19 +1,19 @@
-//! The formats of the replicated data. A cluster's format is raised by a command, once all its members can read the next
-//! one; until then no command that needs the next one may enter the log, since an older node would stop at it.
+//! The formats of the replicated data. A command raises a cluster's format once all members can read the next one. Until
+//! then, no command that needs it may enter the log, because an older node would stop there.
 
 use crate::ids::{DestinationId, RouteId, TenantId};
 
-/// What the first release wrote.
+/// The format of the first release.
 pub const FIRST: u32 = 1;
-/// Event ids that are never given twice, longer ids of tenants, destinations and routes, members that change, keys for the
-/// API, indexes of events and failed attempts, and other kinds of destinations than webhooks.
+/// Adds event ids that are never reused, longer ids of tenants, destinations and routes, membership changes, API keys,
+/// indexes of events and failed attempts, and destination types other than webhooks.
 pub const SECOND: u32 = 2;
-/// Destination settings and values that nodes of the second format reject.
+/// Adds destination settings and values that nodes of the second format reject.
 pub const THIRD: u32 = 3;
-/// The newest format that this version reads: it reads all up to this one.
+/// The newest format that this version reads. It also reads all older ones.
 pub const NEWEST: u32 = THIRD;
 
-/// Bytes of an id in the first format.
+/// The length limit of an id in the first format.
 const FIRST_NAME_BYTES_MAX: usize = 64;
 
 macro_rules! name_format {

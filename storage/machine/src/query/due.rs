@@ -1,5 +1,5 @@
-//! What is due: read by the owner of a shard from its own copy. A scan starts where the owner knows that nothing is
-//! left below, so that it costs the same with a million rows just deleted as with none.
+//! Queries for due deliveries, which a shard's owner runs on its own copy. A scan starts at the owner's cursor, so that
+//! recently deleted rows cost nothing.
 
 use std::ops::ControlFlow;
 
@@ -18,22 +18,22 @@ use crate::store::{Direction, KeyRange, Read, StoreError, prefix_end};
 use crate::tables::{self, damaged, events};
 use crate::working_keys;
 
-/// All that one attempt needs.
+/// Everything that one attempt needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DueDelivery {
-    /// What is owed.
+    /// The delivery.
     pub delivery: Delivery,
     /// The event.
     pub event: Event,
-    /// Where it goes.
+    /// The destination.
     pub destination: Destination,
     /// What its transform returned at an earlier attempt.
     pub transformed: Option<Transformed>,
-    /// The key to its event, where that is private.
+    /// The key of its event, if the event is private.
     pub working_key: Option<WorkingKey>,
 }
 
-/// The first due row of each destination of a shard: one seek for each.
+/// Returns the first due row of each destination of a shard, with one seek for each.
 pub fn heads(read: &dyn Read, shard: ShardId) -> Result<Vec<(QueueKey, Timestamp, EventSeq)>, StoreError> {
     let of_shard = prefix(&[&shard]);
     let end = prefix_end(&of_shard);
@@ -54,7 +54,7 @@ pub fn heads(read: &dyn Read, shard: ShardId) -> Result<Vec<(QueueKey, Timestamp
     Ok(heads)
 }
 
-/// The due rows of a destination from `from` (included) to all due at `until` (included), earliest first.
+/// Returns a destination's due rows from `from` up to the time `until`, both inclusive, earliest first.
 pub fn after(
     read: &dyn Read,
     queue: QueueKey,
@@ -81,8 +81,7 @@ pub fn after(
     Ok(due)
 }
 
-/// Of the rows of a destination that are due at `until`, the newest whose delivery was never attempted. It looks at `limit`
-/// rows at most.
+/// Returns the newest row that is due at `until` and was never attempted. It reads at most `limit` rows.
 pub fn newest_untried(
     read: &dyn Read,
     queue: QueueKey,
@@ -124,7 +123,7 @@ pub fn group(
     Ok(members)
 }
 
-/// Bytes of an event's payload as it was published; 0 where it has gone.
+/// Returns the published size of an event's payload, or 0 if the event is deleted.
 pub fn payload_bytes(read: &dyn Read, queue: QueueKey, seq: EventSeq) -> Result<u64, StoreError> {
     let id = EventId {
         partition: queue.shard.partition(),
@@ -143,7 +142,7 @@ pub(crate) fn delivery_key(queue: QueueKey, seq: EventSeq) -> DeliveryKey {
     }
 }
 
-/// All that an attempt of a scheduled delivery needs; `None` where it is scheduled no more.
+/// Returns everything that an attempt needs, or `None` if the delivery is no longer scheduled.
 pub fn dispatch(read: &dyn Read, queue: QueueKey, seq: EventSeq) -> Result<Option<DueDelivery>, StoreError> {
     let key = delivery_key(queue, seq);
     let Some(delivery) = tables::get(read, &key)? else {
