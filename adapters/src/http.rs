@@ -99,7 +99,7 @@ impl<K: HttpKind> Link for HttpLink<K> {
 
 impl<K: HttpKind> HttpLink<K> {
     /// `began` is when, by the clock that counts here: this machine's own may be wrong. `None`: nobody looked.
-    async fn exchange(&self, request: Request, began: Option<Timestamp>, events: usize) -> Reply {
+    pub(crate) async fn exchange(&self, request: Request, began: Option<Timestamp>, events: usize) -> Reply {
         let start = Instant::now();
         let now = began.unwrap_or_else(wall_clock);
         let seen = self.ask(request, now).await;
