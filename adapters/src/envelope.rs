@@ -1,4 +1,4 @@
-//! An event with all that is known of it, as one line of JSON: for destinations that keep it apart from its request.
+//! Formats an event with its metadata as one line of JSON, for destinations that store the two together.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use serde_json::value::RawValue;
 
 use crate::adapter::{Dispatch, Fault};
 
-/// One line.
+/// The members of a line.
 #[derive(Serialize)]
 struct Line<'a> {
     id: &'a str,
@@ -28,7 +28,7 @@ struct Line<'a> {
     payload: Payload<'a>,
 }
 
-/// JSON stands there as it is, with all digits of its numbers; other text as text, other bytes as base64.
+/// A payload in a line. JSON is embedded with all digits of its numbers, other text is a string, and the rest is base64.
 #[derive(Serialize)]
 pub(crate) enum Payload<'a> {
     #[serde(rename = "payload")]
@@ -39,21 +39,31 @@ pub(crate) enum Payload<'a> {
     Bytes(String),
 }
 
-/// The event as a line of JSON, without what ends it.
+/// Returns the event as a line of JSON, without a line break.
 pub(crate) fn json(dispatch: &Dispatch<'_>) -> Result<Vec<u8>, Fault> {
     serde_json::to_vec(&line(dispatch)?).map_err(|_| Fault::Unsendable)
 }
 
 impl<'a> Payload<'a> {
-    /// Of these bytes.
+    /// Chooses the form by the bytes alone.
     pub(crate) fn of(body: &'a [u8]) -> Self {
+        let Ok(text) = std::str::from_utf8(body) else {
+            return Self::Bytes(STANDARD.encode(body));
+        };
+        // Order: only valid JSON is known to have no line break inside a string.
+        let json = serde_json::from_str::<&RawValue>(text)
+            .and_then(|json| RawValue::from_string(json.get().replace(['\n', '\r'], " ")));
+        json.map_or(Self::Text(text), Self::Json)
+    }
+
+    /// Like [`Payload::of`], but text such as `"a"` or `42` stays a string unless its content type is JSON. Objects and
+    /// arrays are embedded under any content type, because publishers often mislabel them.
+    fn declared(body: &'a [u8], content_type: &str) -> Self {
         match std::str::from_utf8(body) {
-            // In JSON the ends of lines stand between values alone.
-            Ok(text) => match RawValue::from_string(text.replace(['\n', '\r'], " ")) {
-                Ok(json) => Self::Json(json),
-                Err(_) => Self::Text(text),
-            },
-            Err(_) => Self::Bytes(STANDARD.encode(body)),
+            Ok(text) if !is_json(content_type) && !text.trim_start().starts_with(['{', '[']) => {
+                Self::Text(text)
+            }
+            Ok(_) | Err(_) => Self::of(body),
         }
     }
 }
@@ -67,12 +77,45 @@ fn line<'a>(dispatch: &'a Dispatch<'_>) -> Result<Line<'a>, Fault> {
         content_type: dispatch.content_type,
         ordering_key: &dispatch.details.ordering_key,
         attributes: &dispatch.details.attributes,
-        payload: Payload::of(&dispatch.body),
+        payload: Payload::declared(&dispatch.body, dispatch.content_type),
     })
 }
 
-/// A moment of the state, as calendars know it.
+fn is_json(content_type: &str) -> bool {
+    let media_type = content_type.split(';').next().unwrap_or_default();
+    let subtype = media_type.trim().rsplit(['/', '+']).next().unwrap_or_default();
+    subtype.eq_ignore_ascii_case("json")
+}
+
+/// Converts a timestamp of the state to calendar time.
 pub(crate) fn moment(at: time::Timestamp) -> Result<Timestamp, Fault> {
     let micros = i64::try_from(at.0).map_err(|_| Fault::Unsendable)?;
     Timestamp::from_microsecond(micros).map_err(|_| Fault::Unsendable)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn json_is_embedded_and_other_text_is_unchanged() {
+        for (content_type, body, member) in [
+            ("application/json", "{\n\"a\": 1.10\r\n}\n", r#"{ "a": 1.10  }"#),
+            ("Application/JSON; charset=utf-8", "1e400", "1e400"),
+            ("application/ld+json", r#""a""#, r#""a""#),
+            ("application/octet-stream", " [1]", "[1]"),
+            ("application/json", "\"a\nb\"", r#""\"a\nb\"""#),
+            ("application/json", "{\"a\r\":1}", r#""{\"a\r\":1}""#),
+            ("application/x-ndjson", "{}\n{}\n", r#""{}\n{}\n""#),
+            ("text/plain", r#""a""#, r#""\"a\"""#),
+            ("text/csv", "42\n", r#""42\n""#),
+        ] {
+            let payload = Payload::declared(body.as_bytes(), content_type);
+
+            assert_eq!(
+                serde_json::to_string(&payload).unwrap(),
+                format!(r#"{{"payload":{member}}}"#)
+            );
+        }
+    }
 }
