@@ -23,9 +23,9 @@ use crate::settings::form::{Form, Text};
 use crate::settings::values::Given;
 use crate::spec::{Field, Presence};
 
-/// Who gives tokens. A key file names an address, too; it is the tenant's, and so not asked.
+/// Google's token endpoint. The address in a key file is ignored, because the tenant controls it.
 const TOKENS: &str = "https://oauth2.googleapis.com/token";
-/// How long a signed request for a token, and a signed token, count at most.
+/// The longest validity of a signed token request or a self-signed token.
 const SIGNED_TIME: Duration = Duration::from_secs(3600);
 
 /// The credential: the key file as it was downloaded.
@@ -34,7 +34,7 @@ pub(crate) const KEY_FILE: &[Field] = &[
         name: "client_email",
         form: Form::Text(Form::WORD),
         presence: Presence::Required,
-        docs: "The service account. The whole key file is the credential, as Google made it.",
+        docs: "The service account's address. Pass the whole key file as the credential, unchanged.",
         example: "pushrail@acme-prod.iam.gserviceaccount.com",
     },
     Field {
@@ -44,13 +44,13 @@ pub(crate) const KEY_FILE: &[Field] = &[
             check: |text| Key::parse(text).map(drop),
         }),
         presence: Presence::Required,
-        docs: "Its key.",
+        docs: "The service account's private key.",
         example: "-----BEGIN PRIVATE KEY-----",
     },
-    other("private_key_id", "Says which of its keys it is.", "4f0c"),
+    other("private_key_id", "The id of that key.", "4f0c"),
     other(
         "project_id",
-        "The project, where the settings name none.",
+        "The default project, for destination types that need one.",
         "acme-prod",
     ),
     other("type", "Not used.", "service_account"),
@@ -60,7 +60,11 @@ pub(crate) const KEY_FILE: &[Field] = &[
         "Not used.",
         "https://accounts.google.com/o/oauth2/auth",
     ),
-    other("token_uri", "Not used: Google's own address is asked.", TOKENS),
+    other(
+        "token_uri",
+        "Not used. Tokens are always requested from Google.",
+        TOKENS,
+    ),
     other(
         "auth_provider_x509_cert_url",
         "Not used.",
@@ -90,14 +94,14 @@ pub(crate) struct Account {
     key: Key,
     key_id: String,
     scope: &'static str,
-    /// Another service than Google's: it gets no token of Google's, but one that the account has signed for it.
+    /// Set for an endpoint outside Google, which receives a self-signed token instead of one of Google's.
     audience: Option<String>,
     connections: Connections,
     tokens: Tokens<HeaderValue>,
 }
 
 impl Account {
-    /// As the credential says; `endpoint` is where another service is that speaks the same.
+    /// Reads the account from the credential. `endpoint` is the destination's custom endpoint, if it has one.
     pub(crate) fn of(
         given: &Given,
         scope: &'static str,
@@ -119,14 +123,14 @@ impl Account {
         })
     }
 
-    /// The request with a token.
+    /// Adds a token to the request.
     pub(crate) async fn authorized(&self, mut request: Request, now: Timestamp) -> Result<Request, Failed> {
         let token = self.tokens.get(self.token(now)).await?;
         request.headers.insert(AUTHORIZATION, token);
         Ok(request)
     }
 
-    /// Whether a request whose token was refused can have another one.
+    /// Returns whether a request whose token was rejected can get another one.
     pub(crate) fn replaces(&self, refused: &Request) -> bool {
         self.audience.is_none() && self.tokens.replaces(refused.headers.get(AUTHORIZATION))
     }
@@ -161,11 +165,11 @@ impl Account {
         }
         let key_id = Some(self.key_id.as_str()).filter(|id| !id.is_empty());
         let token = self.key.token(key_id, &claims);
-        token.ok_or_else(|| unsendable("the key signs nothing".to_owned()))
+        token.ok_or_else(|| unsendable("the private key cannot sign a token".to_owned()))
     }
 }
 
-/// Private endpoints are Google's too, and want its tokens.
+/// Private Service Connect endpoints belong to Google too, and require its tokens.
 fn is_googles(endpoint: &Url) -> bool {
     let host = endpoint.host_str().unwrap_or_default();
     endpoint.scheme() == "https" && host.ends_with(".googleapis.com")
@@ -201,7 +205,7 @@ pub(crate) fn error_reason(answer: &Answer) -> Option<String> {
     Some(first.reason.chars().take(64).collect())
 }
 
-/// What reasons mean that all of Google's services give.
+/// The rules for the error reasons that Google's services share.
 pub(crate) const RULES: &[Rule] = &[
     throttled("rateLimitExceeded"),
     throttled("userRateLimitExceeded"),
@@ -209,12 +213,12 @@ pub(crate) const RULES: &[Rule] = &[
     rule(
         On::Code("backendError"),
         Class::Transient(Cause::Server),
-        "the service failed for now",
+        "the service had a temporary error",
     ),
     rule(
         On::Code("internalError"),
         Class::Transient(Cause::Server),
-        "the service failed inside",
+        "the service had an internal error",
     ),
 ];
 
@@ -222,7 +226,7 @@ const fn throttled(reason: &'static str) -> Rule {
     Rule {
         on: On::Code(reason),
         class: Class::Transient(Cause::Throttle),
-        why: "the project's quota is used up for now",
+        why: "a rate limit or quota of the project is exceeded",
         effects: Effects::Floors,
     }
 }

@@ -13,54 +13,60 @@ use crate::adapter::Fault;
 use crate::net::Failed;
 use crate::rules::{Class, On, Rule, rule};
 
-/// A token is renewed once this part of its life is over.
+/// A token is renewed after this fraction of its lifetime.
 const RENEWED_AFTER: f64 = 0.8;
-/// Where that fails, the present one serves for so long before the next try.
+/// After a failed renewal, the current token is used for this long before the next one.
 const TRIED_AGAIN_AFTER: Duration = Duration::from_secs(10);
-/// How long the next one is waited for while the present one serves.
+/// The time limit of a renewal while the current token is still valid.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-const REFUSED: &str = "no token";
-const UNAVAILABLE: &str = "no token now";
+const REFUSED: &str = "token denied";
+const UNAVAILABLE: &str = "token unavailable";
 
-/// What it means that no token was given.
+/// The OAuth errors that are transient under any status. Google's `google-auth` library retries them, whether they are
+/// the error or its description.
+const TRANSIENT_ERRORS: [&str; 3] = ["internal_failure", "server_error", "temporarily_unavailable"];
+
+/// The rules for a failed token request.
 pub(crate) const RULES: &[Rule] = &[
     rule(
         On::Code(REFUSED),
         Class::Permanent(Cause::Auth),
-        "the provider gives no token for this credential",
+        "the provider does not issue a token for this credential",
     ),
     rule(
         On::Code(UNAVAILABLE),
         Class::Transient(Cause::Server),
-        "the provider gives no tokens at this moment",
+        "the provider cannot issue tokens at the moment",
     ),
 ];
 
-/// Whoever gives tokens has answered with this status; `said` is what it said.
-pub(crate) fn refused(status: StatusCode, said: &str) -> Failed {
-    let later = status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS;
+/// Classifies a provider's response without a token. `error` is its error code, followed by any description.
+pub(crate) fn refused(status: StatusCode, error: &str) -> Failed {
+    let is_transient = status.is_server_error()
+        || matches!(status.as_u16(), 408 | 425 | 429)
+        || error.split(' ').any(|word| TRANSIENT_ERRORS.contains(&word));
     Failed {
-        fault: Fault::Code(if later { UNAVAILABLE } else { REFUSED }.to_owned()),
-        detail: format!("asked for a token, the provider answered {status}: {said}"),
+        fault: Fault::Code(if is_transient { UNAVAILABLE } else { REFUSED }.to_owned()),
+        detail: format!("the token request failed with {status}: {error}"),
     }
 }
 
-/// Whether the provider has said that it gives no token for this.
+/// Returns whether the provider has permanently denied a token.
 pub(crate) fn is_refusal(failed: &Failed) -> bool {
     matches!(&failed.fault, Fault::Code(code) if code == REFUSED)
 }
 
-/// The present token, where there is one.
+/// The cached token.
 pub(crate) struct Tokens<T> {
     present: Mutex<Present<T>>,
-    /// Whoever has the turn renews it; inside is when the last one failed, and how.
+    /// Held during a renewal. It stores the time and the error of the last failed one.
     turn: AsyncMutex<Option<(Instant, Failed)>>,
 }
 
 struct Present<T> {
     token: Option<Token<T>>,
-    /// When the last one was given up because it was refused.
+    /// When a rejected token was last discarded.
     given_up: Option<Instant>,
 }
 
@@ -85,9 +91,8 @@ impl<T> Default for Tokens<T> {
 }
 
 impl<T: Clone> Tokens<T> {
-    /// The present token; `renew` fetches the next one and says how long it lives. Until that is there, or where it fails, the
-    /// present one serves to its end; without one, all who waited have failed: each trying again would keep the last for
-    /// long.
+    /// Returns the current token. `renew` fetches the next one and its lifetime, and the current one is used meanwhile.
+    /// Without a valid token, all waiting callers share one failure, because separate retries would delay the last.
     pub(crate) async fn get(
         &self,
         renew: impl Future<Output = Result<(T, Duration), Failed>>,
@@ -134,7 +139,7 @@ impl<T: Clone> Tokens<T> {
         }
     }
 
-    /// The present one, unless it has ended.
+    /// Returns the current token, unless it has expired.
     fn living(&self) -> Option<Token<T>> {
         let token = self.present().token.clone();
         token.filter(|token| Instant::now() < token.ends)
@@ -146,8 +151,8 @@ impl<T: Clone> Tokens<T> {
 }
 
 impl<T: PartialEq> Tokens<T> {
-    /// Whether another token can be had in place of a refused one, which serves nobody from then on. Where each one is refused,
-    /// its provider is not asked all the time.
+    /// Discards a rejected token, and returns whether another can be requested. If every token is rejected, a new one is
+    /// requested only at intervals.
     pub(crate) fn replaces(&self, refused: Option<&T>) -> bool {
         let mut present = self.present.lock().unwrap_or_else(PoisonError::into_inner);
         let now = Instant::now();
@@ -162,7 +167,7 @@ impl<T: PartialEq> Tokens<T> {
                 present.given_up = Some(now);
                 true
             }
-            // Others have seen it before.
+            // Another caller has already discarded it.
             (Some(_), _) => true,
         }
     }
@@ -171,7 +176,7 @@ impl<T: PartialEq> Tokens<T> {
 fn late() -> Failed {
     Failed {
         fault: Fault::Timeout,
-        detail: "the provider gives no token in time".to_owned(),
+        detail: "the token request timed out".to_owned(),
     }
 }
 
@@ -189,6 +194,25 @@ mod tests {
     use futures::future::join_all;
 
     use super::*;
+
+    #[test]
+    fn a_token_request_fails_permanently_only_if_the_provider_denies_it() {
+        for (status, error, is_permanent) in [
+            (400, "invalid_grant Invalid JWT Signature.", true),
+            (401, "invalid_client", true),
+            (408, "", false),
+            (429, "", false),
+            (503, "", false),
+            (400, "internal_failure", false),
+            (400, "invalid_request internal_failure", false),
+            (401, "server_error Try again.", false),
+            (400, "temporarily_unavailable", false),
+        ] {
+            let failed = refused(StatusCode::from_u16(status).unwrap(), error);
+
+            assert_eq!(is_refusal(&failed), is_permanent, "{status} {error}");
+        }
+    }
 
     #[tokio::test]
     async fn all_who_wait_get_one_token() {
