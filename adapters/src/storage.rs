@@ -1,4 +1,4 @@
-//! The family of destinations that take events as objects in a bucket.
+//! The destination types that write events as objects in a bucket.
 
 pub mod azure_blob;
 pub mod gcs;
@@ -6,3 +6,4 @@ pub mod s3;
 
 mod names;
 mod objects;
+mod upload;

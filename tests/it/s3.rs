@@ -1,4 +1,4 @@
-//! The kind `s3` with an independent server that checks signatures; Amazon's own client reads the objects.
+//! Tests the `s3` type against an independent server that checks signatures. Amazon's client reads the objects.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -15,8 +15,8 @@ use pushrail_api::v1;
 
 use crate::world::SOON;
 
-/// The first argument is the server. Without others it makes a bucket and a user who may use it, has all further requests
-/// checked, and prints the user's key; with that key it prints each object's name, and its lines.
+/// The first argument is the server. Without other arguments, the script creates a bucket and a user, turns on
+/// authentication and prints the user's key. With that key, it prints each object's name and lines.
 const CLIENT: &str = r#"
 import boto3, gzip, json, sys, urllib.request
 url, key = sys.argv[1], sys.argv[2:] or ['id', 'secret']
@@ -37,7 +37,7 @@ else:
         print(gzip.decompress(s3.get_object(Bucket='acme-events', Key=found['Key'])['Body'].read()).decode(), end='')
 "#;
 
-/// Installs the server and the client once; answers with the folder of their programs.
+/// Installs the server and the client once, and returns the folder of their programs.
 fn set_up() -> PathBuf {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("moto");
     let packages = Path::new(env!("CARGO_MANIFEST_DIR")).join("it/moto-packages.txt");

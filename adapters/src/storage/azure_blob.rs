@@ -1,4 +1,4 @@
-//! `azure_blob`: events as blobs in a container of Azure Storage: many in one, or each in its own.
+//! The `azure_blob` destination type, which writes events as blobs to an Azure Storage container.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use url::Url;
 
 use crate::adapter::{Adapter, Dispatch, Fault, Link};
 use crate::http::endpoint;
-use crate::http::{AGENT, HttpKind, HttpLink};
+use crate::http::{AGENT, HttpKind};
 use crate::net::{Answer, Failed, Net, Request};
 use crate::rules::{Class, Effects, On, Rule, rule};
 use crate::settings::Invalid;
@@ -26,24 +26,25 @@ use crate::settings::form::{Form, Text};
 use crate::settings::values::{Given, Values};
 use crate::spec::{Batch, Family, Field, Presence, Spec};
 use crate::storage::objects::{self, Objects};
+use crate::storage::upload::{self, Rejection, Store, Uploader};
 
 #[cfg(test)]
 mod fuzz;
 #[cfg(test)]
 mod tests;
 
-/// The version of the protocol that is spoken.
+/// The version of Azure's REST API.
 const VERSION: &str = "2021-12-02";
 
-/// The type.
+/// The destination type.
 pub struct AzureBlob;
 
 const CONTAINER: Text = Text {
-    words: "a container's name: 3 to 63 of a-z, 0-9 and -",
+    words: "a container name: 3 to 63 characters from a-z, 0-9 and -",
     check: |text| {
         let known = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
         let fits = (3..=63).contains(&text.len()) && text.bytes().all(known);
-        let wrong = || "must be 3 to 63 of a-z, 0-9 and -".to_owned();
+        let wrong = || "must be 3 to 63 characters from a-z, 0-9 and -".to_owned();
         fits.then_some(()).ok_or_else(wrong)
     },
 };
@@ -57,7 +58,7 @@ static SPEC: Spec = Spec {
             name: "container",
             form: Form::Text(CONTAINER),
             presence: Presence::Required,
-            docs: "Where the blobs go. It must be there.",
+            docs: "The container, which must already exist.",
             example: "events",
         },
         objects::OBJECTS,
@@ -68,34 +69,26 @@ static SPEC: Spec = Spec {
     credential: &[Field {
         name: "connection_string",
         form: Form::Secret(Text {
-            words: "a storage account's connection string",
+            words: "a connection string or a SAS URL",
             check: |text| Account::parse(text).map(drop),
         }),
         presence: Presence::Required,
-        docs: "As the Azure portal shows it, with the account's key or with a shared access signature that may create blobs.",
+        docs: "A connection string with the account key or a shared access signature (SAS), or the container's SAS URL.",
         example: "DefaultEndpointsProtocol=https;AccountName=acme;AccountKey=c2VjcmV0;EndpointSuffix=core.windows.net",
     }],
     batch: objects::BATCH,
     rate: 0,
-    repeat: "a blob's name has a digest of the events in it, and is written once: a repeat finds it there",
-    own_rules: &[RULES],
+    repeat: objects::REPEAT,
+    own_rules: &[upload::RULES, RULES, upload::OTHER_412],
 };
 
+/// The codes are those of <https://learn.microsoft.com/rest/api/storageservices/blob-service-error-codes>. Microsoft's
+/// Python client retries only 408 and 5xx, which the base rules cover.
 const RULES: &[Rule] = &[
-    rule(
-        On::Code("BlobAlreadyExists"),
-        Class::Delivered,
-        "a blob with exactly these events is there already",
-    ),
-    rule(
-        On::Code("UnauthorizedBlobOverwrite"),
-        Class::Delivered,
-        "the same, as whoever may only create blobs is told it",
-    ),
     Rule {
         on: On::Code("ServerBusy"),
         class: Class::Transient(Cause::Throttle),
-        why: "the storage account asks to slow down",
+        why: "the storage account is throttling requests",
         effects: Effects::Floors,
     },
     rule(
@@ -106,17 +99,17 @@ const RULES: &[Rule] = &[
     rule(
         On::Code("ContainerBeingDeleted"),
         Class::Transient(Cause::Missing),
-        "the container is being deleted; one of its name may follow",
+        "the container is being deleted, and may be created again",
     ),
     rule(
         On::Code("AccountBeingCreated"),
         Class::Transient(Cause::Server),
-        "the storage account is being made",
+        "the storage account is being created",
     ),
     rule(
         On::Code("ContainerNotFound"),
         Class::Permanent(Cause::Missing),
-        "there is no such container",
+        "the container does not exist",
     ),
     rule(
         On::Code("ContainerDisabled"),
@@ -126,7 +119,7 @@ const RULES: &[Rule] = &[
     rule(
         On::Code("RequestBodyTooLarge"),
         Class::Permanent(Cause::TooLarge),
-        "the blob is larger than Azure takes",
+        "the blob exceeds Azure's size limit",
     ),
 ];
 
@@ -137,17 +130,20 @@ impl Adapter for AzureBlob {
 
     fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {
         let wrong = |why| vec![Invalid::new("credential.connection_string", why)];
-        let account = Account::parse(given.credential.text("connection_string")).map_err(wrong)?;
-        let container = given.settings.text("container");
-        let container = endpoint::below(account.endpoint.as_str(), &format!("{container}/"));
-        Ok(Arc::new(HttpLink {
-            kind: Configured {
-                container: container.map_err(|why| wrong(format!("BlobEndpoint: {why}")))?,
-                objects: Objects::of(&given.settings)?,
-                account,
-            },
-            connections: net.connections(),
-        }))
+        let text = given.credential.text("connection_string");
+        let account = Account::parse(text).map_err(wrong)?;
+        let name = given.settings.text("container");
+        let container = match is_url(text) {
+            true => container_of_url(&account.endpoint, name),
+            false => endpoint::below(account.endpoint.as_str(), &format!("{name}/"))
+                .map_err(|why| format!("BlobEndpoint: {why}")),
+        };
+        let configured = Configured {
+            container: container.map_err(wrong)?,
+            objects: Objects::of(&given.settings)?,
+            account,
+        };
+        Ok(Arc::new(Uploader::new(&SPEC, configured, net)))
     }
 
     fn secret_parts(&self, credential: &Values) -> Vec<String> {
@@ -159,17 +155,46 @@ impl Adapter for AzureBlob {
         let secrets = signatures.map(|(_, value)| value).chain([part("accountkey")]);
         secrets.map(str::to_owned).collect()
     }
+
+    fn format_3_value(&self, given: &Given) -> Option<&'static str> {
+        is_url(given.credential.text("connection_string")).then_some("credential.connection_string")
+    }
 }
 
-/// Splits a connection string into its values, by their names in lower case.
+/// Returns whether the credential is a SAS URL instead of a connection string.
+fn is_url(text: &str) -> bool {
+    let text = text.trim();
+    (text.starts_with("https://") || text.starts_with("http://")) && !text.contains(';')
+}
+
+/// Returns the container's URL from a SAS URL, which is that of the container or of the account.
+fn container_of_url(url: &Url, container: &str) -> Result<Url, String> {
+    let path = url.path().trim_end_matches('/');
+    if path.is_empty() {
+        endpoint::below(url.as_str(), &format!("{container}/"))
+    } else if path.rsplit('/').next() == Some(container) {
+        endpoint::below(url.as_str(), "")
+    } else {
+        Err(format!(
+            "must be the SAS URL of the account or of the container `{container}` in settings.container"
+        ))
+    }
+}
+
+/// Splits a connection string into its values, by their names in lower case. A SAS URL yields the equivalent values.
 fn parts(text: &str) -> BTreeMap<String, &str> {
+    if is_url(text) {
+        let (url, signature) = text.trim().split_once('?').unwrap_or((text.trim(), ""));
+        let parts = [("blobendpoint", url), ("sharedaccesssignature", signature)];
+        return parts.map(|(name, value)| (name.to_owned(), value)).into();
+    }
     let parts = text.split(';').filter_map(|part| part.trim().split_once('='));
     parts
         .map(|(name, value)| (name.to_ascii_lowercase(), value))
         .collect()
 }
 
-/// What a connection string says.
+/// A parsed connection string.
 struct Account {
     endpoint: Url,
     name: String,
@@ -177,21 +202,25 @@ struct Account {
 }
 
 enum Proof {
-    /// The account's key signs each request.
+    /// The account key, which signs each request.
     Key(Vec<u8>),
-    /// A signature that somebody made stands in each URL.
+    /// A shared access signature, which is appended to each URL.
     Signature(String),
 }
 
 impl Account {
-    /// Reads it; the error repeats none of its values.
+    /// Parses a connection string or SAS URL. An error never repeats a secret.
     fn parse(text: &str) -> Result<Self, String> {
         let parts = parts(text);
         let part = |name: &str| parts.get(name).copied().filter(|value| !value.is_empty());
         let name = part("accountname").unwrap_or_default();
         let endpoint = match part("blobendpoint") {
             Some(endpoint) => endpoint.to_owned(),
-            None if name.is_empty() => return Err("must name AccountName or BlobEndpoint".to_owned()),
+            None if name.is_empty() => {
+                let why = "must be a connection string with AccountName or BlobEndpoint, or a whole SAS URL such as \
+                           https://ACCOUNT.blob.core.windows.net/CONTAINER?sp=…&sig=…";
+                return Err(why.to_owned());
+            }
             None => {
                 let protocol = part("defaultendpointsprotocol").unwrap_or("https");
                 let suffix = part("endpointsuffix").unwrap_or("core.windows.net");
@@ -216,6 +245,9 @@ impl Account {
                 Proof::Key(key)
             }
             (None, Some(signature)) => Proof::Signature(signature.trim_start_matches('?').to_owned()),
+            (None, None) if is_url(text) => {
+                return Err("must have a SAS token (?sp=…&sig=…) after the URL".to_owned());
+            }
             (None, None) => return Err("must have AccountKey or SharedAccessSignature".to_owned()),
         };
         Ok(Self {
@@ -252,7 +284,7 @@ impl Account {
     }
 }
 
-/// What the key signs: <https://learn.microsoft.com/rest/api/storageservices/authorize-with-shared-key>.
+/// Returns the string to sign: <https://learn.microsoft.com/rest/api/storageservices/authorize-with-shared-key>.
 fn to_sign(account: &str, request: &Request) -> String {
     let header = |name: HeaderName| {
         let value = request.headers.get(name).and_then(|value| value.to_str().ok());
@@ -287,11 +319,31 @@ fn to_sign(account: &str, request: &Request) -> String {
     )
 }
 
-/// A container, configured.
+/// A configured container.
 struct Configured {
     container: Url,
     objects: Objects,
     account: Account,
+}
+
+impl Store for Configured {
+    fn objects(&self) -> &Objects {
+        &self.objects
+    }
+
+    fn rejection(&self, _status: u16, code: &str, _body: &str) -> Option<Rejection> {
+        match code {
+            // `ConditionNotMet` refers only to the request's own conditions. Microsoft's client reads it in the same way.
+            "BlobAlreadyExists" | "ConditionNotMet" => Some(Rejection::Exists),
+            "UnauthorizedBlobOverwrite"
+            | "BlobImmutableDueToPolicy"
+            | "BlobImmutableDueToLegalHold"
+            | "LeaseIdMissing"
+            | "BlobArchived"
+            | "BlobBeingRehydrated" => Some(Rejection::Locked),
+            _ => None,
+        }
+    }
 }
 
 impl HttpKind for Configured {
@@ -304,15 +356,11 @@ impl HttpKind for Configured {
         let text = |text: &str| HeaderValue::from_str(text).map_err(|_| Fault::Unsendable);
         let mut headers = HeaderMap::new();
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
-        // Written once: whoever comes again finds it there.
         headers.insert(IF_NONE_MATCH, HeaderValue::from_static("*"));
         headers.insert(CONTENT_TYPE, text(object.content_type)?);
         headers.insert("x-ms-blob-type", HeaderValue::from_static("BlockBlob"));
-        if object.packed {
-            headers.insert("x-ms-blob-content-encoding", HeaderValue::from_static("gzip"));
-        }
         for (name, value) in object.metadata {
-            // Azure takes names that C# would take.
+            // Metadata names must be C# identifiers.
             let name = format!("x-ms-meta-{}", name.replace('-', "_"));
             let name = HeaderName::try_from(name).map_err(|_| Fault::Unsendable)?;
             headers.insert(name, text(value)?);
@@ -344,7 +392,6 @@ impl HttpKind for Configured {
         }
     }
 
-    /// In a header.
     fn code(&self, answer: &Answer) -> Option<String> {
         if answer.status.is_success() {
             return None;

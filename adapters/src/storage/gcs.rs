@@ -1,4 +1,4 @@
-//! `gcs`: events as objects in a bucket of Google Cloud Storage: many in one, or each in its own.
+//! The `gcs` destination type, which writes events as objects to a Google Cloud Storage bucket.
 
 use std::sync::Arc;
 
@@ -9,34 +9,38 @@ use http::{HeaderMap, HeaderValue, Method};
 use pushrail_model::outcome::Cause;
 use pushrail_model::time::Timestamp;
 use serde_json::{Map, Value, json};
+use sha2::{Digest as _, Sha256};
 use url::Url;
 
 use crate::adapter::{Adapter, Dispatch, Fault, Link};
 use crate::auth::google::{self, Account};
 use crate::auth::tokens;
 use crate::http::endpoint;
-use crate::http::{AGENT, HttpKind, HttpLink};
+use crate::http::{AGENT, HttpKind};
 use crate::net::{Answer, Failed, Net, Request};
 use crate::rules::{Class, On, Rule, rule};
 use crate::settings::Invalid;
-use crate::settings::batch;
 use crate::settings::form::{Form, Text};
 use crate::settings::values::Given;
 use crate::spec::{Batch, Family, Field, Presence, Spec};
+use crate::storage::names;
 use crate::storage::objects::{self, Objects};
+use crate::storage::upload::{self, CONDITION_FAILED, Rejection, Store, Uploader};
 
 const HOST: &str = "https://storage.googleapis.com";
 const SCOPE: &str = "https://www.googleapis.com/auth/devstorage.read_write";
+/// The query of an unconditional upload.
+const UPLOAD: &str = "uploadType=multipart";
 
-/// The type.
+/// The destination type.
 pub struct Gcs;
 
 const BUCKET: Text = Text {
-    words: "a bucket's name: 3 to 222 of a-z, 0-9, -, _ and .",
+    words: "a bucket name: 3 to 222 characters from a-z, 0-9, -, _ and .",
     check: |text| {
         let known = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"-_.".contains(&byte);
         let fits = (3..=222).contains(&text.len()) && text.bytes().all(known);
-        let wrong = || "must be 3 to 222 of a-z, 0-9, -, _ and .".to_owned();
+        let wrong = || "must be 3 to 222 characters from a-z, 0-9, -, _ and .".to_owned();
         fits.then_some(()).ok_or_else(wrong)
     },
 };
@@ -50,14 +54,14 @@ static SPEC: Spec = Spec {
             name: "bucket",
             form: Form::Text(BUCKET),
             presence: Presence::Required,
-            docs: "Where the objects go. It must be there.",
+            docs: "The bucket, which must already exist.",
             example: "acme-events",
         },
         Field {
             name: "endpoint",
             form: Form::Url,
             presence: Presence::Default(""),
-            docs: "Of an emulator or a private endpoint. Left out, it is Google's.",
+            docs: "The URL of a private endpoint or an emulator. The default is Google's public endpoint.",
             example: "https://storage-acme.p.googleapis.com",
         },
         objects::OBJECTS,
@@ -68,34 +72,21 @@ static SPEC: Spec = Spec {
     credential: google::KEY_FILE,
     batch: objects::BATCH,
     rate: 0,
-    repeat: "an object's name has a digest of the events in it, and is written once: a repeat finds it there",
-    own_rules: &[RULES, google::RULES, tokens::RULES, STATUSES],
+    repeat: objects::REPEAT,
+    own_rules: &[
+        upload::RULES,
+        RULES,
+        google::RULES,
+        tokens::RULES,
+        upload::OTHER_412,
+    ],
 };
 
-/// The right to replace objects.
-const REPLACES: &str = "storage.objects.delete";
-
-const RULES: &[Rule] = &[
-    rule(
-        On::Code("conditionNotMet"),
-        Class::Delivered,
-        "an object with exactly these events is there already",
-    ),
-    rule(
-        On::Code(REPLACES),
-        Class::Delivered,
-        "the same, as whoever may only create objects is told it: the account would need this right to replace the object",
-    ),
-    rule(
-        On::Code("notFound"),
-        Class::Permanent(Cause::Missing),
-        "there is no such bucket",
-    ),
-];
-const STATUSES: &[Rule] = &[rule(
-    On::Status(412, 412),
-    Class::Delivered,
-    "an object with exactly these events is there already",
+/// Google's Python client retries only the statuses 408, 429 and 5xx, which the base rules cover.
+const RULES: &[Rule] = &[rule(
+    On::Code("notFound"),
+    Class::Permanent(Cause::Missing),
+    "the bucket does not exist",
 )];
 
 impl Adapter for Gcs {
@@ -112,21 +103,19 @@ impl Adapter for Gcs {
             let url = endpoint::below(base, path);
             url.map_err(|why| vec![Invalid::new("settings.endpoint", why)])
         };
-        Ok(Arc::new(HttpLink {
-            kind: Configured {
-                upload: url(&format!(
-                    "upload/storage/v1/b/{bucket}/o?uploadType=multipart&ifGenerationMatch=0"
-                ))?,
-                bucket: url(&format!("storage/v1/b/{bucket}"))?,
-                objects: Objects::of(settings)?,
-                account: Account::of(given, SCOPE, endpoint, net)?,
-            },
-            connections: net.connections(),
-        }))
+        let configured = Configured {
+            upload: url(&format!(
+                "upload/storage/v1/b/{bucket}/o?{UPLOAD}&ifGenerationMatch=0"
+            ))?,
+            bucket: url(&format!("storage/v1/b/{bucket}"))?,
+            objects: Objects::of(settings)?,
+            account: Account::of(given, SCOPE, endpoint, net)?,
+        };
+        Ok(Arc::new(Uploader::new(&SPEC, configured, net)))
     }
 }
 
-/// A bucket, configured.
+/// A configured bucket.
 struct Configured {
     upload: Url,
     bucket: Url,
@@ -139,7 +128,7 @@ impl HttpKind for Configured {
         self.objects.batch
     }
 
-    /// Two parts, as the upload takes them: what the object is, and what it holds.
+    /// A multipart upload has two parts: the object's metadata, and its content.
     fn request(&self, batch: &[Dispatch<'_>]) -> Result<Request, Fault> {
         let object = self.objects.object(batch)?;
         let metadata = object.metadata.iter();
@@ -147,15 +136,14 @@ impl HttpKind for Configured {
             .map(|(name, value)| ((*name).to_owned(), Value::from(*value)))
             .collect();
         let mut about = json!({ "name": object.name, "contentType": object.content_type });
-        if let Some(about) = about.as_object_mut() {
-            if object.packed {
-                about.insert("contentEncoding".to_owned(), "gzip".into());
-            }
-            if !metadata.is_empty() {
-                about.insert("metadata".to_owned(), metadata.into());
-            }
+        if let Some(about) = about.as_object_mut().filter(|_| !metadata.is_empty()) {
+            about.insert("metadata".to_owned(), metadata.into());
         }
-        let boundary = format!("pushrail-{}", batch::digest(batch));
+        // A payload cannot contain its own digest, so it cannot end the part early.
+        let boundary = format!(
+            "pushrail-{}",
+            names::digest(Sha256::new_with_prefix(&object.body))
+        );
         let mut body = format!(
             "--{boundary}\r\ncontent-type: application/json; charset=utf-8\r\n\r\n{about}\r\n\
              --{boundary}\r\ncontent-type: {}\r\n\r\n",
@@ -194,21 +182,39 @@ impl HttpKind for Configured {
     }
 
     fn code(&self, answer: &Answer) -> Option<String> {
-        code(answer)
+        google::error_reason(answer)
     }
 }
 
-fn code(answer: &Answer) -> Option<String> {
-    let reason = google::error_reason(answer)?;
-    // It is asked for where there is an object to replace, and nowhere else.
-    let replaces = reason == "forbidden" && String::from_utf8_lossy(&answer.excerpt).contains(REPLACES);
-    Some(if replaces { REPLACES.to_owned() } else { reason })
+impl Store for Configured {
+    fn objects(&self) -> &Objects {
+        &self.objects
+    }
+
+    /// The reasons are those of <https://cloud.google.com/storage/docs/json_api/v1/status-codes>.
+    fn rejection(&self, status: u16, code: &str, body: &str) -> Option<Rejection> {
+        match (status, code) {
+            // Policies use the same status, reason and location. Only the message differs.
+            (412, "conditionNotMet") if body.contains(CONDITION_FAILED) => Some(Rejection::Exists),
+            (403, "retentionPolicyNotMet" | "objectUnderActiveHold") => Some(Rejection::Locked),
+            (403, _) if forbids_only_replacing(body) => Some(Rejection::Locked),
+            _ => None,
+        }
+    }
+
+    fn remove_condition(&self, request: &mut Request) {
+        request.url.set_query(Some(UPLOAD));
+    }
+}
+
+/// Returns whether a 403 from Google's JSON or XML API names a hold, or the permission that only an overwrite needs.
+pub(super) fn forbids_only_replacing(body: &str) -> bool {
+    body.contains("cannot be deleted, overwritten")
+        || (body.contains("storage.objects.delete") && !body.contains("storage.objects.create"))
 }
 
 #[cfg(test)]
 mod tests {
-    use http::{StatusCode, Version};
-
     use super::*;
     use crate::samples::{dispatch, golden, google_key};
     use crate::settings::values;
@@ -228,25 +234,5 @@ mod tests {
         let request = kind.request(&[dispatch("evt_1", b"{\"a\": 1}")]).unwrap();
 
         golden("gcs", &String::from_utf8_lossy(&request.body).replace('\r', ""));
-    }
-
-    #[test]
-    fn who_may_only_create_objects_is_told_in_another_way_that_one_is_there() {
-        let said = |right: &str| {
-            let message =
-                format!("pushrail does not have {right} access to the Google Cloud Storage object.");
-            let error = json!({ "code": 403, "errors": [{ "message": message, "reason": "forbidden" }] });
-            code(&Answer {
-                status: StatusCode::FORBIDDEN,
-                version: Version::HTTP_11,
-                headers: HeaderMap::new(),
-                excerpt: json!({ "error": error }).to_string().into(),
-                excerpt_cut: false,
-                remote: String::new(),
-            })
-        };
-
-        assert_eq!(said("storage.objects.delete").as_deref(), Some(REPLACES));
-        assert_eq!(said("storage.objects.create").as_deref(), Some("forbidden"));
     }
 }

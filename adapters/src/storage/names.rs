@@ -1,28 +1,31 @@
-//! The names of objects, from a template. A batch is not frozen: a retry may hold other events. So its name has a digest of
-//! the events in it, and a name that is taken means that exactly these events are there.
+//! Builds object names from a template. A retry may contain other events, and a replay other content. A batch's name
+//! therefore has a digest of its content, so an existing object of that name has exactly this content.
+
+use sha2::{Digest as _, Sha256};
 
 use crate::adapter::{Dispatch, Fault};
 use crate::envelope::moment;
-use crate::settings::batch;
 
-/// Bytes of a template.
+/// The longest template.
 const BYTES_MAX: usize = 512;
+/// The length of a digest, which is long enough to rule out accidental collisions.
+const DIGEST_BYTES: usize = 16;
 
-/// What a name must tell apart.
+/// What one object contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Of {
-    /// Batches.
+    /// A batch.
     Batches,
-    /// Single events.
+    /// A single event.
     Events,
 }
 
-/// A template, checked.
+/// A valid template.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Names(String);
 
 impl Names {
-    /// Reads a template, or says what is wrong with it.
+    /// Parses and validates a template.
     pub(super) fn parse(text: &str, of: Of) -> Result<Self, String> {
         let (needed, known) = match of {
             Of::Batches => ("{digest}", ["{digest}", "{type}", "{date}", "{hour}"].as_slice()),
@@ -34,33 +37,41 @@ impl Names {
         let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_./=".contains(&byte);
         if text.len() > BYTES_MAX || text.starts_with('/') || !bare.bytes().all(plain) {
             return Err(format!(
-                "must have at most {BYTES_MAX} letters, digits and any of -_./=, no / at its beginning, and any of {}",
+                "must be at most {BYTES_MAX} letters, digits and -_./=, must not start with /, and may contain {}",
                 known.join(", ")
             ));
         }
-        // A URL would leave them out, and lead to another bucket.
+        // A URL resolves these segments, which could lead to another bucket.
         if text.split('/').any(|part| part == "." || part == "..") {
-            return Err("must have no . or .. between two /".to_owned());
+            return Err("must not have . or .. as a path segment".to_owned());
         }
         if !text.contains(needed) {
             return Err(format!(
-                "must have {needed}, so that no two objects get the same name"
+                "must contain {needed}, so that no two objects get the same name"
             ));
         }
         Ok(Self(text.to_owned()))
     }
 
-    /// The name of an object with these events. Dates are those of the first, so that a retry finds them again.
-    pub(super) fn name(&self, batch: &[Dispatch<'_>]) -> Result<String, Fault> {
-        let first = batch.first().ok_or(Fault::Unsendable)?;
+    /// Returns an object's name. The date is that of its first event's acceptance, so a retry has the same one.
+    pub(super) fn name(&self, first: &Dispatch<'_>, digest: &str) -> Result<String, Fault> {
         let time = moment(first.created)?;
         let name = self.0.replace("{date}", &time.strftime("%Y-%m-%d").to_string());
         let name = name.replace("{hour}", &time.strftime("%H").to_string());
         let name = name
             .replace("{id}", &first.event_id)
             .replace("{type}", first.event_type);
-        Ok(name.replace("{digest}", &batch::digest(batch)))
+        Ok(name.replace("{digest}", digest))
     }
+}
+
+/// Returns the start of the SHA-256 hash of what was written, in hexadecimal.
+pub(super) fn digest(hash: Sha256) -> String {
+    let hash = hash.finalize();
+    hash.iter()
+        .take(DIGEST_BYTES)
+        .map(|byte| format!("{byte:02x}"))
+        .collect()
 }
 
 #[cfg(test)]
@@ -68,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_tells_apart_what_it_stands_for() {
+    fn a_template_must_give_each_object_its_own_name() {
         for (good, of) in [
             ("events/{date}/{digest}.ndjson.gz", Of::Batches),
             ("year={date}/{hour}-{digest}", Of::Batches),

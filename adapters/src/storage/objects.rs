@@ -1,4 +1,4 @@
-//! What object stores share: the settings that say what an object holds, and its content. A store adds where it goes.
+//! Turns events into objects, and declares the settings for this that all object stores share.
 
 use std::io::Write as _;
 use std::time::Duration;
@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use flate2::Compression;
 use flate2::write::GzEncoder;
+use sha2::{Digest as _, Sha256};
 
 use crate::adapter::{Dispatch, Fault};
 use crate::envelope;
@@ -14,9 +15,9 @@ use crate::settings::batch;
 use crate::settings::form::{Form, Text};
 use crate::settings::values::Values;
 use crate::spec::{Batch, Field, Presence};
-use crate::storage::names::{Names, Of};
+use crate::storage::names::{self, Names, Of};
 
-/// Events of one object.
+/// The default limits of a batch. It keeps the order, because an object is stored whole or not at all.
 pub(super) const BATCH: Batch = Batch {
     events_max: 2_000,
     bytes_max: 8 * 1024 * 1024,
@@ -27,31 +28,34 @@ pub(super) const BATCH: Batch = Batch {
 const BATCH_NAMES: &str = "events/{date}/{digest}.ndjson.gz";
 const EVENT_NAMES: &str = "events/{date}/{id}";
 
-/// Whether an object has many events.
+/// The setting that selects batches or single events.
 pub(super) const OBJECTS: Field = Field {
     name: "objects",
     form: Form::Choice(&["batch", "event"]),
     presence: Presence::Default("batch"),
-    docs: "Many events in one object, a line of JSON each, compressed with gzip; or each payload as an object of its own, \
-           byte for byte.",
+    docs: "`batch` writes many events to one gzip file, with a line of JSON for each. `event` writes each payload as its \
+           own object, byte for byte.",
     example: "batch",
 };
-/// What objects are called.
+/// The setting for object names.
 pub(super) const KEY: Field = Field {
     name: "key",
     form: Form::Text(Text {
-        words: "a template with `{digest}`, or `{id}` where each event is an object; also `{type}`, \
-                `{date}` and `{hour}`",
-        // Whether it fits, `objects` decides too.
+        words: "a template with `{digest}` for batches or `{id}` for single events, and optionally `{type}`, `{date}` \
+                and `{hour}`",
+        // `Objects::of` validates it, because that depends on `objects`.
         check: |_| Ok(()),
     }),
     presence: Presence::Default(""),
-    docs: "The objects' names. Dates are in UTC, of the first event. Left out, it is `events/{date}/{digest}.ndjson.gz`, or \
-           `events/{date}/{id}`.",
+    docs: "The names of the objects. Date and hour are when the first event was accepted, in UTC. The default is \
+           `events/{date}/{digest}.ndjson.gz` or `events/{date}/{id}`.",
     example: "pushrail/{date}/{digest}.ndjson.gz",
 };
-/// How many events an object has.
+/// The setting for the size of a batch.
 pub(super) const BATCHES: Field = batch::field(r#"{"events":"2000","bytes":"8MiB","wait":"1m"}"#);
+/// How an object store recognizes a repeat.
+pub(super) const REPEAT: &str = "a batch's name has a digest of its content, so a repeat finds the same object; a single \
+                                 event's object is replaced where that is allowed";
 
 /// How events become objects.
 pub(super) struct Objects {
@@ -64,15 +68,13 @@ pub(super) struct Objects {
 pub(super) struct Object<'a> {
     pub(super) name: String,
     pub(super) content_type: &'a str,
-    /// Whether it is compressed with gzip.
-    pub(super) packed: bool,
-    /// What its store keeps beside it.
+    /// The custom metadata that is stored with it.
     pub(super) metadata: Vec<(&'static str, &'a str)>,
     pub(super) body: Bytes,
 }
 
 impl Objects {
-    /// As the settings say.
+    /// Reads the settings.
     pub(super) fn of(settings: &Values) -> Result<Self, Vec<Invalid>> {
         let (of, usual, batch) = match settings.text("objects") {
             "event" => (Of::Events, EVENT_NAMES, Batch::SINGLE),
@@ -84,40 +86,49 @@ impl Objects {
         Ok(Self { names, of, batch })
     }
 
-    /// The one object of these events.
+    /// Returns whether two objects with the same name have the same content.
+    pub(super) fn name_covers_content(&self) -> bool {
+        self.of == Of::Batches
+    }
+
+    /// Returns the object for these events.
     pub(super) fn object<'a>(&self, batch: &'a [Dispatch<'_>]) -> Result<Object<'a>, Fault> {
-        let name = self.names.name(batch)?;
         match (self.of, batch) {
             (Of::Events, [dispatch]) => Ok(Object {
-                name,
+                name: self.names.name(dispatch, "")?,
                 content_type: dispatch.content_type,
-                packed: false,
                 metadata: vec![
                     ("event-id", &dispatch.event_id),
                     ("event-type", dispatch.event_type),
                 ],
                 body: dispatch.body.clone(),
             }),
-            (Of::Events, _) => Err(Fault::Unsendable),
-            (Of::Batches, batch) => Ok(Object {
-                name,
-                content_type: "application/x-ndjson",
-                packed: true,
-                metadata: Vec::new(),
-                body: packed(batch)?,
-            }),
+            (Of::Batches, [first, ..]) => {
+                let (body, digest) = compressed(batch)?;
+                Ok(Object {
+                    name: self.names.name(first, &digest)?,
+                    // With `Content-Encoding: gzip` instead, clients would save plain text under a `.gz` name.
+                    content_type: "application/gzip",
+                    metadata: Vec::new(),
+                    body,
+                })
+            }
+            (Of::Events | Of::Batches, _) => Err(Fault::Unsendable),
         }
     }
 }
 
-/// A line for each, compressed.
-fn packed(batch: &[Dispatch<'_>]) -> Result<Bytes, Fault> {
+/// Returns the compressed lines and their digest. The digest covers the plain lines, so it does not depend on the
+/// version of the compressor.
+fn compressed(batch: &[Dispatch<'_>]) -> Result<(Bytes, String), Fault> {
     let mut object = GzEncoder::new(Vec::new(), Compression::default());
+    let mut hash = Sha256::new();
     for dispatch in batch {
         let mut line = envelope::json(dispatch)?;
         line.push(b'\n');
+        hash.update(&line);
         object.write_all(&line).map_err(|_| Fault::Unsendable)?;
     }
     let object = object.finish().map_err(|_| Fault::Unsendable)?;
-    Ok(object.into())
+    Ok((object.into(), names::digest(hash)))
 }

@@ -1,14 +1,15 @@
-//! `s3`: events as objects in a bucket of S3 or of a store that speaks the same: many in one, or each in its own.
+//! The `s3` destination type, which writes events as objects to a bucket of Amazon S3 or a compatible store.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use http::header::{CONTENT_ENCODING, CONTENT_TYPE, IF_NONE_MATCH, USER_AGENT};
+use http::header::{CONTENT_TYPE, IF_NONE_MATCH, USER_AGENT};
 use http::{HeaderMap, HeaderName, HeaderValue, Method};
-use pushrail_model::outcome::Cause;
+use md5::Md5;
 use pushrail_model::time::Timestamp;
 use sha2::{Digest as _, Sha256};
 use url::Url;
@@ -17,20 +18,21 @@ use crate::adapter::{Adapter, Dispatch, Fault, Link};
 use crate::auth::aws::{self, Identity};
 use crate::auth::tokens;
 use crate::http::endpoint;
-use crate::http::{AGENT, HttpKind, HttpLink};
+use crate::http::{AGENT, HttpKind};
 use crate::net::trust;
 use crate::net::{Answer, Failed, Net, Request};
-use crate::rules::{Class, Effects, On, Rule, rule};
 use crate::settings::Invalid;
 use crate::settings::form::{Form, Text};
 use crate::settings::values::Given;
 use crate::spec::{Batch, Family, Field, Presence, Spec};
 use crate::storage::objects::{self, Objects};
+use crate::storage::upload::{self, Rejection, Store, Uploader};
 
+mod rules;
 #[cfg(test)]
 mod tests;
 
-/// The kind.
+/// The destination type.
 pub struct S3;
 
 static SPEC: Spec = Spec {
@@ -42,21 +44,21 @@ static SPEC: Spec = Spec {
             name: "bucket",
             form: Form::Text(BUCKET),
             presence: Presence::Required,
-            docs: "Where the objects go. It must be there.",
+            docs: "The bucket, which must already exist.",
             example: "acme-events",
         },
         Field {
             name: "region",
             form: Form::Text(aws::REGION),
             presence: Presence::Default("us-east-1"),
-            docs: "Where the bucket is. Most compatible stores take any.",
+            docs: "The bucket's region. Most compatible stores accept any value.",
             example: "eu-central-1",
         },
         Field {
             name: "endpoint",
             form: Form::Url,
             presence: Presence::Default(""),
-            docs: "Of a compatible store, such as MinIO, Cloudflare R2 or Ceph. Left out, it is Amazon's.",
+            docs: "The URL of a compatible store, without the bucket. The default is Amazon's endpoint for the region.",
             example: "https://minio.example.com",
         },
         trust::CA_CERTIFICATE,
@@ -68,104 +70,45 @@ static SPEC: Spec = Spec {
             name: "storage_class",
             form: Form::Text(CLASS),
             presence: Presence::Default(""),
-            docs: "Of the objects. Left out, it is the store's usual one.",
+            docs: "The storage class of the objects. The default is the store's standard class.",
             example: "STANDARD_IA",
         },
         Field {
             name: "encryption",
             form: Form::Choice(&["AES256", "aws:kms", "aws:kms:dsse"]),
             presence: Presence::Default(""),
-            docs: "How the store encrypts the objects, where its policy wants each request to say it. Left out, it is as the bucket \
-                   has it.",
-            example: "AES256",
+            docs: "The server-side encryption to request with each upload. By default the bucket's configuration applies.",
+            example: "aws:kms",
+        },
+        Field {
+            name: "kms_key_id",
+            form: Form::Text(KMS_KEY),
+            presence: Presence::Default(""),
+            docs: "The KMS key that encrypts the objects. It implies `encryption=aws:kms`. Without it, `aws:kms` uses \
+                   Amazon's managed key, even if the bucket has a default key.",
+            example: "arn:aws:kms:eu-central-1:123456789012:key/1234abcd-12ab-34cd-56ef-1234567890ab",
         },
         objects::BATCHES,
     ],
-    neutral: &["bucket", "objects", "key", "storage_class", "encryption", "batch"],
+    neutral: &[
+        "bucket",
+        "objects",
+        "key",
+        "storage_class",
+        "encryption",
+        "kms_key_id",
+        "batch",
+    ],
     credential: &[
-        aws::access_key_id(
-            "Of a user who may put objects into the bucket (`s3:PutObject`), and nothing else.",
-        ),
+        aws::access_key_id("The access key of a user with `s3:PutObject` on the bucket."),
         aws::SECRET_ACCESS_KEY,
         aws::SESSION_TOKEN,
     ],
     batch: objects::BATCH,
     rate: 0,
-    repeat: "an object's name has a digest of the events in it, and is written once: a repeat finds it there",
-    own_rules: &[RULES, tokens::RULES],
+    repeat: objects::REPEAT,
+    own_rules: &[upload::RULES, rules::RULES, tokens::RULES, upload::OTHER_412],
 };
-
-const RULES: &[Rule] = &[
-    rule(
-        On::Code("PreconditionFailed"),
-        Class::Delivered,
-        "an object with exactly these events is there already",
-    ),
-    throttled("SlowDown"),
-    // MinIO's.
-    throttled("SlowDownWrite"),
-    // Where the objects are encrypted: of the service that has the keys.
-    throttled("ThrottlingException"),
-    rule(
-        On::Code("XMinioAdminBucketQuotaExceeded"),
-        Class::Transient(Cause::Server),
-        "the bucket is full",
-    ),
-    rule(
-        On::Code("ConditionalRequestConflict"),
-        Class::Transient(Cause::Server),
-        "the same object is being written at this moment",
-    ),
-    rule(
-        On::Code("OperationAborted"),
-        Class::Transient(Cause::Server),
-        "the bucket is being changed at this moment",
-    ),
-    rule(
-        On::Code("RequestTimeout"),
-        Class::Transient(Cause::Timeout),
-        "the store gave up waiting for the object",
-    ),
-    rule(
-        On::Code("RequestTimeTooSkewed"),
-        Class::Transient(Cause::Server),
-        "the store's clock differs from that of this cluster",
-    ),
-    rule(
-        On::Code("NoSuchBucket"),
-        Class::Permanent(Cause::Missing),
-        "there is no such bucket",
-    ),
-    rule(
-        On::Code("PermanentRedirect"),
-        Class::Permanent(Cause::Missing),
-        "the bucket is in another region",
-    ),
-    rule(
-        On::Code("AuthorizationHeaderMalformed"),
-        Class::Permanent(Cause::Missing),
-        "the bucket is in another region",
-    ),
-    rule(
-        On::Code("ExpiredToken"),
-        Class::Transient(Cause::Auth),
-        "the role's keys have ended; it is assumed again",
-    ),
-    rule(
-        On::Code("EntityTooLarge"),
-        Class::Permanent(Cause::TooLarge),
-        "the object is larger than the store takes",
-    ),
-];
-
-const fn throttled(code: &'static str) -> Rule {
-    Rule {
-        on: On::Code(code),
-        class: Class::Transient(Cause::Throttle),
-        why: "the store asks to slow down",
-        effects: Effects::Floors,
-    }
-}
 
 impl Adapter for S3 {
     fn spec(&self) -> &'static Spec {
@@ -173,34 +116,36 @@ impl Adapter for S3 {
     }
 
     fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {
-        let settings = &given.settings;
-        let (region, endpoint) = (settings.text("region"), settings.url("endpoint"));
-        Ok(Arc::new(HttpLink {
-            kind: Configured {
-                base: base(settings.text("bucket"), region, endpoint)?,
-                objects: Objects::of(settings)?,
-                class: settings.text("storage_class").to_owned(),
-                encryption: settings.text("encryption").to_owned(),
-                identity: Identity::of(given, region, endpoint, net)?,
-            },
-            connections: net.connections(),
-        }))
+        Ok(Arc::new(Uploader::new(&SPEC, Configured::of(given, net)?, net)))
+    }
+
+    fn format_3_fields(&self) -> &'static [&'static str] {
+        &["settings.kms_key_id"]
     }
 }
 
+const KMS_KEY: Text = Text {
+    words: "a key's id, alias or ARN: up to 2,048 visible ASCII characters",
+    check: |text| {
+        let fits = text.len() <= 2048 && text.bytes().all(|byte| byte.is_ascii_graphic());
+        let wrong = || "must be up to 2,048 visible ASCII characters, without spaces".to_owned();
+        fits.then_some(()).ok_or_else(wrong)
+    },
+};
+
 const BUCKET: Text = Text {
-    words: "a bucket's name: 3 to 63 of a-z, 0-9, - and .",
+    words: "a bucket name: 3 to 63 characters from a-z, 0-9, - and .",
     check: |text| {
         let known =
             |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-' || byte == b'.';
         let fits = (3..=63).contains(&text.len()) && text.bytes().all(known) && !text.contains("..");
-        let wrong = || "must be 3 to 63 of a-z, 0-9, - and .".to_owned();
+        let wrong = || "must be 3 to 63 characters from a-z, 0-9, - and .".to_owned();
         fits.then_some(()).ok_or_else(wrong)
     },
 };
 
 const CLASS: Text = Text {
-    words: "a storage class's name: at most 64 letters, digits, - and _",
+    words: "a storage class: at most 64 letters, digits, - and _",
     check: |text| {
         let known = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
         let fits = text.len() <= 64 && text.bytes().all(known);
@@ -228,18 +173,96 @@ fn is_amazons(base: &Url) -> bool {
     host.ends_with(".amazonaws.com") || host.ends_with(".amazonaws.com.cn")
 }
 
-/// A name as it is signed. Of what names may have, this alone is written otherwise.
+/// Returns the bucket's URL with the bucket in the host name, for an endpoint that is only a domain name.
+fn bucket_host(bucket: &str, endpoint: &Url) -> Option<Url> {
+    let domain = endpoint.domain().filter(|_| endpoint.path() == "/")?;
+    let mut url = endpoint.clone();
+    url.set_host(Some(&format!("{bucket}.{domain}"))).ok()?;
+    Some(url)
+}
+
+/// Returns whether this is a regional endpoint of Alibaba OSS, which does not accept the bucket in the path.
+fn is_alibabas(endpoint: &Url) -> bool {
+    let domain = endpoint.domain().unwrap_or_default();
+    domain.trim_start_matches("s3.").starts_with("oss-") && domain.ends_with(".aliyuncs.com")
+}
+
+/// Encodes a name as its signature requires. `=` is the only allowed character that needs it.
 fn encoded(name: &str) -> String {
     name.replace('=', "%3D")
 }
 
-/// A bucket, configured.
+/// A configured bucket.
 struct Configured {
     base: Url,
+    /// The alternative to `base` with the bucket in the host name, if the endpoint allows one.
+    bucket_host: Option<Url>,
+    /// Whether the store requires `bucket_host`.
+    needs_bucket_host: AtomicBool,
     objects: Objects,
     class: String,
     encryption: String,
+    kms_key: String,
     identity: Identity,
+}
+
+impl Configured {
+    fn of(given: &Given, net: &Net) -> Result<Self, Vec<Invalid>> {
+        let settings = &given.settings;
+        let (region, endpoint) = (settings.text("region"), settings.url("endpoint"));
+        let (bucket, kms_key) = (settings.text("bucket"), settings.text("kms_key_id"));
+        let encryption = match (settings.text("encryption"), kms_key) {
+            (encryption, "") => encryption,
+            ("", _) => "aws:kms",
+            ("AES256", _) => {
+                let why = "requires settings.encryption to be aws:kms or aws:kms:dsse, not AES256";
+                return Err(vec![Invalid::new("settings.kms_key_id", why)]);
+            }
+            (encryption, _) => encryption,
+        };
+        Ok(Self {
+            base: base(bucket, region, endpoint)?,
+            bucket_host: endpoint.and_then(|endpoint| bucket_host(bucket, endpoint)),
+            needs_bucket_host: AtomicBool::new(endpoint.is_some_and(is_alibabas)),
+            objects: Objects::of(settings)?,
+            class: settings.text("storage_class").to_owned(),
+            encryption: encryption.to_owned(),
+            kms_key: kms_key.to_owned(),
+            identity: Identity::of(given, region, endpoint, net)?,
+        })
+    }
+
+    fn bucket_url(&self) -> &Url {
+        let is_needed = self.needs_bucket_host.load(Ordering::Relaxed);
+        self.bucket_host
+            .as_ref()
+            .filter(|_| is_needed)
+            .unwrap_or(&self.base)
+    }
+}
+
+impl Store for Configured {
+    fn objects(&self) -> &Objects {
+        &self.objects
+    }
+
+    fn rejection(&self, status: u16, code: &str, body: &str) -> Option<Rejection> {
+        rules::rejection(status, code, body)
+    }
+
+    fn readdress(&self, request: &Request, code: &str) -> Option<Request> {
+        let bucket_host = self
+            .bucket_host
+            .as_ref()
+            .filter(|_| rules::NEEDS_BUCKET_HOST.contains(&code))?;
+        let name = request.url.as_str().strip_prefix(self.base.as_str())?;
+        let url = bucket_host.join(name).ok()?;
+        self.needs_bucket_host.store(true, Ordering::Relaxed);
+        Some(Request {
+            url,
+            ..request.clone()
+        })
+    }
 }
 
 impl HttpKind for Configured {
@@ -252,19 +275,19 @@ impl HttpKind for Configured {
         let text = |text: &str| HeaderValue::from_str(text).map_err(|_| Fault::Unsendable);
         let mut headers = HeaderMap::new();
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
-        // Written once: whoever comes again finds it there.
         headers.insert(IF_NONE_MATCH, HeaderValue::from_static("*"));
         headers.insert(CONTENT_TYPE, text(object.content_type)?);
-        if object.packed {
-            headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
-        }
         if is_amazons(&self.base) {
             let digest = STANDARD.encode(Sha256::digest(&object.body));
             headers.insert("x-amz-checksum-sha256", text(&digest)?);
+        } else {
+            // Locked buckets require a checksum, and every compatible store knows this one.
+            headers.insert("content-md5", text(&STANDARD.encode(Md5::digest(&object.body)))?);
         }
         for (name, value) in [
             ("x-amz-storage-class", &self.class),
             ("x-amz-server-side-encryption", &self.encryption),
+            ("x-amz-server-side-encryption-aws-kms-key-id", &self.kms_key),
         ] {
             if !value.is_empty() {
                 headers.insert(name, text(value)?);
@@ -277,7 +300,7 @@ impl HttpKind for Configured {
         Ok(Request {
             method: Method::PUT,
             url: self
-                .base
+                .bucket_url()
                 .join(&encoded(&object.name))
                 .map_err(|_| Fault::Unsendable)?,
             headers,
@@ -292,7 +315,7 @@ impl HttpKind for Configured {
     fn probe(&self) -> Request {
         Request {
             method: Method::HEAD,
-            url: self.base.clone(),
+            url: self.bucket_url().clone(),
             headers: HeaderMap::new(),
             body: Bytes::new(),
         }

@@ -16,6 +16,8 @@ mod odd_answers;
 mod pages;
 mod proxy;
 mod stale;
+#[cfg(feature = "storage")]
+mod stores;
 mod support;
 mod tls;
 mod urls;

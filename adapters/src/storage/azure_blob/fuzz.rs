@@ -10,6 +10,7 @@ fn any_connection_string_is_parsed_within_limits() {
     let samples = [
         "DefaultEndpointsProtocol=https;AccountName=acme;AccountKey=a2V5;EndpointSuffix=core.windows.net",
         "BlobEndpoint=https://acme.example/a;SharedAccessSignature=?sv=2021&sig=a%2Bb",
+        "https://acme.example/events?sp=c&sig=a%2Bb",
     ];
 
     let fuzzer = Fuzzer::new(samples).bytes_max(limits::CREDENTIAL_BYTES_MAX);

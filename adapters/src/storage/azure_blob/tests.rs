@@ -25,7 +25,7 @@ fn an_event_as_a_blob_is_the_request_of_the_golden_file() {
 }
 
 #[test]
-fn connection_strings_are_taken_as_the_portal_shows_them() {
+fn connection_strings_are_accepted_as_the_portal_shows_them() {
     let sas = "BlobEndpoint=https://acme.blob.core.windows.net/;SharedAccessSignature=sv=2022-11-02&sig=a%3D";
     for (good, endpoint) in [
         (KEY, "https://acme.blob.core.windows.net/"),
@@ -46,5 +46,58 @@ fn connection_strings_are_taken_as_the_portal_shows_them() {
     ] {
         let why = Account::parse(wrong).err().unwrap();
         assert!(!why.contains("hunter2"), "{why}");
+    }
+}
+
+fn given(connection_string: &str) -> Given {
+    let settings = serde_json::json!({ "container": "events", "objects": "event", "key": "{id}" });
+    let credential = serde_json::json!({ "connection_string": connection_string });
+    Given {
+        settings: values::read("settings", SPEC.settings, settings.as_object().unwrap()).unwrap(),
+        credential: values::read("credential", SPEC.credential, credential.as_object().unwrap()).unwrap(),
+        ..Given::default()
+    }
+}
+
+#[test]
+fn a_sas_url_must_belong_to_the_container_or_the_account() {
+    let net = Net::new(crate::net::NetConfig::default()).unwrap();
+    let open = |path: &str| AzureBlob.open(&given(&format!("https://acme.example{path}?sig=hunter2")), &net);
+
+    for path in ["/events", "/events/", "/", ""] {
+        let request = open(path).unwrap().show(&[dispatch("evt_1", b"")]).unwrap();
+        assert_eq!(request.url, "https://acme.example/events/evt_1");
+    }
+    for path in ["/orders", "/events/a.txt"] {
+        let why = open(path).err().unwrap().remove(0).why;
+        assert!(
+            why.contains("settings.container") && !why.contains("hunter2"),
+            "{why}"
+        );
+    }
+}
+
+#[test]
+fn a_sas_url_needs_format_3_and_its_signature_is_masked() {
+    let url = given("https://acme.example/events?sp=c&sig=hunter2");
+
+    assert_eq!(
+        AzureBlob.format_3_value(&url),
+        Some("credential.connection_string")
+    );
+    assert_eq!(AzureBlob.format_3_value(&given(KEY)), None);
+    assert!(
+        AzureBlob
+            .secret_parts(&url.credential)
+            .contains(&"hunter2".to_owned())
+    );
+}
+
+#[test]
+fn half_a_sas_url_is_rejected_with_a_hint() {
+    for half in ["sp=c&sig=hunter2", "https://acme.example/events"] {
+        let why = Account::parse(half).err().unwrap();
+
+        assert!(why.contains("SAS") && !why.contains("hunter2"), "{why}");
     }
 }

@@ -1,28 +1,25 @@
 //! The objects of a bucket: names, headers and content.
 
+use serde_json::json;
+
 use super::*;
 use crate::samples::{dispatch, golden_requests};
 use crate::settings::values;
 
 fn configured(objects: &str) -> Configured {
-    configured_as(&serde_json::json!({ "bucket": "acme-events", "objects": objects }))
+    configured_with(json!({ "objects": objects })).unwrap()
 }
 
-fn configured_as(settings: &serde_json::Value) -> Configured {
-    let credential = serde_json::json!({ "access_key_id": "AKIA", "secret_access_key": "wJalrXUtnFEMI" });
+fn configured_with(mut settings: serde_json::Value) -> Result<Configured, Vec<Invalid>> {
+    settings["bucket"] = "acme-events".into();
+    settings["region"] = "eu-central-1".into();
+    let credential = json!({ "access_key_id": "AKIA", "secret_access_key": "wJalrXUtnFEMI" });
     let given = Given {
         settings: values::read("settings", SPEC.settings, settings.as_object().unwrap()).unwrap(),
         credential: values::read("credential", SPEC.credential, credential.as_object().unwrap()).unwrap(),
         ..Given::default()
     };
-    let net = Net::new(crate::net::NetConfig::default()).unwrap();
-    Configured {
-        base: base("acme-events", "eu-central-1", None).unwrap(),
-        objects: Objects::of(&given.settings).unwrap(),
-        class: given.settings.text("storage_class").to_owned(),
-        encryption: given.settings.text("encryption").to_owned(),
-        identity: Identity::of(&given, "eu-central-1", None, &net).unwrap(),
-    }
+    Configured::of(&given, &Net::new(crate::net::NetConfig::default()).unwrap())
 }
 
 #[test]
@@ -41,28 +38,56 @@ fn a_batch_and_an_event_are_the_requests_of_the_golden_file() {
 }
 
 #[test]
-fn a_class_and_an_encryption_are_asked_for_with_each_object() {
-    let settings = serde_json::json!({
-        "bucket": "acme-events", "storage_class": "STANDARD_IA", "encryption": "aws:kms",
-    });
+fn each_upload_requests_the_class_and_the_encryption() {
+    let settings =
+        json!({ "storage_class": "STANDARD_IA", "encryption": "aws:kms:dsse", "kms_key_id": "alias/a" });
 
-    let headers = configured_as(&settings)
-        .request(&[dispatch("evt_1", b"")])
+    let request = configured_with(settings)
         .unwrap()
-        .headers;
+        .request(&[dispatch("evt_1", b"")]);
 
+    let headers = request.unwrap().headers;
     assert_eq!(headers["x-amz-storage-class"], "STANDARD_IA");
-    assert_eq!(headers["x-amz-server-side-encryption"], "aws:kms");
+    assert_eq!(headers["x-amz-server-side-encryption"], "aws:kms:dsse");
+    assert_eq!(headers["x-amz-server-side-encryption-aws-kms-key-id"], "alias/a");
 }
 
 #[test]
-fn the_name_of_a_batch_is_another_one_where_its_events_are_others() {
-    let names = |ids: &[&str]| {
-        let batch: Vec<_> = ids.iter().map(|id| dispatch(id, b"{}")).collect();
+fn a_kms_key_is_rejected_with_encryption_that_has_no_key() {
+    let invalid = configured_with(json!({ "encryption": "AES256", "kms_key_id": "alias/a" })).err();
+
+    assert_eq!(invalid.unwrap()[0].field, "settings.kms_key_id");
+}
+
+#[test]
+fn a_batchs_name_depends_on_its_events_and_their_content() {
+    let name = |ids: &[&str], body| {
+        let batch: Vec<_> = ids.iter().map(|id| dispatch(id, body)).collect();
         configured("batch").request(&batch).unwrap().url
     };
 
-    assert_eq!(names(&["evt_1", "evt_2"]), names(&["evt_1", "evt_2"]));
-    assert_ne!(names(&["evt_1", "evt_2"]), names(&["evt_1", "evt_2", "evt_3"]));
-    assert_ne!(names(&["evt_1"]), names(&["evt_2"]));
+    assert_eq!(name(&["evt_1", "evt_2"], b"{}"), name(&["evt_1", "evt_2"], b"{}"));
+    assert_ne!(name(&["evt_1", "evt_2"], b"{}"), name(&["evt_1"], b"{}"));
+    assert_ne!(name(&["evt_1"], b"{}"), name(&["evt_2"], b"{}"));
+    assert_ne!(name(&["evt_1"], b"{}"), name(&["evt_1"], b"[]"));
+}
+
+#[test]
+fn only_alibabas_endpoints_start_with_the_bucket_in_the_host_name() {
+    for (endpoint, url) in [
+        (
+            "oss-cn-hangzhou.aliyuncs.com",
+            "acme-events.oss-cn-hangzhou.aliyuncs.com/",
+        ),
+        (
+            "s3.oss-eu-west-1.aliyuncs.com",
+            "acme-events.s3.oss-eu-west-1.aliyuncs.com/",
+        ),
+        ("minio.alb.aliyuncs.com", "minio.alb.aliyuncs.com/acme-events/"),
+        ("oss-1.example.com", "oss-1.example.com/acme-events/"),
+    ] {
+        let bucket = configured_with(json!({ "endpoint": format!("https://{endpoint}") })).unwrap();
+
+        assert_eq!(bucket.bucket_url().as_str(), format!("https://{url}"));
+    }
 }

@@ -1,0 +1,229 @@
+//! Uploads an object, and decides what an existing object of the same name means.
+//!
+//! An upload is conditional, so a repeat changes nothing and the store reports whether the object exists. If the name
+//! has a digest of the content, that report is evidence. Otherwise a second, unconditional upload replaces the object.
+//! Invariant: a failed upload counts as delivered only after a response that unambiguously means "the object exists".
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use http::header::IF_NONE_MATCH;
+use pushrail_model::outcome::{Cause, FailureClass, Outcome};
+use pushrail_model::time::{Span, Timestamp};
+use tokio::time::{Instant, timeout_at};
+
+use crate::adapter::{Dispatch, EXISTED, Fault, Link, Reply};
+use crate::http::shown::ShownRequest;
+use crate::http::{HttpKind, HttpLink};
+use crate::net::{Net, Request};
+use crate::rules::{Class, On, Rule, classify, rule};
+use crate::spec::{Batch, Spec};
+use crate::storage::objects::Objects;
+
+/// The prefix of a test event's id. The rest is random, so the object of a test cannot exist yet.
+const TEST_ID_PREFIX: &str = "test_";
+
+/// Part of the message with which Amazon, Google, MinIO and Cloudflare report that a request's own condition failed.
+pub(super) const CONDITION_FAILED: &str = "you specified did not hold";
+
+const OBJECT_EXISTS: &str = "object exists";
+const TEST_OBJECT_EXISTS: &str = "test object exists";
+
+/// The rules for the codes that this module reports.
+pub(super) const RULES: &[Rule] = &[
+    rule(
+        On::Code(OBJECT_EXISTS),
+        Class::Delivered,
+        "the store reported that the object exists; see Repeats on the type's page",
+    ),
+    rule(
+        On::Code(TEST_OBJECT_EXISTS),
+        Class::Permanent(Cause::Rejected),
+        "the store reported that the object of a test exists, although its name is new",
+    ),
+];
+
+/// The rule for a 412 that is no evidence. Its cause applies to the whole destination, so batches are not split.
+pub(super) const OTHER_412: &[Rule] = &[rule(
+    On::Status(412, 412),
+    Class::Permanent(Cause::Auth),
+    "a policy of the bucket or organization rejected the upload, for example its encryption",
+)];
+
+/// Why a store rejected an upload, if the reason decides the next step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Rejection {
+    /// The object exists, and the upload's condition protected it.
+    Exists,
+    /// The object exists, and this credential or bucket does not allow replacing it.
+    Locked,
+    /// The store does not implement conditional uploads.
+    NoConditions,
+}
+
+/// An object store. Its [`HttpKind::request`] is an upload that does not replace an existing object.
+pub(super) trait Store: HttpKind {
+    /// Returns how events become objects.
+    fn objects(&self) -> &Objects;
+
+    /// Reads the reason from a response with this status, error code and body.
+    fn rejection(&self, status: u16, code: &str, body: &str) -> Option<Rejection>;
+
+    /// Removes an upload's condition.
+    fn remove_condition(&self, request: &mut Request) {
+        request.headers.remove(IF_NONE_MATCH);
+    }
+
+    /// Returns the upload with another address, if the store responded with a code that requires one.
+    fn readdress(&self, _request: &Request, _code: &str) -> Option<Request> {
+        None
+    }
+}
+
+/// A link to an object store.
+pub(super) struct Uploader<S> {
+    spec: &'static Spec,
+    http: HttpLink<S>,
+    /// The time limit for all requests of one attempt.
+    within: Duration,
+    /// Whether the store has rejected the condition and then accepted the upload without it.
+    unconditional: AtomicBool,
+}
+
+/// The times of one attempt.
+#[derive(Clone, Copy)]
+struct Times {
+    now: Option<Timestamp>,
+    deadline: Instant,
+}
+
+#[async_trait]
+impl<S: Store> Link for Uploader<S> {
+    fn batch(&self) -> Batch {
+        self.http.batch()
+    }
+
+    async fn send(&self, batch: &[Dispatch<'_>]) -> Reply {
+        let start = Instant::now();
+        let reply = match self.http.kind.request(batch) {
+            Ok(request) => self.upload(request, batch).await,
+            Err(fault) => Reply::failed(fault, "the event cannot be written as an object"),
+        };
+        Reply {
+            took: Span::from_duration(start.elapsed()),
+            ..reply
+        }
+    }
+
+    fn show(&self, batch: &[Dispatch<'_>]) -> Option<ShownRequest> {
+        self.http.show(batch)
+    }
+
+    async fn probe(&self) -> Reply {
+        self.http.probe().await
+    }
+}
+
+impl<S: Store> Uploader<S> {
+    pub(super) fn new(spec: &'static Spec, kind: S, net: &Net) -> Self {
+        Self {
+            spec,
+            http: HttpLink {
+                kind,
+                connections: net.connections(),
+            },
+            within: net.streams().total_timeout,
+            unconditional: AtomicBool::new(false),
+        }
+    }
+
+    async fn upload(&self, mut request: Request, batch: &[Dispatch<'_>]) -> Reply {
+        let store = &self.http.kind;
+        let times = Times {
+            now: batch.first().map(|first| first.now),
+            deadline: Instant::now() + self.within,
+        };
+        let is_test = batch.iter().any(|one| one.event_id.starts_with(TEST_ID_PREFIX));
+        let is_conditional = !self.unconditional.load(Ordering::Relaxed);
+        if !is_conditional {
+            store.remove_condition(&mut request);
+        }
+        let mut first = self.http.exchange(request.clone(), times.now, 0).await;
+        if let Some(readdressed) = store.readdress(&request, code(&first)) {
+            request = readdressed;
+            first = self.again(request.clone(), times).await;
+        }
+
+        let rejection = self.rejection(&first, is_conditional);
+        let needs_second = match rejection {
+            Some(Rejection::NoConditions) => true,
+            _ if is_test => false,
+            Some(Rejection::Exists) => !store.objects().name_covers_content(),
+            Some(Rejection::Locked) => false,
+            // Policies respond with 412 too. Without the condition, the upload either succeeds or shows its real error.
+            None => is_conditional && first.observed.status == Some(412),
+        };
+        if !needs_second {
+            return self.conclude(first, rejection, is_test);
+        }
+
+        store.remove_condition(&mut request);
+        let second = self.again(request, times).await;
+        match (rejection, classify(self.spec, &second)) {
+            (Some(Rejection::NoConditions), Outcome::Delivered) => {
+                self.unconditional.store(true, Ordering::Relaxed);
+                second
+            }
+            // A bucket policy that forbids overwrites has no error code of its own.
+            (Some(Rejection::Exists), Outcome::Failed(failure))
+                if failure.class == FailureClass::Permanent =>
+            {
+                self.conclude(first, rejection, is_test)
+            }
+            _ => {
+                let rejection = self.rejection(&second, false);
+                self.conclude(second, rejection, is_test)
+            }
+        }
+    }
+
+    /// Sends another request within the attempt's time limit.
+    async fn again(&self, request: Request, times: Times) -> Reply {
+        let reply = timeout_at(times.deadline, self.http.exchange(request, times.now, 0)).await;
+        reply.unwrap_or_else(|_| {
+            Reply::failed(Fault::Timeout, &format!("no response within {:?}", self.within))
+        })
+    }
+
+    /// Returns the attempt's reply. A response that says that the object exists gets one of this module's codes.
+    fn conclude(&self, mut reply: Reply, rejection: Option<Rejection>, is_test: bool) -> Reply {
+        if !matches!(rejection, Some(Rejection::Exists | Rejection::Locked)) {
+            return reply;
+        }
+        let (code, meaning) = match (is_test, self.http.kind.objects().name_covers_content()) {
+            (true, _) => (TEST_OBJECT_EXISTS, "the test object was not stored"),
+            (false, true) => (OBJECT_EXISTS, "an object with the same content exists"),
+            (false, false) => (OBJECT_EXISTS, EXISTED),
+        };
+        reply.fault = Some(Fault::Code(code.to_owned()));
+        reply.observed.detail = format!("{meaning} ({})", reply.observed.detail);
+        reply
+    }
+
+    /// Reads why an upload was rejected. A failed condition means nothing if the upload had none.
+    fn rejection(&self, reply: &Reply, is_conditional: bool) -> Option<Rejection> {
+        let status = reply.observed.status.filter(|status| *status >= 400)?;
+        let body = String::from_utf8_lossy(&reply.observed.excerpt);
+        let rejection = self.http.kind.rejection(status, code(reply), &body);
+        rejection.filter(|rejection| is_conditional || *rejection == Rejection::Locked)
+    }
+}
+
+/// Returns the store's error code, or an empty string.
+fn code(reply: &Reply) -> &str {
+    match &reply.fault {
+        Some(Fault::Code(code)) => code,
+        _ => "",
+    }
+}
