@@ -1,13 +1,9 @@
-"""A service account of Google's, and who checks its tokens. Emulators of Google's services take any token or none, so a
-`Front` stands before them and asks `Account.refuses` first:
+"""A Google service account, and the check of its tokens. Emulators of Google's services accept any token or none, so a
+`Front` calls `Account.refuses` before it forwards a request.
 
-    account = Account()
-    front = Front(("127.0.0.1", emulator_port), lambda request: account.refuses(request))
-    …settings(front.address)…, account.key_file() as the credential, account.renew() for another key
-
-Another endpoint than Google's gets a token that the account has signed itself for that endpoint:
-<https://google.aip.dev/auth/4111>. Google's own library checks it here. (This file is not named `google`, as that would
-hide the library.)
+An endpoint other than Google's receives a token that the account has signed for that endpoint
+(<https://google.aip.dev/auth/4111>), and Google's library verifies it here. This file is not named `google`, because
+that would hide the library.
 """
 
 import json
@@ -29,13 +25,13 @@ class Account:
         self.renew()
 
     def renew(self) -> None:
-        """Another key; the one before counts no more."""
+        """Replaces the key."""
         key = rsa.generate_private_key(public_exponent=65537, key_size=2048)
         self._private = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()).decode()
         self._public = key.public_key().public_bytes(Encoding.PEM, PublicFormat.SubjectPublicKeyInfo)
 
     def key_file(self) -> dict[str, str]:
-        """As Google gives it out: the credential of a destination."""
+        """The key file in Google's format, which is a destination's credential."""
         return {
             "type": "service_account",
             "project_id": "acme-prod",
@@ -51,7 +47,7 @@ class Account:
         }
 
     def refuses(self, request: Request) -> Answer | None:
-        """The answer to a request without a token of this account for the service that it was sent to."""
+        """The response to a request that lacks a token of this account for the requested service."""
         scheme, _, token = request.headers.get("authorization", "").partition(" ")
         service = f"http://{request.headers.get('host')}/"
         try:
@@ -64,7 +60,7 @@ class Account:
 
 
 def refusal(status: int, reason: str, message: str) -> Answer:
-    """An error as all of Google's services give it."""
+    """An error in the format of Google's JSON APIs."""
     error = {"message": message, "domain": "global", "reason": reason}
     body = {"error": {"code": status, "message": message, "errors": [error]}}
     return Answer(status, json.dumps(body).encode(), {"content-type": "application/json; charset=UTF-8"})

@@ -1,4 +1,4 @@
-"""What the targets of object stores share. OBJECTS=event has each payload as an object of its own."""
+"""What the targets of object stores share. With OBJECTS=event, all checks write each event as its own object."""
 
 import base64
 import gzip
@@ -8,8 +8,9 @@ import random
 import socket
 import subprocess
 from abc import abstractmethod
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
+from datetime import datetime
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -17,63 +18,106 @@ from front import Front
 from ports import free_ports
 from product import eventually
 from receiver import Answer, Request
-from target import Target, program
+from target import Stored, Target, program
 
-# Places that are there; the second takes small objects only.
-PLACES = ["events", "small"]
+# The buckets that checks read. The second accepts only small objects.
+READ_PLACES = ["events", "small"]
+# The check for leaks has its own bucket, so that later checks do not download its 1,000 objects.
+PLACES = [*READ_PLACES, "unread"]
 SMALL_BYTES = 4000
+# Hive-style partitions, as query engines expect them.
+FOLDER = "date={date}/hour={hour}"
+
+Script = Callable[[Request], Answer | None]
 
 
 class Object(NamedTuple):
-    """As a store has it."""
+    """An object as the vendor's client downloads it by default."""
 
     name: str
     body: bytes
-    # What it says beside: the id of the one event that it is.
+    content_type: str
+    content_encoding: str | None
+    # The id in its metadata, if it is a single event.
     event: str | None
 
 
 class Store(Target):
-    """A store's server, and a front that lets it be slow and refuse large objects."""
+    """A store's server, behind a front that adds the responses which only the hosted service gives."""
+
+    batches_one_key = os.environ.get("OBJECTS") != "event"
+    reads_in_order = True
 
     def __init__(self, folder: Path, cache: Path) -> None:
         self.folder = folder
         self.port = free_ports(1)[0]
-        self.is_slow = False
+        self.script: Script | None = None
+        # The position of each name's first upload. Listings are sorted by name, and their times are too coarse.
+        self.uploads: dict[str, int] = {}
         self.start()
         self.front = Front(("127.0.0.1", self.port), self.refuses)
         self.address = self.front.address
 
     @abstractmethod
     def command(self) -> tuple[list[str], dict[str, str]]:
-        """Starts the server on the port; what its environment has beside ours."""
+        """The command that starts the server, and its additional environment."""
 
     @abstractmethod
     def place(self, name: str, address: tuple[str, int]) -> dict[str, Any]:
-        """Settings that say where."""
+        """The settings that select a bucket."""
 
     @abstractmethod
     def objects(self, place: str) -> Iterable[Object]:
-        """All that are there, as another client than ours reads them."""
+        """All objects of a bucket."""
+
+    @abstractmethod
+    def name_of(self, request: Request) -> str:
+        """The name of the object that a request uploads."""
+
+    def is_conditional(self, request: Request) -> bool:
+        """Whether an upload must not replace an object."""
+        return "if-none-match" in request.headers
 
     @abstractmethod
     def slow(self) -> Answer:
-        """How the service asks to slow down."""
+        """The service's response when it throttles."""
 
     @abstractmethod
     def large(self) -> Answer:
-        """How it refuses an object that is too large."""
+        """Its response to an object that is too large."""
+
+    @abstractmethod
+    def exists(self) -> Answer:
+        """Its response to a conditional upload if the object exists."""
+
+    @abstractmethod
+    def locked(self) -> list[Answer]:
+        """Its responses if the object exists and cannot be replaced."""
+
+    @abstractmethod
+    def policies(self) -> list[Answer]:
+        """Its responses with status 412 that do not mean that the object exists."""
+
+    @contextmanager
+    def responding(self, script: Script) -> Iterator[None]:
+        """While this lasts, the script responds in place of the server, unless it returns `None`."""
+        self.script = script
+        try:
+            yield
+        finally:
+            self.script = None
 
     def refuses(self, request: Request) -> Answer | None:
-        """What the server would take and the service would not."""
-        if self.is_slow:
-            return self.slow()
+        """The response to a request that the server would accept and the service would not."""
+        if self.script and (response := self.script(request)):
+            return response
         if "/small/" in request.path and len(request.body) > SMALL_BYTES:
             return self.large()
+        self.uploads.setdefault(self.name_of(request), len(self.uploads))
         return None
 
     def start(self) -> None:
-        """Starts the server. It ends with us, however we end."""
+        """Starts the server. It exits when this process does."""
         command, environment = self.command()
         with (self.folder / "log").open("ab") as log:
             self.server = subprocess.Popen(
@@ -85,12 +129,12 @@ class Store(Target):
         eventually("the server listens", self.listens)
 
     def listens(self) -> bool:
-        """Whether somebody takes connections there."""
+        """Whether the server accepts connections."""
         with socket.socket() as probe:
             return probe.connect_ex(("127.0.0.1", self.port)) == 0
 
     def end(self) -> None:
-        """Ends the server, and lets it write down what it has."""
+        """Stops the server, and lets it save its data."""
         self.server.terminate()
         self.server.wait()
 
@@ -105,54 +149,79 @@ class Store(Target):
         self.start()
         self.front.up()
 
+    def by_digest(self, address: tuple[str, int], place: str = "events") -> dict[str, Any]:
+        """Settings that write batches."""
+        return {**self.place(place, address), "key": f"{FOLDER}/{{digest}}.gz", "batch": {"wait": "200ms"}}
+
+    def by_id(self, address: tuple[str, int], place: str = "events") -> dict[str, Any]:
+        """Settings that write each event as its own object."""
+        return {**self.place(place, address), "objects": "event", "key": f"{FOLDER}/{{type}}/{{id}}"}
+
     def settings(self, address: tuple[str, int], place: str = "events") -> dict[str, Any]:
-        # As programs look for them that read a store like tables.
-        folder = "date={date}/hour={hour}"
-        if os.environ.get("OBJECTS") == "event":
-            return {**self.place(place, address), "objects": "event", "key": f"{folder}/{{type}}/{{id}}"}
-        return {**self.place(place, address), "key": f"{folder}/{{digest}}.gz", "batch": {"wait": "200ms"}}
+        return self.by_id(address, place) if os.environ.get("OBJECTS") == "event" else self.by_digest(address, place)
+
+    def layouts(self, address: tuple[str, int]) -> list[dict[str, Any]]:
+        return [self.by_digest(address), self.by_id(address)]
+
+    def every_part(self, address: tuple[str, int]) -> dict[str, Any]:
+        return self.by_digest(address)
+
+    def one_by_one(self, address: tuple[str, int]) -> dict[str, Any]:
+        return self.by_id(address, "unread")
 
     def missing(self, address: tuple[str, int]) -> dict[str, Any]:
         return self.settings(address, "nowhere")
 
     def picky(self, address: tuple[str, int]) -> tuple[dict[str, Any], bytes, bytes]:
-        """What all events of an object are together must not be too much, and one alone is."""
-        return self.settings(address, "small"), b'{"good":true}', unpackable()
+        """The bucket limits the size of an object, and the bad event alone exceeds that."""
+        return self.settings(address, "small"), b'{"good":true}', incompressible()
 
     def too_large(self, address: tuple[str, int]) -> tuple[dict[str, Any], bytes]:
-        return self.settings(address, "small"), unpackable()
+        return self.settings(address, "small"), incompressible()
 
     @contextmanager
     def throttled(self) -> Iterator[None]:
-        self.is_slow = True
-        yield
-        self.is_slow = False
+        with self.responding(lambda _: self.slow()):
+            yield
+
+    def copies(self) -> Iterator[tuple[str, Stored]]:
+        """Every copy of every event, in the order of the uploads."""
+        found = [one for place in READ_PLACES for one in self.objects(place)]
+        for one in sorted(found, key=lambda one: self.uploads[one.name]):
+            yield from events(one)
 
     def arrived(self) -> dict[str, list[bytes]]:
         found: dict[str, list[bytes]] = {}
-        for place in PLACES:
-            for stored in self.objects(place):
-                for event, payload in events(stored):
-                    found.setdefault(event, []).append(payload)
+        for event, stored in self.copies():
+            found.setdefault(event, []).append(stored.payload)
         return found
 
+    def stored(self) -> dict[str, Stored]:
+        return dict(self.copies())
 
-def unpackable() -> bytes:
-    """JSON that stays large however it is compressed."""
+
+def incompressible() -> bytes:
+    """JSON that is too large for the small bucket even after compression."""
     return json.dumps({"text": random.randbytes(2 * SMALL_BYTES).hex()}).encode()
 
 
-def events(stored: Object) -> Iterator[tuple[str, bytes]]:
+def lines(one: Object) -> list[bytes]:
+    """The lines of a batch's object."""
+    return gzip.decompress(one.body).splitlines()
+
+
+def events(one: Object) -> Iterator[tuple[str, Stored]]:
     """The events of an object, each with its payload as it was published."""
-    if stored.event is not None:
-        yield stored.event, stored.body
+    if one.event is not None:
+        yield one.event, Stored(one.body, None, None)
         return
-    for line in gzip.decompress(stored.body).splitlines():
+    for line in lines(one):
         event = json.loads(line)
         if "payload_base64" in event:
-            yield event["id"], base64.b64decode(event["payload_base64"])
-        elif event["content_type"] == "application/json":
-            # Byte for byte: numbers have digits that Python's would not keep. The payload is the last member.
-            yield event["id"], line.partition(b',"payload":')[2][:-1]
+            payload = base64.b64decode(event["payload_base64"])
+        elif event["content_type"] == "application/json" or not isinstance(event["payload"], str):
+            # The payload is the last member. Its bytes are kept, because Python would round its numbers.
+            payload = line.partition(b',"payload":')[2][:-1]
         else:
-            yield event["id"], event["payload"].encode()
+            payload = event["payload"].encode()
+        yield event["id"], Stored(payload, event.get("attributes", {}), datetime.fromisoformat(event["time"]))

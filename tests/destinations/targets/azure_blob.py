@@ -1,4 +1,4 @@
-"""Azure Storage: Microsoft's own emulator, and Microsoft's own client, which reads what arrived."""
+"""Azure Storage: Microsoft's emulator, Azurite. Microsoft's client reads what arrived."""
 
 import base64
 import subprocess
@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
+from urllib.parse import unquote, urlsplit
 
 from azure.storage.blob import AccountSasPermissions, BlobServiceClient, ResourceTypes, generate_account_sas
 
@@ -23,7 +24,7 @@ class Server(Store):
         self.main = installed(cache / "azurite")
         self.key = key(b"first")
         super().__init__(folder, cache)
-        # The credential says where the server is: where the last settings were.
+        # The address is part of the credential, so `credential` uses that of the last settings.
         self.named = self.address
         for place in PLACES:
             self.client().create_container(place)
@@ -35,7 +36,7 @@ class Server(Store):
         ], {"AZURITE_ACCOUNTS": f"acme:{self.key}"}  # fmt: skip
 
     def client(self) -> BlobServiceClient:
-        """With the key, at the server itself."""
+        """A client with the account key that connects directly to the server."""
         return BlobServiceClient.from_connection_string(self.with_key(("127.0.0.1", self.port), self.key))
 
     def with_key(self, address: tuple[str, int], key: str) -> str:
@@ -44,7 +45,7 @@ class Server(Store):
         return f"DefaultEndpointsProtocol=http;AccountName=acme;AccountKey={key};BlobEndpoint={endpoint};"
 
     def with_signature(self, address: tuple[str, int]) -> str:
-        """One as the portal shows it for a shared access signature, which may create blobs and nothing else."""
+        """A connection string with a shared access signature that may only create blobs."""
         end = datetime.now(UTC) + timedelta(hours=1)
         signature = generate_account_sas(
             "acme", self.key, ResourceTypes(object=True), AccountSasPermissions(create=True), end
@@ -56,13 +57,13 @@ class Server(Store):
         if refused or "sig=" not in request.path:
             return refused
         said = self.front.beyond(request)
-        # Azure has a code of its own for this, which the emulator has not.
+        # Azure has a specific code for this, which the emulator lacks.
         if said.headers.get("x-ms-error-code") == "AuthorizationPermissionMismatch":
             return refusal(403, "UnauthorizedBlobOverwrite")
         return said
 
     def credential(self) -> dict[str, Any]:
-        """With a signature where an answer will be lost: whoever may only create is told otherwise what is there."""
+        """Checks that lose responses use a signature, for which Azure reports an existing blob differently."""
         if self.named == self.address:
             return {"connection_string": self.with_key(self.named, self.key)}
         return {"connection_string": self.with_signature(self.named)}
@@ -83,14 +84,33 @@ class Server(Store):
     def objects(self, place: str) -> Iterable[Object]:
         container = self.client().get_container_client(place)
         for blob in container.list_blobs(include=["metadata"]):
-            body = container.download_blob(blob.name, decompress=False).readall()
-            yield Object(blob.name, body, (blob.metadata or {}).get("event_id"))
+            body, content = container.download_blob(blob.name).readall(), blob.content_settings
+            event = (blob.metadata or {}).get("event_id")
+            yield Object(blob.name, body, content.content_type, content.content_encoding, event)
+
+    def name_of(self, request: Request) -> str:
+        return unquote(urlsplit(request.path).path).split("/", 3)[-1]
 
     def slow(self) -> Answer:
         return refusal(503, "ServerBusy")
 
     def large(self) -> Answer:
         return refusal(413, "RequestBodyTooLarge")
+
+    def exists(self) -> Answer:
+        """The emulator gives the other one, `BlobAlreadyExists`."""
+        return refusal(412, "ConditionNotMet")
+
+    def locked(self) -> list[Answer]:
+        return [
+            refusal(403, "UnauthorizedBlobOverwrite"),
+            refusal(409, "BlobImmutableDueToPolicy"),
+            refusal(409, "BlobImmutableDueToLegalHold"),
+            refusal(412, "LeaseIdMissing"),
+        ]
+
+    def policies(self) -> list[Answer]:
+        return [refusal(412, "LeaseNotPresentWithContainerOperation")]
 
 
 def key(text: bytes) -> str:
@@ -99,7 +119,7 @@ def key(text: bytes) -> str:
 
 
 def refusal(status: int, code: str) -> Answer:
-    """An error as Azure gives it."""
+    """An error in Azure's format."""
     return Answer(status, f"<Error><Code>{code}</Code></Error>".encode(), {"x-ms-error-code": code})
 
 

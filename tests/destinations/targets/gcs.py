@@ -1,5 +1,6 @@
-"""Google Cloud Storage: an emulator, with a front that checks tokens; Google's own client reads what arrived."""
+"""Google Cloud Storage: an emulator, with a front that checks tokens. Google's client reads what arrived."""
 
+import json
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
@@ -7,7 +8,7 @@ from typing import Any
 from google.auth.credentials import AnonymousCredentials
 from google.cloud.storage import Client
 
-from google_account import Account, refusal
+from google_account import EMAIL, Account, refusal
 from objects import PLACES, Object, Store
 from receiver import Answer, Request
 from target import Missing, venv
@@ -57,10 +58,36 @@ class Server(Store):
 
     def objects(self, place: str) -> Iterable[Object]:
         for blob in self.client.list_blobs(place):
-            yield Object(blob.name, blob.download_as_bytes(raw_download=True), (blob.metadata or {}).get("event-id"))
+            event = (blob.metadata or {}).get("event-id")
+            yield Object(blob.name, blob.download_as_bytes(), blob.content_type, blob.content_encoding, event)
+
+    def name_of(self, request: Request) -> str:
+        return json.loads(request.body.split(b"\r\n")[3])["name"]
+
+    def is_conditional(self, request: Request) -> bool:
+        return "ifGenerationMatch=0" in request.path
 
     def slow(self) -> Answer:
         return refusal(429, "rateLimitExceeded", "The object exceeded the rate limit for object mutation operations.")
 
     def large(self) -> Answer:
         return refusal(413, "uploadTooLarge", "The object is too large.")
+
+    def exists(self) -> Answer:
+        return refusal(412, "conditionNotMet", "At least one of the pre-conditions you specified did not hold.")
+
+    def locked(self) -> list[Answer]:
+        kept = "cannot be deleted, overwritten or archived"
+        return [
+            refusal(403, "forbidden", f"{EMAIL} does not have storage.objects.delete access to the object."),
+            refusal(403, "retentionPolicyNotMet", f"Object 'a' is subject to bucket's retention policy and {kept}."),
+            refusal(403, "objectUnderActiveHold", "Object replacement is not allowed due to an active hold."),
+            refusal(403, "forbidden", f"Object 'a' is under active Event-Based hold and {kept} until hold is removed."),
+        ]
+
+    def policies(self) -> list[Answer]:
+        encryption = "Requested encryption type for object is not compliant with the bucket's encryption enforcement."
+        return [
+            refusal(412, "orgPolicyConstraintFailed", "Request violates constraint 'constraints/storage.secureHttp'"),
+            refusal(412, "conditionNotMet", encryption),
+        ]

@@ -1,23 +1,21 @@
-"""S3: MinIO, whose user may put objects and nothing else; Amazon's client reads what arrived."""
+"""S3: MinIO, with a user who may only put objects. Amazon's client reads what arrived."""
 
+import json
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
+from urllib.parse import unquote
 
 import boto3
 from minio import MinioAdmin
 from minio.credentials.providers import StaticProvider
 
+import page
 from objects import PLACES, Object, Store
-from receiver import Answer
+from receiver import Answer, Request
 from target import conda
 
 ROOT = ("root", "root-of-minio")
-# As the type's page says it.
-POLICY = {
-    "Version": "2012-10-17",
-    "Statement": [{"Effect": "Allow", "Action": "s3:PutObject", "Resource": "arn:aws:s3:::*"}],
-}
 
 
 class Server(Store):
@@ -37,7 +35,7 @@ class Server(Store):
         for place in PLACES:
             self.client.create_bucket(Bucket=place)
         self.admin = MinioAdmin(endpoint=address, credentials=StaticProvider(*ROOT), secure=False)
-        self.admin.policy_add("put", policy=POLICY)
+        self.admin.policy_add("put", policy=json.loads(page.block("s3", '"Statement"').replace("acme-events", "*")))
         self.user = 0
         self.rotate()
 
@@ -69,15 +67,19 @@ class Server(Store):
         return {"bucket": name, "endpoint": f"http://{address[0]}:{address[1]}"}
 
     def picky(self, address: tuple[str, int]) -> tuple[dict[str, Any], bytes, bytes]:
-        """In a role, for a change."""
+        """This check also assumes a role."""
         settings, good, bad = super().picky(address)
         return {**settings, "role": "arn:aws:iam::123456789012:role/events"}, good, bad
 
     def objects(self, place: str) -> Iterable[Object]:
-        for page in self.client.get_paginator("list_objects_v2").paginate(Bucket=place):
-            for listed in page.get("Contents", []):
-                stored = self.client.get_object(Bucket=place, Key=listed["Key"])
-                yield Object(listed["Key"], stored["Body"].read(), stored["Metadata"].get("event-id"))
+        for listing in self.client.get_paginator("list_objects_v2").paginate(Bucket=place):
+            for listed in listing.get("Contents", []):
+                got = self.client.get_object(Bucket=place, Key=listed["Key"])
+                event = got["Metadata"].get("event-id")
+                yield Object(listed["Key"], got["Body"].read(), got["ContentType"], got.get("ContentEncoding"), event)
+
+    def name_of(self, request: Request) -> str:
+        return unquote(request.path).split("/", 2)[-1]
 
     def slow(self) -> Answer:
         return refusal(503, "SlowDown")
@@ -85,7 +87,23 @@ class Server(Store):
     def large(self) -> Answer:
         return refusal(400, "EntityTooLarge")
 
+    def exists(self) -> Answer:
+        return refusal(412, "PreconditionFailed", "At least one of the pre-conditions you specified did not hold")
 
-def refusal(status: int, code: str) -> Answer:
-    """An error as Amazon gives it."""
-    return Answer(status, f"<Error><Code>{code}</Code></Error>".encode(), {"content-type": "application/xml"})
+    def locked(self) -> list[Answer]:
+        """Of Cloudflare R2, Alibaba OSS and Google's XML API."""
+        return [
+            refusal(409, "ObjectLockedByBucketPolicy"),
+            refusal(409, "FileImmutable"),
+            refusal(403, "RetentionPolicyNotMet"),
+        ]
+
+    def policies(self) -> list[Answer]:
+        """Of Google's XML API."""
+        return [refusal(412, "PreconditionFailed", "Request violates constraint 'constraints/gcp.restrictTLSVersion'")]
+
+
+def refusal(status: int, code: str, message: str = "") -> Answer:
+    """An error in Amazon's format."""
+    body = f"<Error><Code>{code}</Code><Message>{message}</Message></Error>"
+    return Answer(status, body.encode(), {"content-type": "application/xml"})

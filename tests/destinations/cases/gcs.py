@@ -1,0 +1,16 @@
+"""Cases of `gcs`."""
+
+from cases.stores import *  # noqa: F403
+from cases.stores import is_dead
+from checks import holds
+from google_account import refusal
+from objects import Store
+from product import Product
+
+
+def case_an_account_that_cannot_create(product: Product, server: Store) -> None:
+    """A missing permission to delete is no evidence if the permission to create is missing too."""
+    name = product.destination("gcs", server.settings(server.address), server.credential())
+    denied = refusal(403, "forbidden", "Permissions storage.objects.create and storage.objects.delete denied.")
+    with server.responding(lambda _: denied):
+        holds(is_dead(product, name), "the event counts as delivered")
