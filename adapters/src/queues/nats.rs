@@ -17,7 +17,7 @@ use crate::net::idle::Idle;
 use crate::net::stream::Streams;
 use crate::net::trust;
 use crate::net::{Failed, Net};
-use crate::queues::nats::answers::Answer;
+use crate::queues::nats::responses::Answer;
 use crate::queues::nats::wire::{Connection, Message, Proof};
 use crate::queues::{CONTENT, in_turn};
 use crate::settings::Invalid;
@@ -27,7 +27,7 @@ use crate::settings::{batch, template};
 use crate::spec::{Batch, Family, Field, Presence, Spec};
 use crate::webhooks::encoded;
 
-mod answers;
+mod responses;
 mod rules;
 #[cfg(test)]
 mod tests;

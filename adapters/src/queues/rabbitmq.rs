@@ -31,7 +31,7 @@ use crate::settings::values::Given;
 use crate::settings::{batch, template};
 use crate::spec::{Batch, Family, Field, Presence, Spec};
 
-mod answers;
+mod responses;
 
 const PORT: u16 = 5672;
 const TLS_PORT: u16 = 5671;
@@ -102,7 +102,7 @@ static SPEC: Spec = Spec {
     batch: BATCH,
     rate: 0,
     repeat: "`message_id` is the event's id, the same over all attempts and replays",
-    own_rules: &[answers::RULES, crate::rules::DRIVER],
+    own_rules: &[responses::RULES, crate::rules::DRIVER],
 };
 
 impl Adapter for RabbitMq {
@@ -292,7 +292,7 @@ impl Exchange {
         };
         let Ok(confirmed) = timeout_at(until, self.publish(&kept.channel, messages)).await else {
             let fault = match kept.connection.status().blocked() {
-                true => Fault::Code(answers::BLOCKED.to_owned()),
+                true => Fault::Code(responses::BLOCKED.to_owned()),
                 false => Fault::Timeout,
             };
             let detail = format!("no answer within {:?}", self.streams.total_timeout);
@@ -301,7 +301,7 @@ impl Exchange {
         if usable(&kept) {
             self.idle.put(kept);
         }
-        let events = answers::read(messages, &confirmed);
+        let events = responses::read(messages, &confirmed);
         let all_well = events.iter().all(|event| event.fault.is_none());
         Reply {
             observed,
@@ -314,7 +314,7 @@ impl Exchange {
 /// What it means that the server at this place refused us.
 fn failed(place: &str, error: &Error) -> Failed {
     let fault = if let ErrorKind::ProtocolError(said) = error.kind() {
-        Fault::Code(answers::code(said))
+        Fault::Code(responses::code(said))
     } else {
         Fault::Broken
     };

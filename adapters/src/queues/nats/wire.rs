@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use crate::adapter::Fault;
 use crate::net::Failed;
 use crate::net::stream::{Io, Stream, Streams, Tls};
-use crate::queues::nats::answers::{Answer, read, read_names, refusal};
+use crate::queues::nats::responses::{Answer, read, read_names, refusal};
 use crate::queues::nats::rules::{NOBODY, NOT_ALLOWED, TOO_LARGE, UNAUTHORIZED};
 
 /// Bytes of a line.
