@@ -29,3 +29,6 @@ pub struct DriverConfig {
 
 /// The destination types whose drivers run in a child process.
 pub const KINDS: [&str; 4] = ["mongodb", "mysql", "postgres", "rabbitmq"];
+/// The code of a reply whose server blocks publishers. The node then keeps the destination's session until the retry,
+/// because the driver learns from its open connections when it may publish again.
+pub(crate) const BLOCKED: &str = "blocked";

@@ -29,6 +29,8 @@ pub(super) const SILENCE_MAX: Duration = Duration::from_secs(5);
 pub(super) const START_TIMEOUT: Duration = Duration::from_secs(10);
 /// A destination's connections are closed after this long without a request.
 pub(super) const SESSION_IDLE_MAX: Duration = Duration::from_secs(60);
+/// How much longer a session stays open while its server blocks publishers. It exceeds the default waits between retries.
+pub(super) const SESSION_BLOCKED_MAX: Duration = Duration::from_secs(8 * 3600);
 
 /// Spare children that run at a time. One tenant gets at most half of them.
 pub(super) const SPARES_MAX: usize = 6;

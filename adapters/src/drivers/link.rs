@@ -13,7 +13,7 @@ use sha2::{Digest as _, Sha256};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::child::{Child, Exit, Session};
-use super::limits::{SESSION_IDLE_MAX, SPARE_WAIT, START_TIMEOUT};
+use super::limits::{SESSION_BLOCKED_MAX, SESSION_IDLE_MAX, SPARE_WAIT, START_TIMEOUT};
 use super::messages::Open;
 use super::placement::{DestinationKey, Drivers, Place, Standing};
 use crate::adapter::{Dispatch, Fault, Link, Reply};
@@ -26,7 +26,7 @@ use crate::spec::Batch;
 /// How much longer than the attempt's own time limit the node waits. A hanging child is noticed sooner.
 const CHILD_TIME: Duration = START_TIMEOUT.saturating_add(GRACE);
 
-/// The session in the shared child, and when it was last used.
+/// The session in the shared child, and the time from which it counts as idle.
 type CachedSession = Mutex<Option<(Arc<Session>, Instant)>>;
 
 pub(crate) struct DriverLink {
@@ -84,7 +84,14 @@ impl DriverLink {
     async fn in_shared(&self, key: DestinationKey, child: Arc<Child>, batch: &[Dispatch<'_>]) -> Reply {
         let session = self.shared_session(&key, child);
         match self.exchange(&session, batch).await {
-            Ok(reply) => reply,
+            Ok(reply) => {
+                if matches!(&reply.fault, Some(Fault::Code(code)) if code == super::BLOCKED)
+                    && let Some((_, used)) = lock(&self.session).as_mut()
+                {
+                    *used = Instant::now() + SESSION_BLOCKED_MAX;
+                }
+                reply
+            }
             Err(Exit::Crashed(_)) => {
                 self.drivers.mark([key], Standing::Suspected);
                 interrupted()
