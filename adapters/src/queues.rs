@@ -1,4 +1,4 @@
-//! The family of destinations that take events as messages of a queue or a stream.
+//! The destination types that send events as messages to a queue or a stream.
 
 use tokio::time::Instant;
 use url::Url;
@@ -9,20 +9,24 @@ use crate::spec::{Field, Presence};
 pub mod kafka;
 pub mod nats;
 pub mod rabbitmq;
+mod servers;
 pub mod sqs;
 
-/// What a message holds.
+/// Precedes an attribute's name if a header of that name is reserved. No attribute's own name contains `~`.
+const RESERVED_PREFIX: &str = "attribute~";
+
+/// The setting that selects a message's body.
 const CONTENT: Field = Field {
     name: "content",
     form: Form::Choice(&["payload", "envelope"]),
     presence: Presence::Default("payload"),
-    docs: "The payload, byte for byte; or a line of JSON with the event's id, type, time, tenant and attributes, and the \
-           payload in it.",
+    docs: "The message's body: the payload, byte for byte, or a line of JSON with the payload and the event's id, type, \
+           time, tenant and attributes.",
     example: "envelope",
 };
 
-/// Servers in their order, each with until when it has time to let us in: its share of what is left, so that one that hangs
-/// leaves some to the next.
+/// Yields each server with a deadline for its login. Each gets an equal share of the remaining time, so a server that
+/// hangs leaves time for the next.
 fn in_turn(servers: &[Url], until: Instant) -> impl Iterator<Item = (&Url, Instant)> {
     let turns = (1..=u32::try_from(servers.len()).unwrap_or(u32::MAX)).rev();
     servers.iter().zip(turns).map(move |(server, turns)| {

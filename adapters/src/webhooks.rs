@@ -11,8 +11,6 @@ pub mod webhook;
 mod headers;
 mod signatures;
 
-pub(crate) use headers::encoded;
-
 /// A receiver that wants no more events says so.
 const GONE: &[Rule] = &[Rule {
     on: On::Status(410, 410),

@@ -1,22 +1,21 @@
-//! `rabbitmq`: events as messages of a RabbitMQ exchange, each confirmed.
+//! `rabbitmq`: publishes events to a RabbitMQ exchange, and waits for the confirmation of each message.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 use futures::future::join_all;
-use lapin::options::{BasicPublishOptions, ConfirmSelectOptions, ExchangeDeclareOptions};
+use lapin::options::{BasicPublishOptions, ExchangeDeclareOptions};
 use lapin::types::{AMQPValue, FieldTable, ShortString};
-use lapin::uri::{AMQPAuthority, AMQPQueryString, AMQPScheme, AMQPUri, AMQPUserInfo};
-use lapin::{
-    BasicProperties, Channel, Confirmation, Connection, ConnectionProperties, Error, ErrorKind, ExchangeKind,
-};
+use lapin::uri::AMQPUserInfo;
+use lapin::{BasicProperties, Channel, Confirmation, Error, ErrorKind, ExchangeKind};
 use pushrail_model::outcome::Observed;
 use pushrail_model::time::Span;
-use tokio::time::timeout_at;
+use tokio::time::{timeout, timeout_at};
 use url::Url;
 
 use crate::adapter::{Adapter, Dispatch, Fault, Link, Reply};
+use crate::drivers::BLOCKED;
 use crate::envelope;
 use crate::http::shown::ShownRequest;
 use crate::net::idle::Idle;
@@ -24,13 +23,16 @@ use crate::net::relay::calls::RelayClient;
 use crate::net::stream::{Streams, Tls};
 use crate::net::trust;
 use crate::net::{Failed, Net};
-use crate::queues::{CONTENT, in_turn};
+use crate::queues::rabbitmq::connection::{Alarm, Connection};
+use crate::queues::servers::Servers;
+use crate::queues::{CONTENT, RESERVED_PREFIX};
 use crate::settings::Invalid;
 use crate::settings::form::Form;
 use crate::settings::values::Given;
 use crate::settings::{batch, template};
 use crate::spec::{Batch, Family, Field, Presence, Spec};
 
+mod connection;
 mod responses;
 
 const PORT: u16 = 5672;
@@ -40,12 +42,13 @@ const BATCH: Batch = Batch {
     bytes_max: 2 * 1024 * 1024,
     wait: Duration::ZERO,
     by_type: false,
+    // The server stores the messages that follow one that it returns or rejects.
     keeps_order: false,
 };
-/// Seconds between two signs of life.
-const HEARTBEAT: u16 = 30;
+/// RabbitMQ reads `CC` and `BCC` as lists of routing keys, and Pushrail sets `tenant`.
+const RESERVED_HEADERS: [&str; 3] = ["CC", "BCC", "tenant"];
 
-/// The type.
+/// The destination type.
 pub struct RabbitMq;
 
 static SPEC: Spec = Spec {
@@ -60,35 +63,42 @@ static SPEC: Spec = Spec {
                 port: TLS_PORT,
             },
             presence: Presence::Required,
-            docs: "Server and virtual host; `%2f` is the usual one. `amqps` is encrypted, `amqp` is not. Of several servers of one \
-                   cluster, which are tried in their order, the virtual host stands after the last.",
+            docs: "The server and virtual host; `%2f` is the default virtual host. `amqps` encrypts the connection, and `amqp` \
+                   does not. With several servers of one cluster, the virtual host follows the last.",
             example: "amqps://rabbit-1.example.com,rabbit-2.example.com/shop",
         },
         Field {
             name: "exchange",
             form: Form::Text(Form::PHRASE),
             presence: Presence::Default(""),
-            docs: "Where the messages go. It must be there. Left out, `routing_key` names a queue.",
+            docs: "The exchange, which must exist. Without it, `routing_key` names a queue.",
             example: "events",
         },
         Field {
             name: "routing_key",
             form: template::FORM,
             presence: Presence::Default("{type}"),
-            docs: "What queues are bound by.",
+            docs: "The routing key of the messages.",
             example: "shop.{type}",
+        },
+        Field {
+            name: "mandatory",
+            form: Form::Flag,
+            presence: Presence::Default("true"),
+            docs: "Whether a message must match a queue to count as delivered. Turn it off for a delayed exchange.",
+            example: "false",
         },
         CONTENT,
         trust::CA_CERTIFICATE,
         batch::field(r#"{"events":"200","bytes":"2MiB","wait":"0s"}"#),
     ],
-    neutral: &["exchange", "routing_key", "content", "batch"],
+    neutral: &["exchange", "routing_key", "mandatory", "content", "batch"],
     credential: &[
         Field {
             name: "user",
             form: Form::Text(Form::PHRASE),
             presence: Presence::Default("guest"),
-            docs: "Needs the permission to write to the exchange.",
+            docs: "The user's name. The user needs write permission for the exchange.",
             example: "pushrail",
         },
         Field {
@@ -101,8 +111,8 @@ static SPEC: Spec = Spec {
     ],
     batch: BATCH,
     rate: 0,
-    repeat: "`message_id` is the event's id, the same over all attempts and replays",
-    own_rules: &[responses::RULES, crate::rules::DRIVER],
+    repeat: "`message_id` is the event's id, which is the same in all attempts and replays",
+    own_rules: &[responses::RULES, crate::rules::OTHER_CODE, crate::rules::DRIVER],
 };
 
 impl Adapter for RabbitMq {
@@ -110,9 +120,13 @@ impl Adapter for RabbitMq {
         &SPEC
     }
 
+    fn format_3_fields(&self) -> &'static [&'static str] {
+        &["settings.mandatory"]
+    }
+
     fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {
         let settings = &given.settings;
-        // All but the host is the same of all.
+        // The URLs differ only in host and port.
         let servers = settings.servers("url");
         let url = servers.first();
         let url = url.ok_or_else(|| vec![Invalid::new("settings.url", "required")])?;
@@ -120,42 +134,41 @@ impl Adapter for RabbitMq {
         let vhost = path.decode_utf8_lossy().into_owned();
         let exchange = ShortString::try_new(settings.text("exchange"));
         Ok(Arc::new(Exchange {
-            servers: servers.to_vec(),
+            servers: Servers::new(servers),
             vhost: if vhost.is_empty() { "/".to_owned() } else { vhost },
-            user: given.credential.text("user").to_owned(),
-            password: given.credential.text("password").to_owned(),
+            login: AMQPUserInfo {
+                username: given.credential.text("user").to_owned(),
+                password: given.credential.text("password").to_owned(),
+            },
             streams: net.streams(),
             relay: net.relay(),
             name: exchange
                 .map_err(|_| vec![Invalid::new("settings.exchange", "must have at most 255 bytes")])?,
             routing_key: settings.text("routing_key").to_owned(),
+            is_mandatory: settings.flag("mandatory"),
             is_enveloped: settings.text("content") == "envelope",
             batch: batch::of(settings, BATCH),
             idle: Arc::default(),
+            alarm: Alarm::default(),
         }))
     }
 }
 
-/// An exchange, configured.
+/// A configured destination.
 struct Exchange {
-    servers: Vec<Url>,
+    servers: Servers,
     vhost: String,
-    user: String,
-    password: String,
+    login: AMQPUserInfo,
     streams: Streams,
     relay: RelayClient,
     name: ShortString,
     routing_key: String,
+    is_mandatory: bool,
     is_enveloped: bool,
     batch: Batch,
-    idle: Arc<Idle<Kept>>,
-}
-
-struct Kept {
-    channel: Channel,
-    /// Ends with this.
-    connection: Connection,
-    remote: String,
+    /// Each connection with the index of its server.
+    idle: Arc<Idle<(usize, Connection)>>,
+    alarm: Alarm,
 }
 
 struct Message {
@@ -170,9 +183,16 @@ impl Exchange {
         let short = |text: &str| ShortString::try_new(text).map_err(|_| Fault::Unsendable);
         let mut headers = FieldTable::default();
         for (name, value) in &dispatch.details.attributes {
-            headers.insert(short(name)?, AMQPValue::LongString(value.clone().into()));
+            let prefix = if RESERVED_HEADERS.contains(&name.as_str()) {
+                RESERVED_PREFIX
+            } else {
+                ""
+            };
+            headers.insert(
+                short(&format!("{prefix}{name}"))?,
+                AMQPValue::LongString(value.clone().into()),
+            );
         }
-        // Order: last, so that no publisher's attribute stands in its place.
         headers.insert(
             "tenant".into(),
             AMQPValue::LongString(dispatch.tenant.to_owned().into()),
@@ -189,7 +209,7 @@ impl Exchange {
             .with_timestamp(dispatch.time().0 / 1_000_000)
             .with_app_id("pushrail".into())
             .with_headers(headers)
-            // It outlives the server's restart.
+            // Persistent, so the message survives a restart of the server.
             .with_delivery_mode(2);
         Ok(Message {
             id,
@@ -199,22 +219,71 @@ impl Exchange {
         })
     }
 
-    /// To the first server that lets us in; of several failures, the last one is told.
-    async fn connect(&self, until: tokio::time::Instant) -> Result<Kept, Failed> {
-        let mut connected = Err(Failed {
-            fault: Fault::Connect,
-            detail: "no server is named".to_owned(),
-        });
-        for (server, until) in in_turn(&self.servers, until) {
-            connected = self.connect_to(server, until).await;
-            if connected.is_ok() {
-                break;
-            }
+    async fn exchange(&self, messages: &[Message]) -> Result<Reply, Failed> {
+        let limit = self.streams.total_timeout;
+        let until = tokio::time::Instant::now() + limit;
+        let blocked = || Failed {
+            fault: Fault::Code(BLOCKED.to_owned()),
+            detail: "the server blocks publishers because of a memory or disk alarm".to_owned(),
+        };
+        // The other half of the time is left for publishing, so that the attempt does not time out with a copy under way.
+        let idle = timeout(limit / 2, self.idle_connection()).await;
+        let (server, connection) = match idle.map_err(|_| blocked())? {
+            Some(idle) => idle,
+            None => self.connect(until).await?,
+        };
+        let observed = Observed {
+            remote: connection.remote.clone(),
+            ..Observed::default()
+        };
+        let confirmed = timeout_at(until, self.publish(&connection.channel, messages)).await;
+        let is_blocked = connection.is_blocked();
+        if is_blocked {
+            self.alarm.watch(connection);
+        } else if confirmed.is_ok() && connection.is_open() {
+            self.idle.put((server, connection));
         }
-        connected
+        let Ok(confirmed) = confirmed else {
+            if is_blocked {
+                return Err(blocked());
+            }
+            self.servers.avoid(server);
+            return Err(Failed {
+                fault: Fault::Timeout,
+                detail: format!("the server did not confirm the messages within {limit:?}"),
+            });
+        };
+        let events = responses::read(messages, &confirmed);
+        if events.iter().any(responses::blames_server) {
+            self.servers.avoid(server);
+        }
+        let is_delivered = events.iter().all(|event| event.fault.is_none());
+        Ok(Reply {
+            observed,
+            events: if is_delivered { Vec::new() } else { events },
+            ..Reply::default()
+        })
     }
 
-    async fn connect_to(&self, server: &Url, until: tokio::time::Instant) -> Result<Kept, Failed> {
+    /// Waits until there is no alarm, and returns a usable idle connection if there is one.
+    async fn idle_connection(&self) -> Option<(usize, Connection)> {
+        loop {
+            self.alarm.cleared().await;
+            let (server, connection) = self.idle.take(|_| true)?;
+            if connection.is_blocked() {
+                self.alarm.watch(connection);
+            } else if connection.is_open() && self.servers.is_current(server) {
+                return Some((server, connection));
+            }
+        }
+    }
+
+    async fn connect(&self, until: tokio::time::Instant) -> Result<(usize, Connection), Failed> {
+        let open = |url, until| self.connect_to(url, until);
+        self.servers.connect(until, open).await
+    }
+
+    async fn connect_to(&self, server: Url, until: tokio::time::Instant) -> Result<Connection, Failed> {
         let (tls, port) = match server.scheme() {
             "amqps" => (Tls::Verified, TLS_PORT),
             _ => (Tls::Off, PORT),
@@ -222,105 +291,43 @@ impl Exchange {
         let host = server.host_str().unwrap_or_default();
         let port = server.port().unwrap_or(port);
         let endpoint = self.relay.connect(tls, host, port, until).await?;
-        let (address, remote) = (endpoint.address(), endpoint.remote);
-        let uri = AMQPUri {
-            // The relay speaks TLS.
-            scheme: AMQPScheme::AMQP,
-            authority: AMQPAuthority {
-                userinfo: AMQPUserInfo {
-                    username: self.user.clone(),
-                    password: self.password.clone(),
-                },
-                host: address.ip().to_string(),
-                port: address.port(),
-            },
-            vhost: self.vhost.clone(),
-            query: AMQPQueryString {
-                heartbeat: Some(HEARTBEAT),
-                ..AMQPQueryString::default()
-            },
-        };
-        let connecting = async {
-            let properties = ConnectionProperties::default().with_connection_name("pushrail".into());
-            let connection = Connection::connect_uri(uri, properties).await?;
-            let channel = connection.create_channel().await?;
-            channel.confirm_select(ConfirmSelectOptions::default()).await?;
-            Ok::<_, Error>((connection, channel))
-        };
-        match timeout_at(until, connecting).await {
-            Ok(Ok((connection, channel))) => Ok(Kept {
-                channel,
-                connection,
-                remote,
-            }),
-            Ok(Err(error)) => Err(failed(&format!("{host}:{port}"), &error)),
-            Err(_) => Err(Failed {
-                fault: Fault::ConnectTimeout,
-                detail: format!("{host}:{port} did not let us in in time"),
-            }),
-        }
+        let opened = Connection::open(
+            endpoint.address(),
+            endpoint.remote,
+            self.login.clone(),
+            self.vhost.clone(),
+        );
+        opened
+            .await
+            .map_err(|error| failed(&format!("{host}:{port}"), &error))
     }
 
-    /// Sends all, and then waits for what the server says of each.
+    /// Sends all messages, and then waits for the confirmation of each.
     async fn publish(&self, channel: &Channel, messages: &[Message]) -> Vec<Result<Confirmation, Error>> {
         let options = BasicPublishOptions {
-            mandatory: true,
+            mandatory: self.is_mandatory,
             ..BasicPublishOptions::default()
         };
-        let mut under_way = Vec::with_capacity(messages.len());
+        let mut pending = Vec::with_capacity(messages.len());
         for message in messages {
             let (key, properties) = (message.routing_key.clone(), message.properties.clone());
             let published = channel.basic_publish(self.name.clone(), key, options, &message.body, properties);
-            under_way.push(published.await);
+            pending.push(published.await);
         }
-        join_all(under_way.into_iter().map(|published| async { published?.await })).await
-    }
-
-    async fn exchange(&self, messages: &[Message]) -> Reply {
-        let until = tokio::time::Instant::now() + self.streams.total_timeout;
-        let usable = |kept: &Kept| kept.channel.status().connected() && kept.connection.status().connected();
-        let kept = match self.idle.take(usable) {
-            Some(kept) => kept,
-            None => match self.connect(until).await {
-                Ok(kept) => kept,
-                Err(Failed { fault, detail }) => return Reply::failed(fault, &detail),
-            },
-        };
-        let observed = Observed {
-            remote: kept.remote.clone(),
-            ..Observed::default()
-        };
-        let Ok(confirmed) = timeout_at(until, self.publish(&kept.channel, messages)).await else {
-            let fault = match kept.connection.status().blocked() {
-                true => Fault::Code(responses::BLOCKED.to_owned()),
-                false => Fault::Timeout,
-            };
-            let detail = format!("no answer within {:?}", self.streams.total_timeout);
-            return Reply::failed(fault, &detail);
-        };
-        if usable(&kept) {
-            self.idle.put(kept);
-        }
-        let events = responses::read(messages, &confirmed);
-        let all_well = events.iter().all(|event| event.fault.is_none());
-        Reply {
-            observed,
-            events: if all_well { Vec::new() } else { events },
-            ..Reply::default()
-        }
+        join_all(pending.into_iter().map(|published| async { published?.await })).await
     }
 }
 
-/// What it means that the server at this place refused us.
-fn failed(place: &str, error: &Error) -> Failed {
-    let fault = if let ErrorKind::ProtocolError(said) = error.kind() {
-        Fault::Code(responses::code(said))
+/// Describes an error of this server.
+fn failed(server: &str, error: &Error) -> Failed {
+    let fault = if let ErrorKind::ProtocolError(reason) = error.kind() {
+        Fault::Code(responses::code(reason))
     } else {
         Fault::Broken
     };
     Failed {
         fault,
-        detail: format!("{place}: {error}"),
+        detail: format!("{server}: {error}"),
     }
 }
 
@@ -334,8 +341,14 @@ impl Link for Exchange {
         let began = Instant::now();
         let messages = batch.iter().map(|dispatch| self.message(dispatch));
         let reply = match messages.collect::<Result<Vec<_>, _>>() {
-            Ok(messages) => self.exchange(&messages).await,
-            Err(fault) => Reply::failed(fault, "the event does not fit into a message"),
+            Ok(messages) => self
+                .exchange(&messages)
+                .await
+                .unwrap_or_else(|Failed { fault, detail }| Reply::failed(fault, &detail)),
+            Err(fault) => Reply::failed(
+                fault,
+                "the routing key, event type or content type exceeds 255 bytes, or the time is out of range",
+            ),
         };
         Reply {
             took: Span::from_duration(began.elapsed()),
@@ -352,7 +365,7 @@ impl Link for Exchange {
         ];
         Some(ShownRequest {
             method: "basic.publish".to_owned(),
-            url: self.servers.first().map(Url::to_string).unwrap_or_default(),
+            url: self.servers.shown(),
             headers: headers.map(|(name, value)| (name.to_owned(), value)).into(),
             body: message.body.into(),
         })
@@ -360,8 +373,8 @@ impl Link for Exchange {
 
     async fn probe(&self) -> Reply {
         let until = tokio::time::Instant::now() + self.streams.total_timeout;
-        let kept = match self.connect(until).await {
-            Ok(kept) => kept,
+        let connection = match self.connect(until).await {
+            Ok((_, connection)) => connection,
             Err(Failed { fault, detail }) => return Reply::failed(fault, &detail),
         };
         if self.name.as_str().is_empty() {
@@ -371,7 +384,7 @@ impl Link for Exchange {
             passive: true,
             ..ExchangeDeclareOptions::default()
         };
-        let declared = kept.channel.exchange_declare(
+        let declared = connection.channel.exchange_declare(
             self.name.clone(),
             ExchangeKind::Direct,
             options,
@@ -380,12 +393,12 @@ impl Link for Exchange {
         match timeout_at(until, declared).await {
             Ok(Ok(())) => Reply::default(),
             Ok(Err(error)) => {
-                let Failed { fault, detail } = failed(&kept.remote, &error);
+                let Failed { fault, detail } = failed(&connection.remote, &error);
                 Reply::failed(fault, &detail)
             }
             Err(_) => Reply::failed(
                 Fault::Timeout,
-                "the server does not say whether the exchange is there",
+                "the server did not report in time whether the exchange exists",
             ),
         }
     }

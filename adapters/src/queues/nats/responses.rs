@@ -1,135 +1,159 @@
-//! What NATS and its JetStream say of messages, read. Pure.
+//! Parses the acknowledgements and errors of NATS and JetStream. The functions are pure.
 
 use pushrail_model::json;
 use serde_json::Value;
 
-use crate::adapter::detail_of;
-use crate::queues::nats::rules::{self, CROWDED, NO_STREAM, NOBODY, NOT_ALLOWED, STREAM_AWAY, UNAUTHORIZED};
+use crate::adapter::{Fault, detail_of};
+use crate::queues::nats::rules::{
+    CONNECTION_LIMIT, NO_RESPONDERS, NO_STREAM, NOT_ALLOWED, STREAM_UNAVAILABLE, TOO_LARGE, UNAUTHORIZED,
+};
 
-/// What the server says of a message.
+/// The server's response to one message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Answer {
+pub(super) enum Response {
     Stored,
-    Refused { code: String, words: String },
+    /// The stream dropped the message, because it has seen its id.
+    Duplicate,
+    Rejected {
+        code: String,
+        detail: String,
+    },
 }
 
-impl Answer {
+impl Response {
     /// Shortens the server's message, since each event of a batch may keep a copy.
-    pub(super) fn refused(code: &str, words: impl AsRef<str>) -> Self {
-        Self::Refused {
+    pub(super) fn rejected(code: &str, detail: impl AsRef<str>) -> Self {
+        Self::Rejected {
             code: code.to_owned(),
-            words: detail_of(words.as_ref()),
+            detail: detail_of(detail.as_ref()),
         }
     }
+
+    /// Whether this is a rejection with one of these codes.
+    pub(super) fn has_code(&self, codes: &[&str]) -> bool {
+        matches!(self, Self::Rejected { code, .. } if codes.contains(&code.as_str()))
+    }
 }
 
-/// Reads an acknowledgement: `{"stream":"events","seq":1}` or `{"error":{"err_code":10054,"description":"…"}}`.
-pub(super) fn read(status: u16, body: &[u8]) -> Answer {
+/// Parses an acknowledgement: `{"stream":"events","seq":1}` or `{"error":{"err_code":10054,"description":"…"}}`.
+pub(super) fn acknowledgement(status: u16, body: &[u8]) -> Response {
     if status == 503 {
-        return Answer::refused(NOBODY, "nobody took the message");
+        return Response::rejected(NO_RESPONDERS, "no stream received the message");
     }
-    let said = json::parse(body).unwrap_or_default();
-    match (said.get("error"), said.get("stream")) {
-        (None, Some(_)) => Answer::Stored,
+    let ack = json::parse(body).unwrap_or_default();
+    match (ack.get("error"), ack["stream"].as_str()) {
         (Some(error), _) => error_of(error),
-        (None, None) => Answer::refused(NO_STREAM, "what took the message is no stream"),
+        (None, None | Some("")) => {
+            Response::rejected(NO_STREAM, "the subscriber that responded is not a stream")
+        }
+        (None, Some(_)) if ack["duplicate"] == true => Response::Duplicate,
+        (None, Some(_)) => Response::Stored,
     }
 }
 
-/// Reads which streams take a subject that nobody answered for: `{"total":0,"streams":null}`.
-pub(super) fn read_names(status: u16, body: &[u8]) -> Answer {
-    let said = json::parse(body).unwrap_or_default();
-    let streams = said.get("streams").and_then(Value::as_array).map_or(0, Vec::len);
-    match (said.get("error"), said.get("total")) {
+/// Explains why a subject had no responders, from the list of its streams: `{"total":0,"streams":null}`.
+pub(super) fn stream_names(status: u16, body: &[u8]) -> Response {
+    let names = json::parse(body).unwrap_or_default();
+    let streams = names["streams"].as_array().map_or(0, Vec::len);
+    match (names.get("error"), names.get("total")) {
         (Some(error), _) => error_of(error),
         (None, Some(_)) if status != 503 && streams == 0 => {
-            Answer::refused(NO_STREAM, "no stream takes this subject")
+            Response::rejected(NO_STREAM, "the server lists no stream for the subject")
         }
-        (None, Some(_)) if streams > 0 => Answer::refused(STREAM_AWAY, "nobody answers for the stream"),
-        _ => Answer::refused(NOBODY, "nobody took the message, and JetStream does not answer"),
+        (None, Some(_)) if streams > 0 => {
+            Response::rejected(STREAM_UNAVAILABLE, "the stream does not respond")
+        }
+        _ => Response::rejected(NO_RESPONDERS, "neither a stream nor JetStream responds"),
     }
 }
 
-fn error_of(error: &Value) -> Answer {
-    let number = |name| error.get(name).and_then(Value::as_u64).unwrap_or_default();
-    let words = error.get("description").and_then(Value::as_str);
-    Answer::refused(
-        &rules::code(number("err_code"), number("code")),
-        words.unwrap_or_default(),
+fn error_of(error: &Value) -> Response {
+    let code = error["err_code"].as_u64().unwrap_or_default();
+    Response::rejected(
+        &code.to_string(),
+        error["description"].as_str().unwrap_or_default(),
     )
 }
 
-/// The code of an error that greets us; `None`: it says nothing of who we are.
-pub(super) fn refusal(words: &str) -> Option<&'static str> {
-    let words = words.to_ascii_lowercase();
-    let has = |part| words.contains(part);
-    match () {
-        () if has("permissions violation") => Some(NOT_ALLOWED),
-        () if has("connections exceeded") => Some(CROWDED),
-        () if has("timeout") => None,
-        () if has("authorization") || has("authentication") => Some(UNAUTHORIZED),
-        () => None,
-    }
+/// Classifies the text of an `-ERR`. Returns `None` if it is unknown.
+pub(super) fn protocol_fault(error: &str) -> Option<Fault> {
+    let error = error.to_ascii_lowercase();
+    let has = |parts: &[&str]| parts.iter().any(|part| error.contains(part));
+    let code = match () {
+        () if has(&["permissions violation"]) => NOT_ALLOWED,
+        () if has(&["connections exceeded", "subscriptions exceeded"]) => CONNECTION_LIMIT,
+        () if has(&["maximum payload"]) => TOO_LARGE,
+        () if has(&["timeout", "stale connection", "slow consumer"]) => return Some(Fault::Broken),
+        () if has(&["authorization", "authentication"]) => UNAUTHORIZED,
+        () => return None,
+    };
+    Some(Fault::Code(code.to_owned()))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::queues::nats::rules::FAILED;
 
-    fn code(answer: Answer) -> String {
-        match answer {
-            Answer::Stored => "stored".to_owned(),
-            Answer::Refused { code, .. } => code,
+    fn code(response: Response) -> String {
+        match response {
+            Response::Stored => "stored".to_owned(),
+            Response::Duplicate => "duplicate".to_owned(),
+            Response::Rejected { code, .. } => code,
         }
     }
 
     #[test]
-    fn a_message_counts_as_stored_only_if_a_stream_says_so() {
-        for (status, body, told) in [
+    fn a_message_is_stored_only_if_a_stream_says_so() {
+        for (status, body, expected) in [
             (0, r#"{"stream":"events","seq":1}"#, "stored"),
-            (0, r#"{"stream":"events","seq":1,"duplicate":true}"#, "stored"),
+            (0, r#"{"stream":"events","seq":1,"duplicate":true}"#, "duplicate"),
             (
                 0,
-                r#"{"error":{"code":400,"err_code":10054,"description":"too large"}}"#,
+                r#"{"error":{"code":400,"err_code":10054},"stream":"events"}"#,
                 "10054",
             ),
-            (0, r#"{"error":{"code":503,"err_code":10163}}"#, FAILED),
-            (0, r#"{"error":{"code":400,"err_code":10999}}"#, "10999"),
+            (0, r#"{"stream":""}"#, NO_STREAM),
             (0, "thanks", NO_STREAM),
-            (503, "", NOBODY),
+            (503, "", NO_RESPONDERS),
         ] {
-            assert_eq!(code(read(status, body.as_bytes())), told, "{body}");
+            assert_eq!(code(acknowledgement(status, body.as_bytes())), expected, "{body}");
         }
     }
 
     #[test]
     fn a_stream_is_missing_only_if_jetstream_says_so() {
-        for (status, body, told) in [
+        for (status, body, expected) in [
             (0, r#"{"total":0,"streams":null}"#, NO_STREAM),
-            (0, r#"{"total":1,"streams":["events"]}"#, STREAM_AWAY),
+            (0, r#"{"total":1,"streams":["events"]}"#, STREAM_UNAVAILABLE),
             (0, r#"{"error":{"code":503,"err_code":10008},"total":0}"#, "10008"),
             (0, r#"{"error":{"code":503,"err_code":10039},"total":0}"#, "10039"),
-            (503, "", NOBODY),
+            (503, "", NO_RESPONDERS),
         ] {
-            assert_eq!(code(read_names(status, body.as_bytes())), told, "{body}");
+            assert_eq!(code(stream_names(status, body.as_bytes())), expected, "{body}");
         }
     }
 
     #[test]
-    fn only_some_errors_that_greet_us_say_who_may_come_in() {
-        for (words, told) in [
-            ("Authorization Violation", Some(UNAUTHORIZED)),
-            ("User Authentication Expired", Some(UNAUTHORIZED)),
-            ("Authentication Timeout", None),
+    fn protocol_errors_are_classified_by_their_text() {
+        let code = |code: &str| Some(Fault::Code(code.to_owned()));
+        for (error, expected) in [
+            ("Authorization Violation", code(UNAUTHORIZED)),
+            ("User Authentication Expired", code(UNAUTHORIZED)),
+            ("Authentication Timeout", Some(Fault::Broken)),
+            ("Stale Connection", Some(Fault::Broken)),
             (
                 "Permissions Violation for Subscription to \"_INBOX.a.*\"",
-                Some(NOT_ALLOWED),
+                code(NOT_ALLOWED),
             ),
-            ("maximum connections exceeded", Some(CROWDED)),
+            (
+                "maximum account active connections exceeded",
+                code(CONNECTION_LIMIT),
+            ),
+            ("maximum subscriptions exceeded", code(CONNECTION_LIMIT)),
+            ("Maximum Payload Violation", code(TOO_LARGE)),
             ("Secure Connection - TLS Required", None),
         ] {
-            assert_eq!(refusal(words), told, "{words}");
+            assert_eq!(protocol_fault(error), expected, "{error}");
         }
     }
 }

@@ -1,22 +1,24 @@
-//! What the errors of NATS JetStream mean for an attempt.
+//! Classifies the errors of NATS and JetStream. The numbers were checked against `errors.json` and the publish path of
+//! nats-server 2.15, and the protocol errors against `processErr` of nats.go.
 
 use pushrail_model::outcome::Cause;
 
 use crate::rules::{Class, Effects, On, Rule, rule};
 
 pub(super) const NO_STREAM: &str = "no stream";
-pub(super) const STREAM_AWAY: &str = "stream away";
-/// Nobody took a message, and whether a stream should have is not known.
-pub(super) const NOBODY: &str = "no responders";
-/// An error of the server's own that has no row here.
-pub(super) const FAILED: &str = "server error";
-/// As many connections as the server or the account may have.
-pub(super) const CROWDED: &str = "connection limit";
+pub(super) const STREAM_UNAVAILABLE: &str = "stream unavailable";
+pub(super) const STREAM_UNREACHABLE: &str = "stream unreachable";
+pub(super) const NO_RESPONDERS: &str = "no responders";
+pub(super) const NO_JETSTREAM: &str = "10039";
+pub(super) const CONNECTION_LIMIT: &str = "connection limit";
 pub(super) const TOO_LARGE: &str = "too large";
+pub(super) const TOO_LARGE_FOR_STREAM: &str = "10054";
 pub(super) const UNAUTHORIZED: &str = "authorization violation";
 pub(super) const NOT_ALLOWED: &str = "permissions violation";
+/// An unknown `-ERR`. It has no rule of its own.
+pub(super) const PROTOCOL_ERROR: &str = "protocol error";
 
-const fn full(code: &'static str, why: &'static str) -> Rule {
+const fn throttle(code: &'static str, why: &'static str) -> Rule {
     Rule {
         on: On::Code(code),
         class: Class::Transient(Cause::Throttle),
@@ -25,100 +27,81 @@ const fn full(code: &'static str, why: &'static str) -> Rule {
     }
 }
 
+const fn transient(code: &'static str, cause: Cause, why: &'static str) -> Rule {
+    rule(On::Code(code), Class::Transient(cause), why)
+}
+
+const fn permanent(code: &'static str, cause: Cause, why: &'static str) -> Rule {
+    rule(On::Code(code), Class::Permanent(cause), why)
+}
+
 pub(super) const RULES: &[Rule] = &[
-    rule(
-        On::Code(STREAM_AWAY),
-        Class::Transient(Cause::Server),
-        "the stream has no leader at this moment",
+    transient(
+        STREAM_UNAVAILABLE,
+        Cause::Server,
+        "the stream currently has no leader",
     ),
-    rule(
-        On::Code("10008"),
-        Class::Transient(Cause::Server),
-        "JetStream is not available at this moment",
+    transient("10008", Cause::Server, "JetStream is temporarily unavailable"),
+    transient("10118", Cause::Server, "the stream is offline"),
+    transient(
+        "10158",
+        Cause::Server,
+        "the stream is still storing an earlier message with this id",
     ),
-    rule(
-        On::Code("10158"),
-        Class::Transient(Cause::Server),
-        "the stream is still storing the message from an attempt before",
-    ),
-    full("10002", "the account has used up its resources"),
-    full("10023", "the server has no resources left"),
-    full("10028", "the server has no memory left"),
-    full("10047", "the server has no room left"),
-    full(
-        "10167",
-        "the stream has too many messages to store at this moment",
-    ),
-    full("10077", "the stream is full, or could not store the message"),
-    full(
-        CROWDED,
-        "the server or the account has as many connections as it may have",
+    throttle("10002", "the account has reached its resource limits"),
+    throttle("10023", "the server has insufficient resources"),
+    throttle("10028", "the server has insufficient memory"),
+    throttle("10047", "the server has insufficient storage"),
+    throttle("10167", "the stream has too many pending messages"),
+    throttle("10077", "the stream is full, or could not store the message"),
+    throttle(
+        CONNECTION_LIMIT,
+        "the server or account has reached its limit of connections or subscriptions",
     ),
     // A server that is stopping looks the same as one without JetStream.
-    rule(
-        On::Code(NOBODY),
-        Class::Transient(Cause::Missing),
-        "nobody took the message: JetStream is not there, or not at this moment",
+    transient(
+        NO_RESPONDERS,
+        Cause::Missing,
+        "no stream received the message, and JetStream is disabled or did not respond",
     ),
-    rule(
-        On::Code(NO_STREAM),
-        Class::Permanent(Cause::Missing),
-        "no stream takes this subject",
+    transient(
+        STREAM_UNREACHABLE,
+        Cause::Missing,
+        "the server has no stream for the subject, but may be a leaf node whose hub is down",
     ),
-    rule(
-        On::Code("10059"),
-        Class::Permanent(Cause::Missing),
-        "there is no such stream",
-    ),
-    rule(
-        On::Code("10039"),
-        Class::Permanent(Cause::Missing),
+    permanent(NO_STREAM, Cause::Missing, "no stream captures the subject"),
+    permanent("10059", Cause::Missing, "the stream does not exist"),
+    permanent(
+        NO_JETSTREAM,
+        Cause::Missing,
         "JetStream is not enabled for the account",
     ),
-    rule(
-        On::Code("10109"),
-        Class::Permanent(Cause::Missing),
-        "the stream is sealed, and takes nothing more",
+    permanent("10109", Cause::Missing, "the stream is sealed"),
+    permanent(
+        "10169",
+        Cause::Rejected,
+        "the stream accepts only counter increments",
     ),
-    rule(
-        On::Code(UNAUTHORIZED),
-        Class::Permanent(Cause::Auth),
-        "the server does not accept the credential",
+    permanent(UNAUTHORIZED, Cause::Auth, "the server rejected the credential"),
+    permanent(
+        NOT_ALLOWED,
+        Cause::Auth,
+        "the user may not publish to the subject, or may not subscribe to `_INBOX.>`",
     ),
-    rule(
-        On::Code(NOT_ALLOWED),
-        Class::Permanent(Cause::Auth),
-        "this user may not publish to the subject, or not subscribe to `_INBOX.>`",
+    permanent(
+        TOO_LARGE_FOR_STREAM,
+        Cause::TooLarge,
+        "the message exceeds the stream's `max_msg_size`",
     ),
-    rule(
-        On::Code("10054"),
-        Class::Permanent(Cause::TooLarge),
-        "the message is larger than the stream takes",
+    permanent(
+        "10097",
+        Cause::TooLarge,
+        "the message's headers exceed the stream's limit",
     ),
-    rule(
-        On::Code("10097"),
-        Class::Permanent(Cause::TooLarge),
-        "the event's attributes are larger than the stream takes",
+    permanent(
+        TOO_LARGE,
+        Cause::TooLarge,
+        "the message exceeds the `max_payload` of the server or account",
     ),
-    rule(
-        On::Code(TOO_LARGE),
-        Class::Permanent(Cause::TooLarge),
-        "the message is larger than the server takes",
-    ),
-    rule(
-        On::Code(FAILED),
-        Class::Transient(Cause::Server),
-        "the server failed",
-    ),
-    rule(On::Done, Class::Delivered, "the stream has stored the message"),
+    rule(On::Done, Class::Delivered, "the stream stored the message"),
 ];
-
-/// The code under which an error of JetStream has its row; `status` is like one of HTTP.
-pub(super) fn code(number: u64, status: u64) -> String {
-    let number = number.to_string();
-    let known = |rule: &Rule| matches!(rule.on, On::Code(code) if code == number);
-    match status >= 500 && !RULES.iter().any(known) {
-        true => FAILED.to_owned(),
-        false => number,
-    }
-}

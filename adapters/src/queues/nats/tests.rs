@@ -1,4 +1,4 @@
-//! The messages, and how users prove themselves.
+//! Tests the format of messages and the parsing of credentials.
 
 use super::*;
 use crate::registry;
@@ -40,7 +40,7 @@ fn an_event_is_the_message_of_the_golden_file() {
 }
 
 #[test]
-fn a_creds_file_is_taken_whole_and_nothing_of_a_wrong_one_is_repeated() {
+fn a_creds_file_is_accepted_and_an_invalid_one_is_never_quoted() {
     let seed = nkeys::KeyPair::new_user().seed().unwrap();
     let file = format!(
         "-----BEGIN NATS USER JWT-----\neyJ0eXAi.e30.sig\n------END NATS USER JWT------\n\n\

@@ -1,26 +1,34 @@
-//! What is spoken with a NATS server: lines, and messages of stated lengths (<https://docs.nats.io/reference/nats-protocols>).
+//! The NATS client protocol: <https://docs.nats.io/reference/nats-protocols>.
 
 use std::collections::BTreeMap;
 use std::io;
+use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use nkeys::KeyPair;
 use rand::RngExt as _;
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
+use url::Url;
 
 use crate::adapter::Fault;
 use crate::net::Failed;
 use crate::net::stream::{Io, Stream, Streams, Tls};
-use crate::queues::nats::responses::{Answer, read, read_names, refusal};
-use crate::queues::nats::rules::{NOBODY, NOT_ALLOWED, TOO_LARGE, UNAUTHORIZED};
+use crate::queues::nats::login::Login;
+use crate::queues::nats::message::{Id, Message};
+use crate::queues::nats::responses::{Response, acknowledgement, protocol_fault, stream_names};
+use crate::queues::nats::rules::{NO_RESPONDERS, NOT_ALLOWED, PROTOCOL_ERROR, TOO_LARGE, UNAUTHORIZED};
 
-/// Bytes of a line.
+/// The default port.
+pub(super) const PORT: u16 = 4222;
+/// A server that is silent for this long may have `handshake_first`. It must be below the server's TLS timeout, which
+/// is 2 s by default and often 0.5 s.
+const GREETING_WAIT: Duration = Duration::from_millis(300);
+/// The longest line from a server.
 const LINE_BYTES_MAX: u64 = 64 * 1024;
-/// Bytes of a message to us: acknowledgements are short.
+/// The largest message from a server. Acknowledgements are far shorter.
 const MESSAGE_BYTES_MAX: usize = 256 * 1024;
 /// A server may send this much during a login or a batch, and [`BYTES_PER_MESSAGE`] more for each message. It could
 /// otherwise keep a thread busy until the timeout.
@@ -29,100 +37,29 @@ const BYTES_PER_MESSAGE: usize = 4 * 1024;
 /// A shorter line counts as this many bytes, since it takes about as long to handle.
 const LINE_BYTES_COUNTED_MIN: usize = 256;
 
-/// How a user is known.
-pub(super) enum Proof {
-    None,
-    User {
-        name: String,
-        password: String,
-    },
-    Token(String),
-    /// Signs what the server asks; the token says who may sign.
-    Key {
-        pair: Box<KeyPair>,
-        jwt: Option<String>,
-    },
-}
-
-fn key_pair(seed: &str) -> Result<Box<KeyPair>, String> {
-    let pair = KeyPair::from_seed(seed.trim());
-    pair.map(Box::new)
-        .map_err(|_| "must be the seed of a user's NKey: SU…".to_owned())
-}
-
-impl Proof {
-    /// Reads a `.creds` file. The error repeats nothing of it.
-    pub(super) fn creds(text: &str) -> Result<Self, String> {
-        let part = |name: &str| {
-            let (_, rest) = text.split_once(&format!("BEGIN {name}"))?;
-            let lines = rest.lines().skip(1).map(str::trim);
-            lines
-                .take_while(|line| !line.contains("END"))
-                .find(|line| !line.is_empty())
-        };
-        match (part("NATS USER JWT"), part("USER NKEY SEED")) {
-            (Some(jwt), Some(seed)) => Ok(Self::Key {
-                pair: key_pair(seed)?,
-                jwt: Some(jwt.to_owned()),
-            }),
-            _ => Err("must be the whole text of a .creds file".to_owned()),
-        }
-    }
-
-    /// Reads an NKey's seed.
-    pub(super) fn seed(text: &str) -> Result<Self, String> {
-        let pair = key_pair(text)?;
-        Ok(Self::Key { pair, jwt: None })
-    }
-
-    fn sign_in(&self, options: &mut Value, nonce: &str) -> Option<()> {
-        match self {
-            Self::None => {}
-            Self::User { name, password } => {
-                options["user"] = name.as_str().into();
-                options["pass"] = password.as_str().into();
-            }
-            Self::Token(token) => options["auth_token"] = token.as_str().into(),
-            Self::Key { pair, jwt } => {
-                let signature = pair.sign(nonce.as_bytes()).ok()?;
-                options["sig"] = URL_SAFE_NO_PAD.encode(signature).into();
-                match jwt {
-                    Some(jwt) => options["jwt"] = jwt.as_str().into(),
-                    None => options["nkey"] = pair.public_key().into(),
-                }
-            }
-        }
-        Some(())
-    }
-}
-
-/// An event as it is published.
-pub(super) struct Message {
-    pub(super) subject: String,
-    /// With the empty line that ends them.
-    pub(super) headers: String,
-    pub(super) body: Vec<u8>,
-}
-
+/// The part of a server's `INFO` that matters here.
 #[derive(Default, Deserialize)]
+#[serde(default)]
 struct Info {
-    #[serde(default)]
     tls_required: bool,
-    #[serde(default)]
-    max_payload: usize,
-    #[serde(default)]
+    /// Zero or negative if there is no limit.
+    max_payload: i64,
     nonce: String,
+    jetstream: bool,
+    domain: String,
+    server_name: String,
+    cluster: String,
 }
 
-/// What a server says.
+/// An operation that a server sends.
 enum ServerOp {
+    /// A message to the inbox with this number.
     Message {
-        subject: String,
+        number: Option<u64>,
         status: u16,
         body: Vec<u8>,
     },
     Error(String),
-    Ping,
     Pong,
     Other,
 }
@@ -131,59 +68,47 @@ enum ServerOp {
 pub(super) struct Connection {
     io: BufReader<Box<dyn Io>>,
     pub(super) remote: String,
+    info: Info,
     inbox: String,
-    /// Messages so far: each has an inbox of its own.
+    /// The number of requests so far. Each has its own inbox.
     count: u64,
-    payload_max: usize,
-    open: bool,
+    is_reusable: bool,
     /// What the server may still send in this exchange.
     bytes_left: usize,
 }
 
 impl Connection {
-    /// Connects and signs in.
+    /// Connects and logs in.
     pub(super) async fn open(
         streams: &Streams,
-        host: &str,
-        port: u16,
-        is_encrypted: bool,
-        proof: &Proof,
+        url: &Url,
+        login: &Login,
         until: Instant,
     ) -> Result<Self, Failed> {
-        let broken = |error: io::Error| Failed {
-            fault: Fault::Broken,
-            detail: format!("{host}:{port}: {error}"),
-        };
-        let Stream { mut tcp, remote } = streams.open(host, port, until).await?;
-        let info = greeting(&mut tcp).await.map_err(broken)?;
-        let io: Box<dyn Io> = match is_encrypted || info.tls_required {
+        let (host, port) = (url.host_str().unwrap_or_default(), url.port().unwrap_or(PORT));
+        let Stream { mut tcp, mut remote } = streams.open(host, port, until).await?;
+        if timeout(GREETING_WAIT, tcp.peek(&mut [0])).await.is_err() {
+            match streams.encrypt(tcp, Tls::Verified, host, until).await {
+                Ok(mut io) => {
+                    let info = greeting(&mut io).await.map_err(|error| broken(&remote, &error))?;
+                    return Self::log_in(io, remote, info, login).await;
+                }
+                Err(failed) if failed.detail.contains("certificate") => return Err(failed),
+                // The greeting was only slow, and has now spoiled the handshake.
+                Err(_) => Stream { tcp, remote } = streams.open(host, port, until).await?,
+            }
+        }
+        let info = greeting(&mut tcp)
+            .await
+            .map_err(|error| broken(&remote, &error))?;
+        let io: Box<dyn Io> = match url.scheme() == "tls" || info.tls_required {
             true => streams.encrypt(tcp, Tls::Verified, host, until).await?,
             false => Box::new(tcp),
         };
-        Self::sign_in(io, remote, &format!("{host}:{port}"), &info, proof).await
+        Self::log_in(io, remote, info, login).await
     }
 
-    async fn sign_in(
-        io: Box<dyn Io>,
-        remote: String,
-        server: &str,
-        info: &Info,
-        proof: &Proof,
-    ) -> Result<Self, Failed> {
-        let broken = |error: io::Error| Failed {
-            fault: Fault::Broken,
-            detail: format!("{server}: {error}"),
-        };
-        let inbox = URL_SAFE_NO_PAD.encode(rand::rng().random::<[u8; 12]>());
-        let mut connection = Self {
-            io: BufReader::new(io),
-            remote,
-            inbox: format!("_INBOX.{inbox}"),
-            count: 0,
-            payload_max: info.max_payload,
-            open: true,
-            bytes_left: EXCHANGE_BYTES_MAX,
-        };
+    async fn log_in(io: Box<dyn Io>, remote: String, info: Info, login: &Login) -> Result<Self, Failed> {
         let mut options = json!({
             "verbose": false,
             "pedantic": false,
@@ -194,159 +119,151 @@ impl Connection {
             "headers": true,
             "no_responders": true,
         });
-        proof.sign_in(&mut options, &info.nonce).ok_or_else(|| Failed {
+        login.add_to(&mut options, &info.nonce).ok_or_else(|| Failed {
             fault: Fault::Code(UNAUTHORIZED.to_owned()),
-            detail: "the key signs nothing".to_owned(),
+            detail: "the key cannot sign the server's nonce".to_owned(),
         })?;
-        let begin = format!("CONNECT {options}\r\nSUB {}.* 1\r\nPING\r\n", connection.inbox);
-        connection.write(begin.as_bytes()).await.map_err(broken)?;
-        loop {
-            match connection.next().await.map_err(broken)? {
-                ServerOp::Pong => return Ok(connection),
-                ServerOp::Error(words) => {
-                    return Err(Failed {
-                        fault: refusal(&words).map_or(Fault::Broken, |code| Fault::Code(code.to_owned())),
-                        detail: format!("{server}: {words}"),
-                    });
-                }
-                ServerOp::Message { .. } | ServerOp::Ping | ServerOp::Other => {}
+        let inbox = URL_SAFE_NO_PAD.encode(rand::rng().random::<[u8; 12]>());
+        let mut connection = Self {
+            io: BufReader::new(io),
+            remote,
+            info,
+            inbox: format!("_INBOX.{inbox}"),
+            count: 0,
+            is_reusable: true,
+            bytes_left: EXCHANGE_BYTES_MAX,
+        };
+        // Order: the `INFO` with the account's own `max_payload` follows the first `PONG`, so wait for a second one.
+        let begin = format!(
+            "CONNECT {options}\r\nSUB {}.* 1\r\nPING\r\nPING\r\n",
+            connection.inbox
+        );
+        connection.send(begin.as_bytes()).await?;
+        let mut pongs = 0;
+        while pongs < 2 {
+            match connection.receive().await? {
+                ServerOp::Pong => pongs += 1,
+                ServerOp::Error(error) => return Err(connection.failed(&error, Fault::Broken)),
+                ServerOp::Message { .. } | ServerOp::Other => {}
             }
         }
+        Ok(connection)
     }
 
-    /// Whether it can be used again.
-    pub(super) fn is_open(&self) -> bool {
-        self.open
+    pub(super) fn is_reusable(&self) -> bool {
+        self.is_reusable
     }
 
-    /// Publishes all, and waits for what the stream says of each, by their places.
-    pub(super) async fn publish(&mut self, messages: &[Message]) -> io::Result<BTreeMap<usize, Answer>> {
-        self.bytes_left = EXCHANGE_BYTES_MAX + BYTES_PER_MESSAGE * messages.len();
+    pub(super) fn has_jetstream(&self) -> bool {
+        self.info.jetstream
+    }
+
+    /// Whether `INFO` suggests a leaf node. JetStream domains exist to separate leaf nodes from their hub, and a single
+    /// leaf node reports its own name as its cluster's.
+    pub(super) fn may_be_leaf(&self) -> bool {
+        let info = &self.info;
+        !info.domain.is_empty() || (!info.cluster.is_empty() && info.cluster == info.server_name)
+    }
+
+    /// Publishes the messages, and returns the response to each, in their order.
+    pub(super) async fn publish(&mut self, messages: &[&Message], id: Id) -> Result<Vec<Response>, Failed> {
+        if id == Id::Event {
+            self.bytes_left = EXCHANGE_BYTES_MAX;
+        }
+        self.bytes_left += BYTES_PER_MESSAGE * messages.len();
         let first = self.count;
         self.count += messages.len() as u64;
-        let mut answers = BTreeMap::new();
+        let limit = usize::try_from(self.info.max_payload).unwrap_or_default();
+        let mut responses = BTreeMap::new();
         let mut out = Vec::new();
-        for (place, message) in messages.iter().enumerate() {
-            let bytes = message.headers.len() + message.body.len();
-            if self.payload_max > 0 && bytes > self.payload_max {
-                let words = format!(
-                    "{bytes} bytes with headers; the server takes {}",
-                    self.payload_max
-                );
-                answers.insert(place, Answer::refused(TOO_LARGE, words));
+        for (index, message) in messages.iter().enumerate() {
+            let head = message.head(id);
+            let bytes = head.len() + message.body.len();
+            // The server would close the connection, and fail the whole batch.
+            if limit > 0 && bytes > limit {
+                let detail =
+                    format!("the message has {bytes} bytes with its headers, and the limit is {limit}");
+                responses.insert(index, Response::rejected(TOO_LARGE, detail));
                 continue;
             }
-            let (subject, reply) = (&message.subject, first + place as u64);
-            let head = format!(
-                "HPUB {subject} {}.{reply} {} {bytes}\r\n{}",
-                self.inbox,
-                message.headers.len(),
-                message.headers
-            );
-            out.extend_from_slice(head.as_bytes());
-            out.extend_from_slice(&message.body);
-            out.extend_from_slice(b"\r\n");
+            let (subject, inbox, number) = (&message.subject, &self.inbox, first + index as u64);
+            let line = format!("HPUB {subject} {inbox}.{number} {} {bytes}\r\n", head.len());
+            for part in [line.as_bytes(), head.as_bytes(), &message.body, b"\r\n"] {
+                out.extend_from_slice(part);
+            }
         }
-        self.write(&out).await?;
-        while answers.len() < messages.len() {
-            match self.next().await? {
-                ServerOp::Message {
-                    subject,
-                    status,
-                    body,
-                } => {
-                    let number = subject
-                        .rsplit('.')
-                        .next()
-                        .and_then(|number| number.parse::<u64>().ok());
-                    let place = number.and_then(|number| usize::try_from(number.checked_sub(first)?).ok());
-                    // One of an exchange before this one.
-                    let Some(place) = place.filter(|place| *place < messages.len()) else {
-                        continue;
+        self.send(&out).await?;
+        while responses.len() < messages.len() {
+            match self.receive().await? {
+                ServerOp::Message { number, status, body } => {
+                    let index = number.and_then(|number| usize::try_from(number.checked_sub(first)?).ok());
+                    // Other numbers belong to an earlier exchange.
+                    if let Some(index) = index.filter(|index| *index < messages.len()) {
+                        responses.insert(index, acknowledgement(status, &body));
+                    }
+                }
+                ServerOp::Error(error) => {
+                    // The error may repeat for each message of a subject, and the next batch must not read those.
+                    self.is_reusable = false;
+                    let Some(subject) = denied_subject(&error) else {
+                        return Err(self.failed(&error, Fault::Code(PROTOCOL_ERROR.to_owned())));
                     };
-                    answers.insert(place, read(status, &body));
+                    let denied = messages.iter().enumerate();
+                    for (index, _) in denied.filter(|(_, message)| message.subject == subject) {
+                        let response = responses.entry(index);
+                        response.or_insert_with(|| Response::rejected(NOT_ALLOWED, &error));
+                    }
                 }
-                ServerOp::Error(words) => self.refused(&words, messages, &mut answers)?,
-                ServerOp::Ping | ServerOp::Pong | ServerOp::Other => {}
+                ServerOp::Pong | ServerOp::Other => {}
             }
         }
-        self.look_for_streams(messages, &mut answers).await?;
-        Ok(answers)
+        Ok(responses.into_values().collect())
     }
 
-    /// An error speaks of one subject, or ends the connection.
-    fn refused(
-        &mut self,
-        words: &str,
-        messages: &[Message],
-        answers: &mut BTreeMap<usize, Answer>,
-    ) -> io::Result<()> {
-        // There may be one for each message of that subject: the next exchange must not hear them.
-        self.open = false;
-        let quoted = words.split('"').nth(1);
-        let quoted = quoted.filter(|_| words.contains("Permissions Violation"));
-        let denied = messages.iter().enumerate();
-        let denied = denied.filter(|(_, message)| Some(message.subject.as_str()) == quoted);
-        let denied: Vec<usize> = denied.map(|(place, _)| place).collect();
-        if denied.is_empty() {
-            return Err(io::Error::other(words.to_owned()));
-        }
-        for place in denied {
-            answers
-                .entry(place)
-                .or_insert_with(|| Answer::refused(NOT_ALLOWED, words));
-        }
-        Ok(())
-    }
-
-    /// Where nobody took a message, no stream takes its subject, or the one that does is away for now.
-    async fn look_for_streams(
-        &mut self,
-        messages: &[Message],
-        answers: &mut BTreeMap<usize, Answer>,
-    ) -> io::Result<()> {
-        let mut known = BTreeMap::new();
-        for (place, message) in messages.iter().enumerate() {
-            let nobody = matches!(answers.get(&place), Some(Answer::Refused { code, .. }) if code == NOBODY);
-            if !nobody {
-                continue;
-            }
-            let subject = message.subject.as_str();
-            let answer = match known.get(subject) {
-                Some(answer) => Answer::clone(answer),
-                None => self.why_nobody(subject).await?,
-            };
-            known.insert(subject, answer.clone());
-            answers.insert(place, answer);
-        }
-        Ok(())
-    }
-
-    async fn why_nobody(&mut self, subject: &str) -> io::Result<Answer> {
-        let number = self.count;
+    /// Requests the streams that capture a subject, and returns what that means for a message without responders.
+    pub(super) async fn find_stream(&mut self, subject: &str) -> Result<Response, Failed> {
+        let own = self.count;
         self.count += 1;
-        let question = json!({ "subject": subject }).to_string();
-        let ask = format!(
-            "PUB $JS.API.STREAM.NAMES {}.{number} {}\r\n{question}\r\n",
-            self.inbox,
-            question.len()
+        // The caller may give up in the middle of a response.
+        let was_reusable = std::mem::replace(&mut self.is_reusable, false);
+        let (inbox, filter) = (&self.inbox, json!({ "subject": subject }).to_string());
+        let request = format!(
+            "PUB $JS.API.STREAM.NAMES {inbox}.{own} {}\r\n{filter}\r\n",
+            filter.len()
         );
-        self.write(ask.as_bytes()).await?;
+        self.send(request.as_bytes()).await?;
         loop {
-            match self.next().await? {
-                ServerOp::Message {
-                    subject,
-                    status,
-                    body,
-                } if subject.ends_with(&format!(".{number}")) => return Ok(read_names(status, &body)),
-                ServerOp::Error(words) => {
-                    self.open = false;
-                    let words = format!("nobody took the message, and no stream can be asked for: {words}");
-                    return Ok(Answer::refused(NOBODY, words));
+            match self.receive().await? {
+                ServerOp::Message { number, status, body } if number == Some(own) => {
+                    self.is_reusable = was_reusable;
+                    return Ok(stream_names(status, &body));
                 }
-                ServerOp::Message { .. } | ServerOp::Ping | ServerOp::Pong | ServerOp::Other => {}
+                ServerOp::Error(error) => {
+                    let detail =
+                        format!("no stream received the message, and listing the streams failed: {error}");
+                    return Ok(Response::rejected(NO_RESPONDERS, detail));
+                }
+                ServerOp::Message { .. } | ServerOp::Pong | ServerOp::Other => {}
             }
         }
+    }
+
+    /// Describes an `-ERR` that ends the exchange.
+    fn failed(&self, error: &str, unknown: Fault) -> Failed {
+        Failed {
+            fault: protocol_fault(error).unwrap_or(unknown),
+            detail: format!("{}: {error}", self.remote),
+        }
+    }
+
+    async fn send(&mut self, bytes: &[u8]) -> Result<(), Failed> {
+        self.write(bytes)
+            .await
+            .map_err(|error| broken(&self.remote, &error))
+    }
+
+    async fn receive(&mut self) -> Result<ServerOp, Failed> {
+        self.next().await.map_err(|error| broken(&self.remote, &error))
     }
 
     async fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
@@ -355,7 +272,7 @@ impl Connection {
         io.flush().await
     }
 
-    /// The next thing that the server says; it is answered where it asks for a sign of life.
+    /// Reads the next operation, and handles `PING` and `INFO` itself.
     async fn next(&mut self) -> io::Result<ServerOp> {
         let mut line = Vec::new();
         let read = (&mut self.io)
@@ -376,7 +293,14 @@ impl Connection {
             }
             ["PING"] => {
                 self.write(b"PONG\r\n").await?;
-                ServerOp::Ping
+                ServerOp::Other
+            }
+            ["INFO", ..] => {
+                let update = serde_json::from_str::<Info>(line.trim_start().trim_start_matches("INFO"));
+                if let Some(update) = update.ok().filter(|update| update.max_payload != 0) {
+                    self.info.max_payload = update.max_payload;
+                }
+                ServerOp::Other
             }
             ["PONG"] => ServerOp::Pong,
             ["-ERR", ..] => ServerOp::Error(line.trim().trim_start_matches("-ERR").trim().replace('\'', "")),
@@ -399,7 +323,7 @@ impl Connection {
         let bytes: usize = bytes.parse().map_err(io::Error::other)?;
         if bytes > MESSAGE_BYTES_MAX || head > bytes {
             return Err(io::Error::other(
-                "the server says more than an acknowledgement has",
+                "the server sent a message that is too large for an acknowledgement",
             ));
         }
         self.count_received(bytes)?;
@@ -407,14 +331,14 @@ impl Connection {
         self.io.read_exact(&mut body).await?;
         body.truncate(bytes);
         let headers: Vec<u8> = body.drain(..head).collect();
-        // `NATS/1.0 503`: nobody took it.
+        // `NATS/1.0 503` means that the subject has no subscribers.
         let headers = String::from_utf8_lossy(&headers);
         let status = headers
             .split_whitespace()
             .nth(1)
             .and_then(|status| status.parse().ok());
         Ok(ServerOp::Message {
-            subject: subject.to_owned(),
+            number: subject.rsplit('.').next().and_then(|number| number.parse().ok()),
             status: status.unwrap_or_default(),
             body,
         })
@@ -430,7 +354,20 @@ async fn greeting(io: &mut (impl AsyncRead + Unpin)) -> io::Result<Info> {
     let info = line
         .strip_prefix(b"INFO ")
         .and_then(|json| serde_json::from_slice(json).ok());
-    info.ok_or_else(|| io::Error::other("what answers is no NATS server"))
+    info.ok_or_else(|| io::Error::other("the server did not send a NATS greeting"))
+}
+
+/// Returns the subject of an error such as `Permissions Violation for Publish to "orders"`.
+fn denied_subject(error: &str) -> Option<&str> {
+    let rest = error.strip_prefix("Permissions Violation for Publish to \"")?;
+    rest.split('"').next()
+}
+
+fn broken(remote: &str, error: &io::Error) -> Failed {
+    Failed {
+        fault: Fault::Broken,
+        detail: format!("{remote}: {error}"),
+    }
 }
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
-//! What RabbitMQ says of messages, and what its codes mean for an attempt. Pure.
+//! Reads RabbitMQ's confirmations and errors, and classifies their codes. The functions are pure.
+//! The codes were checked against the constants of AMQP 0-9-1, and the messages against RabbitMQ 4.2.
 
 use std::collections::BTreeMap;
 
@@ -8,22 +9,21 @@ use pushrail_model::outcome::Cause;
 
 use super::Message;
 use crate::adapter::{EventReply, Fault};
+use crate::drivers::BLOCKED;
 use crate::rules::{Class, Effects, On, Rule, rule};
 
-/// A message that the server could not store.
+/// The server could not store the message.
 const NACK: &str = "nack";
-/// One that went out beside a message which ended the channel.
-const WITH_OTHERS: &str = "channel closed";
-/// The server reads nothing from those who publish.
-pub(super) const BLOCKED: &str = "blocked";
-/// As many connections as the user or the virtual host may have.
-const CROWDED: &str = "connection limit";
+/// Another message of the batch closed the channel.
+const CHANNEL_CLOSED: &str = "channel closed";
+const CONNECTION_LIMIT: &str = "connection limit";
+const NO_VHOST: &str = "no virtual host";
 
 const fn failed(code: &'static str, why: &'static str) -> Rule {
     rule(On::Code(code), Class::Transient(Cause::Server), why)
 }
 
-const fn full(code: &'static str, why: &'static str) -> Rule {
+const fn throttle(code: &'static str, why: &'static str) -> Rule {
     Rule {
         on: On::Code(code),
         class: Class::Transient(Cause::Throttle),
@@ -32,133 +32,149 @@ const fn full(code: &'static str, why: &'static str) -> Rule {
     }
 }
 
+const fn permanent(code: &'static str, cause: Cause, why: &'static str) -> Rule {
+    rule(On::Code(code), Class::Permanent(cause), why)
+}
+
 pub(super) const RULES: &[Rule] = &[
     rule(
-        On::Code(WITH_OTHERS),
+        On::Code(CHANNEL_CLOSED),
         Class::Transient(Cause::FailedWithBatch),
-        "another message ended the channel",
+        "another message closed the channel",
     ),
-    full(
+    throttle(
         NACK,
-        "the server could not store the message: the queue is full, or the server fails",
+        "the server could not store the message, because a queue is full or unavailable",
     ),
-    full(
+    throttle(
         BLOCKED,
-        "the server is short of memory or disk space, and takes nothing",
+        "the server blocks publishers, because it is low on memory or disk space",
     ),
-    full(
-        CROWDED,
-        "the user or the virtual host has as many connections as it may have",
+    throttle(
+        CONNECTION_LIMIT,
+        "the user, virtual host or server has reached its limit of connections or channels",
     ),
-    failed("320", "the server is stopping"),
-    failed("541", "the server failed inside, or the virtual host is down"),
-    failed("506", "the server has no resources left"),
+    failed(
+        "320",
+        "the server closed the connection, probably because it is stopping",
+    ),
+    failed(
+        "541",
+        "the server had an internal error, or the virtual host is down",
+    ),
+    failed("506", "the server has insufficient resources"),
     failed("405", "the queue is locked"),
-    rule(
-        On::Code("312"),
-        Class::Permanent(Cause::Missing),
-        "no queue is bound to the exchange by this routing key",
+    permanent(
+        "312",
+        Cause::Missing,
+        "the message matches no queue; a delayed exchange needs `mandatory=false`",
     ),
-    rule(
-        On::Code("404"),
-        Class::Permanent(Cause::Missing),
-        "there is no such exchange",
+    permanent("404", Cause::Missing, "the exchange does not exist"),
+    permanent(NO_VHOST, Cause::Missing, "the virtual host does not exist"),
+    permanent(
+        "403",
+        Cause::Auth,
+        "the server rejected the credential, or the user may not use the virtual host or write to the exchange",
     ),
-    rule(
-        On::Code("530"),
-        Class::Permanent(Cause::Missing),
-        "there is no such virtual host",
+    permanent(
+        "311",
+        Cause::TooLarge,
+        "the message exceeds the server's `max_message_size`",
     ),
-    rule(
-        On::Code("403"),
-        Class::Permanent(Cause::Auth),
-        "the server does not accept user or password, or this user may not use the virtual host or write to the exchange",
+    permanent(
+        "406",
+        Cause::Rejected,
+        "the server rejected the message's properties",
     ),
-    rule(
-        On::Code("311"),
-        Class::Permanent(Cause::TooLarge),
-        "the message is larger than the server takes",
-    ),
-    rule(On::Done, Class::Delivered, "the server has confirmed the message"),
+    rule(On::Done, Class::Delivered, "the server confirmed the message"),
 ];
 
-/// The code of an error. Where the server has one code for several things, its words tell them apart.
-pub(super) fn code(said: &AMQPError) -> String {
-    let words = said.get_message().as_str();
-    let code = match said.get_id() {
-        406 if words.contains("is larger than") => "311",
-        530 if words.contains("limit (") => CROWDED,
-        530 if words.contains("is down") => "541",
-        530 if words.contains("refused for user") => "403",
+/// Returns an error's code. RabbitMQ uses 406 and 530 for several errors, which only their text tells apart.
+pub(super) fn code(error: &AMQPError) -> String {
+    let text = error.get_message().as_str();
+    let code = match error.get_id() {
+        402 => NO_VHOST,
+        406 if text.contains("is larger than") => "311",
+        530 if text.contains("limit (") || text.contains("limit of (") => CONNECTION_LIMIT,
+        530 if text.contains("is down") => "541",
+        530 if text.contains("refused for user") => "403",
+        530 if text.contains("not found") => NO_VHOST,
         code => return code.to_string(),
     };
     code.to_owned()
 }
 
-/// What became of each message, in their order.
+/// Returns the result of each message, in their order.
 pub(super) fn read(messages: &[Message], confirmed: &[Result<Confirmation, Error>]) -> Vec<EventReply> {
-    // The driver hands a message that came back to whichever confirmation it reads next: only the message itself says
-    // which one it is.
-    let back = confirmed.iter().filter_map(|one| match one {
-        Ok(Confirmation::Ack(Some(back)) | Confirmation::Nack(Some(back))) => {
-            Some((back.properties.message_id().as_ref()?, back))
+    // The driver attaches a returned message to whichever confirmation it reads next, so only its id identifies it.
+    let returned = confirmed.iter().filter_map(|one| match one {
+        Ok(Confirmation::Ack(Some(returned)) | Confirmation::Nack(Some(returned))) => {
+            Some((returned.properties.message_id().as_ref()?, returned))
         }
         Ok(_) | Err(_) => None,
     });
-    let back: BTreeMap<_, _> = back.collect();
-    // What goes out after a message that ended the channel only hears that it is closed.
-    let ended = confirmed.iter().find_map(|one| {
-        let ErrorKind::ProtocolError(said) = one.as_ref().err()?.kind() else {
+    let returned: BTreeMap<_, _> = returned.collect();
+    // A message that is sent after the channel closed fails without the reason.
+    let closed = confirmed.iter().find_map(|one| {
+        let ErrorKind::ProtocolError(reason) = one.as_ref().err()?.kind() else {
             return None;
         };
-        Some(said)
+        Some(reason)
     });
-    let answers = messages.iter().zip(confirmed);
-    let answers = answers.map(|(message, one)| match (back.get(&message.id), one, ended) {
-        (Some(back), ..) => refused(
-            back.reply_code.to_string(),
-            format!("the server gave the message back: {}", back.reply_text),
+    let results = messages.iter().zip(confirmed);
+    let results = results.map(|(message, one)| match (returned.get(&message.id), one, closed) {
+        (Some(returned), ..) => rejected(
+            returned.reply_code.to_string(),
+            format!("the server returned the message: {}", returned.reply_text),
         ),
-        (None, Ok(Confirmation::Nack(_)), _) => {
-            refused(NACK.to_owned(), "the server did not take the message".to_owned())
-        }
+        (None, Ok(Confirmation::Nack(_)), _) => rejected(
+            NACK.to_owned(),
+            "the server did not accept the message".to_owned(),
+        ),
         (None, Ok(Confirmation::Ack(_) | Confirmation::NotRequested), _) => EventReply::default(),
-        (None, Err(_), Some(said)) => {
-            let code = match messages.len() == 1 || is_meant(message, said) {
-                true => code(said),
-                false => WITH_OTHERS.to_owned(),
+        (None, Err(_), Some(reason)) => {
+            let code = match messages.len() == 1 || applies_to(message, reason) {
+                true => code(reason),
+                false => CHANNEL_CLOSED.to_owned(),
             };
-            refused(code, said.to_string())
+            rejected(code, reason.to_string())
         }
         (None, Err(error), None) => EventReply {
             fault: Some(Fault::Broken),
             detail: error.to_string(),
         },
     });
-    answers.collect()
+    results.collect()
 }
 
-fn refused(code: String, detail: String) -> EventReply {
+/// Whether another server of the cluster might accept the message. A server that is cut off from a queue sends a nack.
+pub(super) fn blames_server(event: &EventReply) -> bool {
+    let codes = [NACK, "320", "506", "541"];
+    event.fault == Some(Fault::Broken)
+        || matches!(&event.fault, Some(Fault::EventCode(code)) if codes.contains(&code.as_str()))
+}
+
+fn rejected(code: String, detail: String) -> EventReply {
     EventReply {
         fault: Some(Fault::EventCode(code)),
         detail,
     }
 }
 
-/// Whether an error that ended the channel speaks of this message, and not only of another one.
-fn is_meant(message: &Message, said: &AMQPError) -> bool {
-    let words = said.get_message().as_str();
-    let after = |mark| words.split_once(mark).map(|(_, rest)| rest);
-    match code(said).as_str() {
+/// Whether the error that closed the channel applies to this message, and not only to another one.
+fn applies_to(message: &Message, error: &AMQPError) -> bool {
+    let text = error.get_message().as_str();
+    let after = |mark| text.split_once(mark).map(|(_, rest)| rest);
+    match code(error).as_str() {
         // message size 2000 is larger than configured max size 1000
         "311" => after("max size ")
-            .and_then(|most| most.trim().parse::<usize>().ok())
-            .is_some_and(|most| message.body.len() > most),
+            .and_then(|limit| limit.trim().parse::<usize>().ok())
+            .is_some_and(|limit| message.body.len() > limit),
         // write access to topic 'order.paid' in exchange 'events' in vhost '/' refused for user 'pushrail'
         "403" => after("access to topic '")
             .is_none_or(|topic| topic.starts_with(&format!("{}' in ", message.routing_key))),
-        // These speak of the exchange, of the virtual host, or of the server.
-        "404" | "320" | "541" | "506" | CROWDED => true,
+        // These concern the exchange, the virtual host or the server.
+        "404" | "320" | "541" | "506" | CONNECTION_LIMIT => true,
         _ => false,
     }
 }
@@ -171,16 +187,16 @@ mod tests {
     use super::*;
 
     fn messages(bytes: &[usize]) -> Vec<Message> {
-        let message = |(place, bytes): (usize, &usize)| Message {
-            id: format!("evt_{place}").into(),
-            routing_key: format!("order.{place}").into(),
+        let message = |(index, bytes): (usize, &usize)| Message {
+            id: format!("evt_{index}").into(),
+            routing_key: format!("order.{index}").into(),
             properties: BasicProperties::default(),
             body: vec![b'x'; *bytes],
         };
         bytes.iter().enumerate().map(message).collect()
     }
 
-    fn back(id: &str) -> BasicReturnMessage {
+    fn returned(id: &str) -> BasicReturnMessage {
         let mut delivery = Delivery::mock(0, "events".into(), "order".into(), false, Vec::new());
         delivery.properties = BasicProperties::default().with_message_id(id.into());
         BasicReturnMessage {
@@ -190,9 +206,9 @@ mod tests {
         }
     }
 
-    fn ended(code: u16, words: &str) -> Result<Confirmation, Error> {
-        let said = AMQPError::from_id(code, words.into()).unwrap();
-        Err(ErrorKind::ProtocolError(said).into())
+    fn closed(code: u16, text: &str) -> Result<Confirmation, Error> {
+        let error = AMQPError::from_id(code, text.into()).unwrap();
+        Err(ErrorKind::ProtocolError(error).into())
     }
 
     fn codes(replies: Vec<EventReply>) -> String {
@@ -205,9 +221,9 @@ mod tests {
     }
 
     #[test]
-    fn a_message_that_came_back_is_known_by_its_id_whoever_brings_it() {
+    fn a_returned_message_is_identified_by_its_id() {
         let confirmed = [
-            Ok(Confirmation::Ack(Some(back("evt_1")))),
+            Ok(Confirmation::Ack(Some(returned("evt_1")))),
             Ok(Confirmation::Ack(None)),
             Ok(Confirmation::Nack(None)),
         ];
@@ -218,8 +234,8 @@ mod tests {
     }
 
     #[test]
-    fn an_error_that_ends_the_channel_is_told_of_those_whom_it_means() {
-        for (code, words, told) in [
+    fn an_error_that_closes_the_channel_is_reported_only_for_its_own_messages() {
+        for (code, text, expected) in [
             (
                 406,
                 "PRECONDITION_FAILED - message size 20 is larger than configured max size 10",
@@ -248,18 +264,18 @@ mod tests {
             (501, "FRAME_ERROR", "stored, channel closed, channel closed"),
         ] {
             let late = Err(ErrorKind::FutureCompleted.into());
-            let confirmed = [Ok(Confirmation::Ack(None)), ended(code, words), late];
+            let confirmed = [Ok(Confirmation::Ack(None)), closed(code, text), late];
 
             let replies = read(&messages(&[1, 20, 1]), &confirmed);
 
-            assert_eq!(codes(replies), told, "{words}");
+            assert_eq!(codes(replies), expected, "{text}");
         }
     }
 
     #[test]
-    fn what_one_code_stands_for_is_told_apart_by_its_words() {
-        for (words, told) in [
-            ("NOT_ALLOWED - vhost shop not found", "530"),
+    fn errors_with_the_same_code_are_told_apart_by_their_text() {
+        for (text, expected) in [
+            ("NOT_ALLOWED - vhost shop not found", NO_VHOST),
             (
                 "NOT_ALLOWED - access to vhost 'shop' refused for user 'ann'",
                 "403",
@@ -270,10 +286,15 @@ mod tests {
             ),
             (
                 "NOT_ALLOWED - access to vhost 'shop' refused for user 'ann': connection limit (1) is reached",
-                CROWDED,
+                CONNECTION_LIMIT,
             ),
+            (
+                "NOT_ALLOWED - number of channels opened for user 'ann' has reached the maximum allowed user limit of (1)",
+                CONNECTION_LIMIT,
+            ),
+            ("NOT_ALLOWED - something new", "530"),
         ] {
-            assert_eq!(code(&AMQPError::from_id(530, words.into()).unwrap()), told);
+            assert_eq!(code(&AMQPError::from_id(530, text.into()).unwrap()), expected);
         }
     }
 }

@@ -3,13 +3,13 @@
 use std::io::Cursor;
 
 use futures::FutureExt as _;
+use nkeys::KeyPair;
 use pushrail_fuzzer::{Fuzzer, json_within_strings};
 use pushrail_model::limits;
 
 use super::*;
 
-const GREETING: &str =
-    "INFO {\"max_payload\":1024,\"nonce\":\"abc\",\"connect_urls\":[\"a\"]}\r\nPING\r\nPONG\r\n";
+const GREETING: &str = "INFO {\"max_payload\":1024,\"nonce\":\"abc\",\"connect_urls\":[\"a\"]}\r\nPING\r\nPONG\r\nINFO {\"max_payload\":512}\r\nPONG\r\n";
 const STORED: &str = r#"{"stream":"events","seq":1}"#;
 const REFUSED: &str = r#"{"error":{"code":400,"err_code":10054,"description":"too large"}}"#;
 
@@ -17,41 +17,40 @@ fn response(number: usize, body: &str) -> String {
     format!("MSG _INBOX.a.{number} 1 {}\r\n{body}\r\n", body.len())
 }
 
-/// Signs in and publishes two messages to a server that sends these bytes.
-fn publish(server: &[u8]) -> Result<BTreeMap<usize, Answer>, String> {
-    let messages = ["orders", "orders"].map(|subject| Message {
-        subject: subject.to_owned(),
-        headers: "NATS/1.0\r\n\r\n".to_owned(),
-        body: b"{}".to_vec(),
-    });
+/// Logs in and publishes two messages to a server that sends these bytes.
+fn publish(server: &[u8]) -> Result<Vec<Response>, String> {
+    let message = Message::new(&crate::samples::dispatch("evt_1", b"{}"), "orders", false).unwrap();
     let mut io = tokio::io::join(Cursor::new(server.to_vec()), tokio::io::sink());
     let exchange = async {
-        let info = greeting(&mut io).await.map_err(|error| error.to_string())?;
-        let connection = Connection::sign_in(Box::new(io), String::new(), "", &info, &Proof::None);
-        let mut connection = connection.await.map_err(|failed| failed.detail)?;
-        connection
-            .publish(&messages)
-            .await
-            .map_err(|error| error.to_string())
+        let info = greeting(&mut io).await.map_err(|error| broken("", &error))?;
+        let mut connection = Connection::log_in(Box::new(io), String::new(), info, &Login::None).await?;
+        let mut responses = connection.publish(&[&message, &message], Id::Event).await?;
+        if responses[0].has_code(&[NO_RESPONDERS]) {
+            responses[0] = connection.find_stream("orders").await?;
+        }
+        Ok(responses)
     };
-    exchange.now_or_never().unwrap()
+    exchange
+        .now_or_never()
+        .unwrap()
+        .map_err(|failed: Failed| failed.detail)
 }
 
 /// A response is kept for each message of a batch, so it must be short.
-fn check(answer: &Answer) {
-    if let Answer::Refused { words, .. } = answer {
-        assert!(words.len() <= limits::DETAIL_BYTES_MAX);
+fn check(response: &Response) {
+    if let Response::Rejected { detail, .. } = response {
+        assert!(detail.len() <= limits::DETAIL_BYTES_MAX);
     }
 }
 
 #[test]
 fn any_exchange_is_parsed_within_limits() {
-    let nobody = |number| format!("HMSG _INBOX.a.{number} 1 16 16\r\nNATS/1.0 503\r\n\r\n\r\n");
+    let no_responders = |number| format!("HMSG _INBOX.a.{number} 1 16 16\r\nNATS/1.0 503\r\n\r\n\r\n");
     let samples = [
         [response(1, STORED), "+OK\r\n".to_owned(), response(0, REFUSED)].concat(),
         [
-            nobody(0),
-            nobody(1),
+            no_responders(0),
+            no_responders(1),
             response(2, r#"{"total":1,"streams":["a"]}"#),
         ]
         .concat(),
@@ -61,9 +60,9 @@ fn any_exchange_is_parsed_within_limits() {
     assert!(samples.iter().all(|sample| publish(sample.as_bytes()).is_ok()));
 
     Fuzzer::new(samples).memory(2 * 1024 * 1024, 2).run(|server| {
-        if let Ok(answers) = publish(server) {
-            assert!(answers.keys().eq(&[0, 1]));
-            answers.values().for_each(check);
+        if let Ok(responses) = publish(server) {
+            assert_eq!(responses.len(), 2);
+            responses.iter().for_each(check);
         }
     });
 }
@@ -88,8 +87,8 @@ fn any_acknowledgement_is_parsed_within_limits() {
         .cases(300)
         .memory(1024 * 1024, 160)
         .run(|body| {
-            check(&read(0, body));
-            check(&read_names(0, body));
+            check(&acknowledgement(0, body));
+            check(&stream_names(0, body));
         });
 }
 
@@ -106,7 +105,7 @@ fn any_creds_file_is_parsed_within_limits() {
 
     let fuzzer = Fuzzer::new([&file, &seed]).bytes_max(limits::CREDENTIAL_BYTES_MAX);
     fuzzer.run_text(|text| {
-        for error in [Proof::creds(text).err(), Proof::seed(text).err()]
+        for error in [Login::creds(text).err(), Login::seed(text).err()]
             .iter()
             .flatten()
         {

@@ -1,0 +1,74 @@
+//! Parses a NATS credential, and presents it to a server.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use nkeys::KeyPair;
+use serde_json::Value;
+
+/// How a user logs in.
+pub(super) enum Login {
+    None,
+    User {
+        name: String,
+        password: String,
+    },
+    Token(String),
+    /// Signs the server's nonce. The JWT, if any, names the key's user.
+    Key {
+        pair: Box<KeyPair>,
+        jwt: Option<String>,
+    },
+}
+
+impl Login {
+    /// Parses a `.creds` file. The error never quotes it.
+    pub(super) fn creds(text: &str) -> Result<Self, String> {
+        let part = |name: &str| {
+            let (_, rest) = text.split_once(&format!("BEGIN {name}"))?;
+            let lines = rest.lines().skip(1).map(str::trim);
+            lines
+                .take_while(|line| !line.contains("END"))
+                .find(|line| !line.is_empty())
+        };
+        match (part("NATS USER JWT"), part("USER NKEY SEED")) {
+            (Some(jwt), Some(seed)) => Ok(Self::Key {
+                pair: key_pair(seed)?,
+                jwt: Some(jwt.to_owned()),
+            }),
+            _ => Err("must be the whole text of a .creds file".to_owned()),
+        }
+    }
+
+    /// Parses an NKey's seed.
+    pub(super) fn seed(text: &str) -> Result<Self, String> {
+        let pair = key_pair(text)?;
+        Ok(Self::Key { pair, jwt: None })
+    }
+
+    /// Adds the credential to the options of `CONNECT`.
+    pub(super) fn add_to(&self, options: &mut Value, nonce: &str) -> Option<()> {
+        match self {
+            Self::None => {}
+            Self::User { name, password } => {
+                options["user"] = name.as_str().into();
+                options["pass"] = password.as_str().into();
+            }
+            Self::Token(token) => options["auth_token"] = token.as_str().into(),
+            Self::Key { pair, jwt } => {
+                let signature = pair.sign(nonce.as_bytes()).ok()?;
+                options["sig"] = URL_SAFE_NO_PAD.encode(signature).into();
+                match jwt {
+                    Some(jwt) => options["jwt"] = jwt.as_str().into(),
+                    None => options["nkey"] = pair.public_key().into(),
+                }
+            }
+        }
+        Some(())
+    }
+}
+
+fn key_pair(seed: &str) -> Result<Box<KeyPair>, String> {
+    let pair = KeyPair::from_seed(seed.trim());
+    pair.map(Box::new)
+        .map_err(|_| "must be the seed of a user's NKey: SU…".to_owned())
+}

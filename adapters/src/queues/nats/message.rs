@@ -1,0 +1,144 @@
+//! Builds the message for an event, and the ids under which it can be published.
+
+use std::fmt::Write as _;
+
+use sha2::{Digest as _, Sha256};
+
+use crate::adapter::{Dispatch, Fault};
+use crate::envelope;
+use crate::queues::RESERVED_PREFIX;
+use crate::settings::template;
+
+/// The headers that Pushrail sets itself, besides `Nats-Msg-Id`.
+const OWN_HEADERS: [&str; 3] = ["event-type", "content-type", "tenant"];
+/// 128 bits make a collision impossible in practice.
+const DIGEST_BYTES: usize = 16;
+
+/// A message's `Nats-Msg-Id`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Id {
+    /// The event's id. A stream that has seen it may have another destination's message, or other content.
+    Event,
+    /// The event's id and a digest. A stream that has seen it has this very message.
+    Content,
+    /// The digest alone, no longer than the event's id, for a message that only just fits.
+    Short,
+}
+
+/// An event as it is published.
+pub(super) struct Message {
+    pub(super) subject: String,
+    pub(super) event_id: String,
+    /// The delivery's id, which stands for the destination and the event.
+    pub(super) delivery: String,
+    /// All headers but the id.
+    pub(super) headers: Vec<(String, String)>,
+    pub(super) body: Vec<u8>,
+}
+
+impl Message {
+    pub(super) fn new(dispatch: &Dispatch<'_>, subject: &str, is_enveloped: bool) -> Result<Self, Fault> {
+        let subject = template::fill(subject, dispatch);
+        // A message cannot be published to a wildcard.
+        if subject.is_empty() || subject.contains(['*', '>']) {
+            return Err(Fault::Unsendable);
+        }
+        let (body, content_type) = match is_enveloped {
+            true => (envelope::json(dispatch)?, "application/json"),
+            false => (dispatch.body.to_vec(), dispatch.content_type),
+        };
+        let own = OWN_HEADERS.map(str::to_owned).into_iter();
+        let own = own.zip([dispatch.event_type, content_type, dispatch.tenant]);
+        let attributes = dispatch.details.attributes.iter();
+        let headers = own.chain(attributes.map(|(name, value)| (header_name(name), value.as_str())));
+        Ok(Self {
+            subject,
+            event_id: dispatch.event_id.clone(),
+            delivery: dispatch.delivery.to_string(),
+            headers: headers
+                .map(|(name, value)| (single_line(&name), single_line(value)))
+                .collect(),
+            body,
+        })
+    }
+
+    /// Returns the headers as they are sent, with the empty line that ends them.
+    pub(super) fn head(&self, id: Id) -> String {
+        let mut head = format!("NATS/1.0\r\nNats-Msg-Id: {}\r\n", self.id(id));
+        for (name, value) in &self.headers {
+            head.extend([name, ": ", value, "\r\n"]);
+        }
+        head + "\r\n"
+    }
+
+    fn id(&self, id: Id) -> String {
+        match id {
+            Id::Event => self.event_id.clone(),
+            Id::Content => format!("{}.{}", self.event_id, self.digest()),
+            Id::Short => self.digest().chars().take(self.event_id.len()).collect(),
+        }
+    }
+
+    fn digest(&self) -> String {
+        let digest = Sha256::new()
+            .chain_update(format!("{} {}\r\n", self.delivery, self.subject))
+            .chain_update(self.head(Id::Event))
+            .chain_update(&self.body)
+            .finalize();
+        let mut hex = String::new();
+        for byte in &digest[..DIGEST_BYTES] {
+            write!(hex, "{byte:02x}").unwrap_or_default();
+        }
+        hex
+    }
+}
+
+/// Headers that start with `Nats-` are instructions to the server, such as to delete older messages.
+fn header_name(attribute: &str) -> String {
+    let lower = attribute.to_ascii_lowercase();
+    match lower.starts_with("nats-") || OWN_HEADERS.contains(&lower.as_str()) {
+        true => format!("{RESERVED_PREFIX}{attribute}"),
+        false => attribute.to_owned(),
+    }
+}
+
+fn single_line(text: &str) -> String {
+    text.replace('\r', "%0D").replace('\n', "%0A")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::samples::dispatch;
+
+    #[test]
+    fn the_second_id_depends_on_destination_subject_and_content_but_not_on_the_attempt() {
+        let id = |subject, change: fn(&mut Dispatch<'_>)| {
+            let mut dispatch = dispatch("evt_1", b"{}");
+            change(&mut dispatch);
+            Message::new(&dispatch, subject, false).unwrap().id(Id::Content)
+        };
+
+        let first = id("a", |_| {});
+
+        assert!(first.starts_with("evt_1."));
+        assert_eq!(first, id("a", |retry| (retry.number.0, retry.now.0) = (2, 0)));
+        assert_ne!(first, id("b", |_| {}));
+        assert_ne!(first, id("a", |other| other.delivery.place = 1));
+        assert_ne!(first, id("a", |other| other.body = "[]".into()));
+        assert_ne!(first, id("a", |other| other.content_type = "text/plain"));
+    }
+
+    #[test]
+    fn a_line_break_cannot_add_a_header() {
+        let mut dispatch = dispatch("evt_1", b"{}");
+        dispatch.content_type = "a b\r\nNats-Rollup: all";
+
+        let head = Message::new(&dispatch, "a", false).unwrap().head(Id::Event);
+
+        assert!(
+            head.contains("content-type: a b%0D%0ANats-Rollup: all\r\n"),
+            "{head}"
+        );
+    }
+}

@@ -1,0 +1,140 @@
+//! A list of equivalent servers, and the one that a destination currently uses.
+//!
+//! Invariant: one bad server does not keep a destination from the others.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use tokio::time::{Instant, timeout_at};
+use url::Url;
+
+use crate::adapter::Fault;
+use crate::net::Failed;
+use crate::queues::in_turn;
+
+/// The servers of one destination; at least one.
+pub(super) struct Servers {
+    urls: Vec<Url>,
+    /// The index of the server that is tried first.
+    current: AtomicUsize,
+}
+
+impl Servers {
+    pub(super) fn new(urls: &[Url]) -> Self {
+        Self {
+            urls: urls.to_vec(),
+            current: AtomicUsize::new(0),
+        }
+    }
+
+    /// Returns the first URL of the list, as a destination test shows it.
+    pub(super) fn shown(&self) -> String {
+        self.urls.first().map(Url::to_string).unwrap_or_default()
+    }
+
+    /// Tries each server, starting with the current one. Returns the index of the first that accepts, and the connection.
+    pub(super) async fn connect<T, F: Future<Output = Result<T, Failed>>>(
+        &self,
+        until: Instant,
+        open: impl Fn(Url, Instant) -> F,
+    ) -> Result<(usize, T), Failed> {
+        let first = self.current.load(Ordering::Relaxed);
+        let mut urls = self.urls.clone();
+        urls.rotate_left(first);
+        let mut failures = Vec::new();
+        for (turn, (url, until)) in in_turn(&urls, until).enumerate() {
+            match timeout_at(until, open(url.clone(), until)).await {
+                Ok(Ok(connection)) => {
+                    let index = (first + turn) % urls.len();
+                    self.switch(first, index);
+                    return Ok((index, connection));
+                }
+                Ok(Err(failed)) => failures.push(failed),
+                Err(_) => failures.push(Failed {
+                    fault: Fault::ConnectTimeout,
+                    detail: format!("{} did not complete the login in time", url.authority()),
+                }),
+            }
+        }
+        let failed = failures.into_iter().max_by_key(|failed| weight(&failed.fault));
+        Err(failed.unwrap_or_else(|| Failed {
+            fault: Fault::Connect,
+            detail: "the destination has no server".to_owned(),
+        }))
+    }
+
+    /// Whether connections to this server should be reused.
+    pub(super) fn is_current(&self, index: usize) -> bool {
+        self.current.load(Ordering::Relaxed) == index
+    }
+
+    /// Moves on from a server that accepted the login and then failed, which `connect` alone would choose again.
+    pub(super) fn avoid(&self, index: usize) {
+        self.switch(index, (index + 1) % self.urls.len());
+    }
+
+    /// Does nothing if a concurrent request has already switched.
+    fn switch(&self, from: usize, to: usize) {
+        let order = Ordering::Relaxed;
+        self.current.compare_exchange(from, to, order, order).ok();
+    }
+}
+
+/// Ranks the failures of several servers. A server's own error says most. A rejected address is permanent, so it must
+/// not hide another server's transient failure.
+fn weight(fault: &Fault) -> u8 {
+    if matches!(fault, Fault::Code(_)) {
+        2
+    } else {
+        u8::from(*fault != Fault::AddressRefused)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    /// Connects to three servers, each of which fails with its fault or accepts.
+    async fn connect(servers: &Servers, faults: [Option<Fault>; 3]) -> Result<usize, Fault> {
+        let open = |url: Url, _| {
+            let fault = faults[usize::from(url.port().unwrap())].clone();
+            let detail = String::new();
+            std::future::ready(fault.map_or(Ok(()), |fault| Err(Failed { fault, detail })))
+        };
+        let connected = servers
+            .connect(Instant::now() + Duration::from_secs(60), open)
+            .await;
+        connected.map(|(index, ())| index).map_err(|failed| failed.fault)
+    }
+
+    fn servers() -> Servers {
+        Servers::new(&["nats://a:0", "nats://a:1", "nats://a:2"].map(|url| url.parse().unwrap()))
+    }
+
+    #[tokio::test]
+    async fn the_server_that_worked_last_is_tried_first_until_it_is_avoided() {
+        let servers = servers();
+
+        assert_eq!(connect(&servers, [Some(Fault::Connect), None, None]).await, Ok(1));
+        assert_eq!(connect(&servers, [None, None, None]).await, Ok(1));
+        servers.avoid(1);
+        servers.avoid(1);
+
+        assert!(servers.is_current(2));
+        assert_eq!(connect(&servers, [None, None, Some(Fault::Tls)]).await, Ok(0));
+    }
+
+    #[tokio::test]
+    async fn the_most_informative_failure_is_reported() {
+        let (code, refused) = (Fault::Code("403".to_owned()), Fault::AddressRefused);
+        for faults in [
+            [code, Fault::Connect, refused.clone()],
+            [Fault::Connect, refused.clone(), refused],
+        ] {
+            let expected = faults[0].clone();
+
+            assert_eq!(connect(&servers(), faults.map(Some)).await, Err(expected));
+        }
+    }
+}
