@@ -1,128 +1,188 @@
-"""NATS JetStream: Debian's server with a stream; `nats-py` reads what arrived."""
+"""NATS JetStream: Debian's server, with the stream and permissions of the page. `nats-py` reads the messages."""
 
 import asyncio
+import json
+import shlex
 import signal
 import subprocess
+import urllib.request
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, TypeVar
 
 import nats
+from nats.aio.msg import Msg
 from nats.errors import Error
 from nats.js import JetStreamContext
-from nats.js.api import DiscardPolicy, StreamConfig
+from nats.js.api import DiscardPolicy, StorageType, StreamConfig
 
+import page
 from certificate import certificate
 from ports import free_ports
 from product import eventually
-from target import Target, program
+from target import Stored, Target, program
 
 T = TypeVar("T")
 
-
-# A user's key, and who has it: those of the NATS documentation.
+# The example key pair of the NATS documentation.
 SEED = "SUACSSL3UAHUDXKFSNVUZRF5UHPMWZ6BFDTJ7M6USDXIEDNPPQYYYCU3VY"
 PUBLIC = "UDXU4RCSJNZOIQHZNWXHXORDPRTGNJAHAHFRGZNEEJCPQTT2M7NLCNF4"
+OWN_HEADERS = {"Nats-Msg-Id", "event-type", "content-type", "tenant"}
+
+
+def documented_stream() -> StreamConfig:
+    """Translates the page's `nats stream add`, because Debian and conda-forge lack that program."""
+    match shlex.split(page.block("nats", "nats stream add"))[3:]:
+        case [name, "--subjects", subjects, "--storage", storage, "--dupe-window", window, "--defaults"]:
+            seconds = int(window.removesuffix("h")) * 3600
+            return StreamConfig(name=name, subjects=[subjects], storage=StorageType(storage), duplicate_window=seconds)
+        case other:
+            raise ValueError(f"unknown options: {other}")
+
+
+def event_id(message: Msg) -> str:
+    """The id of a message's event."""
+    return str(message.headers["Nats-Msg-Id"]).split(".")[0]
+
+
+class Process:
+    """A server process. Its configuration must let the user `reader` do everything."""
+
+    def __init__(self, folder: Path, config: str) -> None:
+        self.folder = folder
+        self.address = ("127.0.0.1", free_ports(1)[0])
+        self.url = f"nats://127.0.0.1:{self.address[1]}"
+        self.configure(config)
+        self.start()
+
+    def configure(self, config: str) -> None:
+        """Writes the configuration file."""
+        self.folder.mkdir(exist_ok=True)
+        (self.folder / "nats.conf").write_text(f'listen: "127.0.0.1:{self.address[1]}"\n{config}')
+
+    def start(self) -> None:
+        """Starts the server, which exits at the latest with this process."""
+        server = program("nats-server", "usr/sbin")
+        command = [program("setpriv"), "--pdeathsig", "KILL", "--", server, "-c", "nats.conf"]
+        with (self.folder / "log").open("wb") as log:
+            self.process = subprocess.Popen(command, stdout=log, stderr=log, cwd=self.folder)
+        self.logs("Server is ready")
+
+    def logs(self, line: str) -> None:
+        """Waits until the server has logged this."""
+        log = self.folder / "log"
+        eventually(lambda: f"NATS logs {line!r}: {log.read_text()[-2000:]}", lambda: line in log.read_text())
+
+    def close(self) -> None:
+        """Kills the server."""
+        self.process.kill()
+        self.process.wait()
+
+    def call(self, request: Callable[[JetStreamContext], Awaitable[T]]) -> T:
+        """Runs a request as `reader`."""
+
+        async def run() -> T:
+            async def ignore(_: Error) -> None:
+                """The client also raises its errors."""
+
+            client = await nats.connect(
+                self.url, user="reader", password="reader", allow_reconnect=False, error_cb=ignore, connect_timeout=20
+            )
+            try:
+                return await request(client.jetstream(timeout=20))
+            finally:
+                await client.close()
+
+        return asyncio.run(run())
+
+    def add_stream(self, config: StreamConfig) -> None:
+        """Creates a stream."""
+        self.call(lambda jetstream: jetstream.add_stream(config))
+
+    def messages(self, stream: str = "EVENTS") -> list[Msg]:
+        """All messages of a stream, in order."""
+
+        async def read(jetstream: JetStreamContext) -> list[Msg]:
+            info = await jetstream.stream_info(stream)
+            reader = await jetstream.subscribe(info.config.subjects[0], stream=stream, ordered_consumer=True)
+            return [await reader.next_msg(timeout=20) for _ in range(info.state.messages)]
+
+        return self.call(read)
 
 
 class Server(Target):
     kind = "nats"
+    # A repeat leaves one more copy. `cases/nats.py` checks that it is only one.
+    folds_repeats = False
+    reads_in_order = True
 
     def __init__(self, folder: Path, cache: Path) -> None:
-        self.program = program("nats-server", "usr/sbin")
         self.folder = folder
-        self.address = ("127.0.0.1", free_ports(1)[0])
-        self.writer = 'user: pushrail, password: "correct horse"'
-        self.up()
-        self.stream("events", "shop.>")
-        self.stream("small", "small.>", max_msg_size=1000)
+        self.monitor = free_ports(1)[0]
+        self.login: dict[str, Any] = {"user": "pushrail", "password": "correct horse"}
+        self.nats = Process(folder, self.config('user: pushrail, password: "correct horse"'))
+        self.address = self.nats.address
+        self.nats.add_stream(documented_stream())
+        self.nats.add_stream(StreamConfig(name="SMALL", subjects=["small.>"], max_msg_size=1000))
 
-    def configure(self) -> None:
-        """Writes what the server reads when it starts, and when it is told to."""
-        (self.folder / "nats.conf").write_text(
-            f"""
-            listen: "{self.address[0]}:{self.address[1]}"
-            tls {{ cert_file: "{certificate()}", key_file: "{certificate()}" }}
+    def config(self, writer: str) -> str:
+        """The configuration with this user for Pushrail."""
+        permissions = page.block("nats", "permissions:").replace('"order.>"', '"order.>", "small.>", "nowhere.>"')
+        return f"""
+            http: "127.0.0.1:{self.monitor}"
+            tls {{ cert_file: "{certificate()}", key_file: "{certificate()}", timeout: 20 }}
             allow_non_tls: true
-            jetstream {{ store_dir: "{self.folder}/data" }}
+            jetstream {{ store_dir: data }}
             authorization {{
+              timeout: 20
               users: [
                 {{ user: reader, password: reader }}
-                {{ {self.writer}, permissions: {{
-                  publish: ["shop.>", "small.>", "nowhere.>", "$JS.API.STREAM.NAMES"]
-                  subscribe: "_INBOX.>"
-                }} }}
+                {{ {writer}, {permissions} }}
               ]
             }}
             """
-        )
 
     def up(self) -> None:
-        self.configure()
-        # It ends with us, however we end.
-        command = [program("setpriv"), "--pdeathsig", "KILL", "--", self.program, "-c", str(self.folder / "nats.conf")]
-        with (self.folder / "log").open("ab") as log:
-            self.server = subprocess.Popen(command, stdout=log, stderr=log)
-        eventually("NATS serves", self.serves)
-
-    def serves(self) -> bool:
-        """Whether this very user is let in."""
-        if self.server.poll() is not None:
-            raise RuntimeError((self.folder / "log").read_text()[-2000:])
-        try:
-            self.ask(lambda stream: stream.account_info())
-        except (Error, OSError):
-            return False
-        return True
-
-    def ask(self, question: Callable[[JetStreamContext], Awaitable[T]]) -> T:
-        """What the server answers a user who may do everything."""
-
-        async def asked() -> T:
-            async def quiet(_: Exception) -> None:
-                """What is wrong is raised, too."""
-
-            client = await nats.connect(
-                f"nats://{self.address[0]}:{self.address[1]}",
-                user="reader", password="reader", allow_reconnect=False, error_cb=quiet,
-            )  # fmt: skip
-            try:
-                return await question(client.jetstream())
-            finally:
-                await client.close()
-
-        return asyncio.run(asked())
-
-    def stream(self, name: str, subject: str, **limits: Any) -> None:
-        """Makes a stream."""
-        self.ask(lambda stream: stream.add_stream(StreamConfig(name=name, subjects=[subject], **limits)))
+        self.nats.start()
 
     def down(self) -> None:
-        self.server.terminate()
-        self.server.wait()
+        self.nats.process.terminate()
+        self.nats.process.wait()
 
     def stop(self) -> None:
-        self.server.kill()
-        self.server.wait()
+        self.nats.close()
 
     def settings(self, address: tuple[str, int]) -> dict[str, Any]:
-        return {"url": f"tls://{address[0]}:{address[1]}", "subject": "shop.{type}"}
+        return self.listed([address])
+
+    def listed(self, addresses: list[tuple[str, int]]) -> dict[str, Any]:
+        return {"url": "tls://" + ",".join(f"{host}:{port}" for host, port in addresses), "subject": "order.{type}"}
 
     def credential(self) -> dict[str, Any]:
-        return {"user": "pushrail", "password": "correct horse"}
+        return self.login
 
     def arrived(self) -> dict[str, list[bytes]]:
-        async def read(stream: JetStreamContext) -> dict[str, list[bytes]]:
-            found: dict[str, list[bytes]] = {}
-            state = (await stream.stream_info("events")).state
-            reader = await stream.subscribe("shop.>", ordered_consumer=True)
-            for _ in range(state.messages):
-                message = await reader.next_msg()
-                found.setdefault((message.headers or {})["Nats-Msg-Id"], []).append(message.data)
-            return found
+        found: dict[str, list[bytes]] = {}
+        for message in self.nats.messages():
+            found.setdefault(event_id(message), []).append(message.data)
+        return found
 
-        return self.ask(read)
+    def stored(self) -> dict[str, Stored]:
+        def attributes(message: Msg) -> dict[str, str]:
+            return {name: value for name, value in message.headers.items() if name not in OWN_HEADERS}
+
+        return {event_id(one): Stored(one.data, attributes(one), None) for one in self.nats.messages()}
+
+    def same_values(self, sent: bytes, found: bytes) -> bool:
+        return sent == found
+
+    def held(self) -> dict[str, int]:
+        direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        with direct.open(f"http://127.0.0.1:{self.monitor}/connz", timeout=20) as response:
+            connections = [one for one in json.load(response)["connections"] if one.get("name") == "pushrail"]
+        return {"connections": len(connections), "subscriptions": sum(one["subscriptions"] for one in connections)}
 
     def picky(self, address: tuple[str, int]) -> tuple[dict[str, Any], bytes, bytes]:
         settings, payload = self.too_large(address)
@@ -139,18 +199,16 @@ class Server(Target):
 
     @contextmanager
     def throttled(self) -> Iterator[None]:
-        def limit(messages: int) -> None:
-            config = StreamConfig(name="events", subjects=["shop.>"], max_msgs=messages, discard=DiscardPolicy.NEW)
-            self.ask(lambda stream: stream.update_stream(config))
-
-        limit(1)
-        yield
-        limit(-1)
+        full = replace(documented_stream(), max_bytes=1, discard=DiscardPolicy.NEW)
+        self.nats.call(lambda jetstream: jetstream.update_stream(full))
+        try:
+            yield
+        finally:
+            self.nats.call(lambda jetstream: jetstream.update_stream(documented_stream()))
 
     def rotate(self) -> dict[str, Any]:
-        self.writer = f"nkey: {PUBLIC}"
-        self.configure()
-        self.server.send_signal(signal.SIGHUP)
-        read = self.folder / "log"
-        eventually("the server has read it", lambda: "Reloaded server configuration" in read.read_text())
-        return {"seed": SEED}
+        self.nats.configure(self.config(f"nkey: {PUBLIC}"))
+        self.nats.process.send_signal(signal.SIGHUP)
+        self.nats.logs("Reloaded server configuration")
+        self.login = {"seed": SEED}
+        return self.login
