@@ -35,7 +35,6 @@ need_test_packages() {
     # Counts the instructions of `apply`.
     have valgrind || missing+=(valgrind)
     have nats-server || missing+=(nats-server)
-    have rabbitmq-server || missing+=(rabbitmq-server)
     have mariadbd || missing+=(mariadb-server)
     # Serves the DNS records of `mongodb+srv`.
     have dnsmasq || missing+=(dnsmasq-base)
