@@ -38,6 +38,7 @@ mod jobs;
 mod lagging;
 mod leader;
 mod limits;
+mod links;
 mod listen;
 mod lists;
 mod long_life;

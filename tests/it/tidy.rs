@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-fn root() -> PathBuf {
+pub(crate) fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
 }
 
@@ -32,7 +32,7 @@ fn files() -> Vec<PathBuf> {
     found
 }
 
-fn with_extension(extension: &str) -> Vec<(String, String)> {
+pub(crate) fn with_extension(extension: &str) -> Vec<(String, String)> {
     let of = |path: &PathBuf| path.extension().is_some_and(|found| found == extension);
     let read = |path: PathBuf| {
         let text = fs::read_to_string(root().join(&path)).unwrap();
@@ -41,7 +41,7 @@ fn with_extension(extension: &str) -> Vec<(String, String)> {
     files().into_iter().filter(of).map(read).collect()
 }
 
-fn none(rule: &str, broken: Vec<String>) {
+pub(crate) fn none(rule: &str, broken: Vec<String>) {
     assert!(broken.is_empty(), "{rule}:\n  {}", broken.join("\n  "));
 }
 

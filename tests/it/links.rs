@@ -1,0 +1,54 @@
+//! Checks that each relative link in a Markdown file leads to a file, and to a heading if it names one.
+
+use std::fs;
+use std::path::Path;
+
+use crate::tidy::{none, root, with_extension};
+
+/// The lines outside code blocks.
+fn prose(page: &str) -> impl Iterator<Item = &str> {
+    let mut in_code = false;
+    page.lines().filter(move |line| {
+        in_code ^= line.trim_start().starts_with("```");
+        !in_code
+    })
+}
+
+/// Whether a heading of the page has this anchor, as GitHub derives it.
+fn has_anchor(page: &str, anchor: &str) -> bool {
+    let headings = prose(page).filter(|line| line.starts_with('#'));
+    let mut anchors = headings.map(|heading| {
+        let words = heading.trim_start_matches('#').trim().to_lowercase();
+        let kept = words
+            .chars()
+            .filter(|one| one.is_alphanumeric() || "-_ ".contains(*one));
+        kept.collect::<String>().replace(' ', "-")
+    });
+    anchors.any(|found| found == anchor)
+}
+
+#[test]
+fn every_relative_link_leads_to_a_file_and_heading() {
+    let (mut checked, mut broken) = (0, Vec::new());
+    for (path, page) in with_extension("md") {
+        let links = prose(&page).flat_map(|line| line.split("](").skip(1));
+        let links = links.filter_map(|rest| Some(rest.split_once(')')?.0));
+        for link in links.filter(|link| !link.contains("://")) {
+            let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
+            let target = match file {
+                "" => root().join(&path),
+                file => root().join(Path::new(&path).with_file_name(file)),
+            };
+            let leads = match anchor {
+                "" => target.exists(),
+                anchor => fs::read_to_string(target).is_ok_and(|page| has_anchor(&page, anchor)),
+            };
+            checked += 1;
+            if !leads {
+                broken.push(format!("{path}: {link}"));
+            }
+        }
+    }
+    assert!(checked > 100, "only {checked} links were found");
+    none("broken links", broken);
+}
