@@ -12,6 +12,7 @@ mod open_files;
 pub mod proxy;
 pub(crate) mod records;
 pub(crate) mod relay;
+pub(crate) mod silent;
 pub(crate) mod stream;
 pub(crate) mod trust;
 pub(crate) mod wire;
@@ -42,6 +43,7 @@ use crate::net::names::{NoAddress, Resolver};
 use crate::net::proxy::Proxy;
 use crate::net::relay::Relay;
 use crate::net::relay::calls::RelayClient;
+use crate::net::silent::SilentAddresses;
 use crate::net::stream::Streams;
 use crate::net::trust::tls;
 use crate::shares::Shares;
@@ -159,6 +161,7 @@ impl Net {
             proxy: config.proxy,
             limit: config.connect_timeout,
             stuck_max: config.total_timeout,
+            silent: SilentAddresses::default(),
         };
         let tls = tls(config.extra_roots.clone()).map_err(NetError::Tls)?;
         let streams = Streams {

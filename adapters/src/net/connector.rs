@@ -5,13 +5,14 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
-use std::time::Duration;
 
 use futures::future::BoxFuture;
 use http::Uri;
-use hyper_rustls::{HttpsConnector, MaybeHttpsStream};
+use hyper_rustls::MaybeHttpsStream;
 use hyper_util::rt::TokioIo;
-use tokio::time::timeout;
+use rustls::pki_types::ServerName;
+use tokio::time::{Instant, timeout_at};
+use tokio_rustls::TlsConnector;
 use tower_service::Service;
 
 use crate::net::dial::{DialError, Dialled, Dialler};
@@ -38,10 +39,9 @@ pub(crate) struct Connector {
 /// What all links share.
 struct Shared {
     /// The receiver chooses the protocol, by ALPN.
-    any: HttpsConnector<Dialler>,
-    http1: HttpsConnector<Dialler>,
-    /// For name, connection and TLS together.
-    limit: Duration,
+    any: TlsConnector,
+    http1: TlsConnector,
+    dialler: Dialler,
     /// Open connections beyond which no more are kept for later.
     kept_max: usize,
     /// Every open connection holds a clone.
@@ -67,16 +67,15 @@ impl Connector {
     }
 
     fn counting(dialler: Dialler, tls: &rustls::ClientConfig, kept_max: usize, open: Arc<()>) -> Self {
-        let limit = dialler.limit;
         let speaking = |protocols: &[&[u8]]| {
             let mut tls = tls.clone();
             tls.alpn_protocols = protocols.iter().map(|name| name.to_vec()).collect();
-            HttpsConnector::from((dialler.clone(), tls))
+            TlsConnector::from(Arc::new(tls))
         };
         let shared = Shared {
             any: speaking(&[b"h2", b"http/1.1"]),
             http1: speaking(&[b"http/1.1"]),
-            limit,
+            dialler,
             kept_max,
             open,
         };
@@ -122,6 +121,31 @@ impl Connector {
 }
 
 impl Shared {
+    /// Connects to a URL's host within the connect timeout, with TLS if its scheme is `https`.
+    async fn open(&self, uri: &Uri, tls: &TlsConnector) -> Result<MaybeHttpsStream<Dialled>, BoxError> {
+        let is_https = uri.scheme_str() == Some("https");
+        let host = uri.host().unwrap_or_default();
+        let port = uri.port_u16().unwrap_or(if is_https { 443 } else { 80 });
+        let name = is_https.then(|| ServerName::try_from(host.trim_matches(['[', ']']).to_owned()));
+        let name = name.transpose()?;
+        let handshake = |tcp, remote| {
+            let (plain, name) = (Dialled::new(tcp, remote), name.clone());
+            async move {
+                match name {
+                    None => Ok(MaybeHttpsStream::Http(plain)),
+                    Some(name) => tls
+                        .connect(name, TokioIo::new(plain))
+                        .await
+                        .map(MaybeHttpsStream::from),
+                }
+            }
+        };
+        let limit = self.dialler.limit;
+        let deadline = Instant::now() + limit;
+        let opened = timeout_at(deadline, self.dialler.open(host, port, deadline, handshake)).await;
+        Ok(opened.unwrap_or(Err(DialError::TimedOut(limit)))??)
+    }
+
     fn has_room(&self) -> bool {
         // One clone is ours.
         Arc::strong_count(&self.open) <= self.kept_max
@@ -145,14 +169,9 @@ impl Service<Uri> for Connector {
         let Self { shared, link, life } = self.clone();
         let served = SERVED.try_with(Arc::clone).unwrap_or_default();
         Box::pin(async move {
-            let mut connector = if link.speaks_http1.load(Ordering::Relaxed) {
-                shared.http1.clone()
-            } else {
-                shared.any.clone()
-            };
-            let stream = timeout(shared.limit, connector.call(uri))
-                .await
-                .map_err(|_| DialError::TimedOut(shared.limit))??;
+            let speaks_http1 = link.speaks_http1.load(Ordering::Relaxed);
+            let tls = if speaks_http1 { &shared.http1 } else { &shared.any };
+            let stream = shared.open(&uri, tls).await?;
             // Order: asked before this one counts.
             let has_room = shared.has_room();
             let mut counted = vec![Arc::clone(&shared.open)];

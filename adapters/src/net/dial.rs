@@ -10,31 +10,31 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use futures::StreamExt;
-use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
-use http::Uri;
 use hyper::rt::{Read, ReadBufCursor, Write};
 use hyper_util::client::legacy::connect::{Connected, Connection};
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
-use tokio::time::{Instant, sleep, timeout};
-use tower_service::Service;
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::net::names::{NoAddress, Resolver};
 use crate::net::proxy::{Proxy, TunnelError};
+use crate::net::silent::{SilentAddresses, Tcp};
 
 /// Addresses of one name that are tried at most, of both families where it has both.
 const ADDRESSES_MAX: usize = 8;
-/// How long an address is ahead of the next one: a family of addresses that leads nowhere costs no more than this.
+/// How long an address has to accept a connection before the next one is tried as well.
 const HEAD_START: Duration = Duration::from_millis(250);
+/// The same for a TLS handshake, which needs more round trips.
+const HANDSHAKE_HEAD_START: Duration = Duration::from_secs(1);
 
-/// No connection.
+/// A connection could not be opened.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DialError {
-    /// No address that may be dialled.
+    /// The host has no allowed address.
     #[error(transparent)]
     NoAddress(#[from] NoAddress),
-    /// Nothing there took the connection.
+    /// The address did not accept the connection.
     #[error("{address}: {source}")]
     Connect {
         address: SocketAddr,
@@ -61,42 +61,62 @@ pub(crate) struct Dialler {
     pub(crate) limit: Duration,
     /// How long the other end may take nothing of what is sent before the connection is ended.
     pub(crate) stuck_max: Duration,
+    pub(crate) silent: SilentAddresses,
 }
 
 impl Dialler {
-    async fn dial(&self, uri: &Uri) -> Result<Dialled, DialError> {
-        let host = uri.host().unwrap_or_default();
-        let port = uri.port_u16().unwrap_or(if uri.scheme_str() == Some("https") {
-            443
-        } else {
-            80
-        });
-        let (stream, remote) = self.open(host, port).await?;
-        Ok(Dialled {
-            io: TokioIo::new(stream),
-            remote: Remote(remote),
-        })
+    /// Connects to a host by `deadline`, and runs `handshake` on the connection and a description of its peer. While a
+    /// handshake stalls, the host's next address is tried as well. The caller limits the time for handshakes.
+    pub(crate) async fn open<T, E, F: Future<Output = Result<T, E>>>(
+        &self,
+        host: &str,
+        port: u16,
+        deadline: Instant,
+        handshake: impl Fn(Tcp, String) -> F,
+    ) -> Result<Result<T, E>, DialError> {
+        let timed_out = |_| DialError::TimedOut(self.limit);
+        let found = timeout_at(deadline, self.resolver.admitted(host)).await;
+        let mut left = in_order(&found.map_err(timed_out)??, port);
+        self.silent.sort(&mut left);
+        let silent = (left.len() > 1).then_some(&self.silent);
+        let first = timeout_at(deadline, self.connect(&mut left, silent, deadline)).await;
+        let (tcp, remote) = first.map_err(timed_out)??;
+        let mut handshakes = FuturesUnordered::new();
+        handshakes.push(handshake(tcp, remote));
+        loop {
+            let has_more = !left.is_empty();
+            let next = async {
+                sleep(HANDSHAKE_HEAD_START.min(self.limit / 4)).await;
+                self.connect(&mut left, silent, deadline).await
+            };
+            tokio::select! {
+                Some(done) = handshakes.next() => if done.is_ok() || handshakes.is_empty() {
+                    return Ok(done);
+                },
+                Ok((tcp, remote)) = next, if has_more => handshakes.push(handshake(tcp, remote)),
+            }
+        }
     }
 
-    /// A connection to this host and port, and who is at its other end.
-    pub(crate) async fn open(&self, host: &str, port: u16) -> Result<(TcpStream, String), DialError> {
-        let deadline = Instant::now() + self.limit;
-        let addresses = in_order(&self.resolver.admitted(host).await?, port);
-        let (stream, remote) = match &self.proxy {
-            None => {
-                let stream = first_to_connect(&addresses).await?;
-                let remote = stream.peer_addr().map(|address| address.to_string());
-                (stream, remote.unwrap_or_default())
-            }
+    /// Connects to one of these addresses, and removes it from the list.
+    async fn connect(
+        &self,
+        addresses: &mut Vec<SocketAddr>,
+        silent: Option<&SilentAddresses>,
+        deadline: Instant,
+    ) -> Result<(Tcp, String), DialError> {
+        let ((stream, address), through) = match &self.proxy {
+            None => (first_to_connect(addresses).await?, String::new()),
             Some(proxy) => {
                 let proxies = self.proxies(proxy).await?;
-                let (stream, address) = first_tunnel(proxy, &proxies, &addresses, deadline).await?;
-                (stream, format!("{address} through {proxy}"))
+                let tunnel = first_tunnel(proxy, &proxies, addresses, deadline).await?;
+                (tunnel, format!(" through {proxy}"))
             }
         };
+        addresses.retain(|other| *other != address);
         stream.set_nodelay(true).ok();
         end_when_stuck(&stream, self.stuck_max);
-        Ok((stream, remote))
+        Ok((Tcp::new(stream, address, silent), format!("{address}{through}")))
     }
 
     /// Where the proxy is, looked up once a dial and like any other name, so that it has its bounds. The proxy is the
@@ -133,8 +153,8 @@ fn end_when_stuck(stream: &TcpStream, after: Duration) {
     let _ = (stream, millis);
 }
 
-/// Tries one after another, each a little ahead of the next; the first that stands is taken.
-async fn first_to_connect(addresses: &[SocketAddr]) -> Result<TcpStream, DialError> {
+/// Starts one connection after another, each with a head start, and returns the first that succeeds.
+async fn first_to_connect(addresses: &[SocketAddr]) -> Result<(TcpStream, SocketAddr), DialError> {
     let mut waiting = addresses.iter().copied();
     let mut under_way = FuturesUnordered::new();
     let mut failed = None;
@@ -156,9 +176,10 @@ async fn first_to_connect(addresses: &[SocketAddr]) -> Result<TcpStream, DialErr
     }
 }
 
-async fn connect(address: SocketAddr) -> Result<TcpStream, DialError> {
+async fn connect(address: SocketAddr) -> Result<(TcpStream, SocketAddr), DialError> {
     TcpStream::connect(address)
         .await
+        .map(|stream| (stream, address))
         .map_err(|source| DialError::Connect { address, source })
 }
 
@@ -193,7 +214,7 @@ async fn first_tunnel(
 }
 
 async fn tunnel(proxy: &Proxy, proxies: &[SocketAddr], to: SocketAddr) -> Result<TcpStream, DialError> {
-    let mut stream = first_to_connect(proxies)
+    let (mut stream, _) = first_to_connect(proxies)
         .await
         .map_err(|error| no_proxy(proxy, error.to_string()))?;
     proxy.tunnel(&mut stream, to).await?;
@@ -207,29 +228,23 @@ fn no_proxy(proxy: &Proxy, why: String) -> DialError {
     }
 }
 
-impl Service<Uri> for Dialler {
-    type Response = Dialled;
-    type Error = DialError;
-    type Future = BoxFuture<'static, Result<Dialled, DialError>>;
-
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), DialError>> {
-        Poll::Ready(Ok(()))
-    }
-
-    fn call(&mut self, uri: Uri) -> Self::Future {
-        let this = self.clone();
-        Box::pin(async move { this.dial(&uri).await })
-    }
-}
-
 /// Who is at the other end, for the record.
 #[derive(Clone, Debug)]
 pub(crate) struct Remote(pub(crate) String);
 
 /// An open connection.
 pub(crate) struct Dialled {
-    io: TokioIo<TcpStream>,
+    io: TokioIo<Tcp>,
     remote: Remote,
+}
+
+impl Dialled {
+    pub(crate) fn new(tcp: Tcp, remote: String) -> Self {
+        Self {
+            io: TokioIo::new(tcp),
+            remote: Remote(remote),
+        }
+    }
 }
 
 impl Connection for Dialled {

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
 use tokio_rustls::TlsConnector;
 
 use crate::adapter::Fault;
-use crate::net::dial::{DialError, Dialler};
+use crate::net::dial::Dialler;
+use crate::net::silent::Tcp;
 use crate::net::trust;
 use crate::net::{Failed, fault_of};
 use crate::shares::Shares;
@@ -34,7 +34,7 @@ pub(crate) enum Tls {
 
 /// An open connection, and who is at its other end.
 pub(crate) struct Stream {
-    pub(crate) tcp: TcpStream,
+    pub(crate) tcp: Tcp,
     pub(crate) remote: String,
 }
 
@@ -54,16 +54,23 @@ pub(crate) struct Streams {
 impl Streams {
     /// To this host and port, by then at the latest.
     pub(crate) async fn open(&self, host: &str, port: u16, until: Instant) -> Result<Stream, Failed> {
-        let limit = self.dialler.limit;
-        let dialled = timeout_at(until.min(Instant::now() + limit), self.dialler.open(host, port)).await;
-        let dialled = dialled.unwrap_or(Err(DialError::TimedOut(limit)));
-        match dialled {
-            Ok((tcp, remote)) => Ok(Stream { tcp, remote }),
-            Err(error) => Err(Failed {
-                fault: fault_of(&error),
-                detail: format!("{host}:{port}: {error}"),
-            }),
-        }
+        let plain = |tcp, remote| async { Ok(Stream { tcp, remote }) };
+        self.open_with(host, port, until, plain).await
+    }
+
+    async fn open_with<T, F: Future<Output = Result<T, Failed>>>(
+        &self,
+        host: &str,
+        port: u16,
+        until: Instant,
+        handshake: impl Fn(Tcp, String) -> F,
+    ) -> Result<T, Failed> {
+        let deadline = until.min(Instant::now() + self.dialler.limit);
+        let opened = self.dialler.open(host, port, deadline, handshake).await;
+        opened.map_err(|error| Failed {
+            fault: fault_of(&error),
+            detail: format!("{host}:{port}: {error}"),
+        })?
     }
 
     /// The same, encrypted from its first byte where that is wanted; and who is at its other end.
@@ -74,11 +81,14 @@ impl Streams {
         port: u16,
         until: Instant,
     ) -> Result<(Box<dyn Io>, String), Failed> {
-        let Stream { tcp, remote } = self.open(host, port, until).await?;
-        match tls {
-            Tls::Off => Ok((Box::new(tcp), remote)),
-            Tls::Verified | Tls::Unchecked => Ok((self.encrypt(tcp, tls, host, until).await?, remote)),
-        }
+        let handshake = |tcp: Tcp, remote| async move {
+            let io: Box<dyn Io> = match tls {
+                Tls::Off => Box::new(tcp),
+                Tls::Verified | Tls::Unchecked => self.encrypt(tcp, tls, host, until).await?,
+            };
+            Ok((io, remote))
+        };
+        self.open_with(host, port, until, handshake).await
     }
 
     /// TLS over an open connection, for protocols that begin without.

@@ -3,6 +3,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test may fail loudly")]
 
+mod addresses;
 mod connections;
 mod echoes;
 #[cfg(feature = "storage")]

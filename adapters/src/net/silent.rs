@@ -1,0 +1,127 @@
+//! Remembers addresses that accepted a connection and never sent a byte, so that a host's other addresses go first.
+//! This works for every protocol, also where only the response to a request shows that a server is alive.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::SocketAddr;
+use std::pin::Pin;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll};
+use std::time::{Duration, Instant};
+
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::net::TcpStream;
+
+/// How long a silent address is tried last. It spans the first retries of the default policy.
+const MEMORY_TIME: Duration = Duration::from_secs(600);
+/// Addresses that a node remembers. Forgetting one costs at most a failed attempt.
+const ADDRESSES_MAX: usize = 1024;
+
+/// When each address was last silent. Clones share the list.
+#[derive(Clone, Default)]
+pub(crate) struct SilentAddresses(Arc<Mutex<BTreeMap<SocketAddr, Instant>>>);
+
+/// A TCP connection that records its address as silent if it is dropped before a byte arrives.
+pub(crate) struct Tcp {
+    stream: TcpStream,
+    awaited: Option<(SilentAddresses, SocketAddr)>,
+}
+
+impl SilentAddresses {
+    /// Moves silent addresses to the end, with the most recently silent one last.
+    pub(crate) fn sort(&self, addresses: &mut [SocketAddr]) {
+        let silent = self.lock();
+        addresses.sort_by_cached_key(|address| silent.get(address).filter(|at| at.elapsed() < MEMORY_TIME));
+    }
+
+    fn add(&self, address: SocketAddr) {
+        let mut silent = self.lock();
+        silent.insert(address, Instant::now());
+        if silent.len() > ADDRESSES_MAX
+            && let Some((&oldest, _)) = silent.iter().min_by_key(|(_, at)| **at)
+        {
+            silent.remove(&oldest);
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<SocketAddr, Instant>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Tcp {
+    /// Wraps a connection to `address`. Without a list, nothing is recorded.
+    pub(crate) fn new(stream: TcpStream, address: SocketAddr, list: Option<&SilentAddresses>) -> Self {
+        let awaited = list.map(|list| (list.clone(), address));
+        Self { stream, awaited }
+    }
+}
+
+impl Drop for Tcp {
+    fn drop(&mut self) {
+        if let Some((list, address)) = &self.awaited {
+            list.add(*address);
+        }
+    }
+}
+
+impl AsyncRead for Tcp {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let before = buffer.filled().len();
+        let polled = Pin::new(&mut self.stream).poll_read(cx, buffer);
+        if buffer.filled().len() > before
+            && let Some((list, address)) = self.awaited.take()
+        {
+            list.lock().remove(&address);
+        }
+        polled
+    }
+}
+
+impl AsyncWrite for Tcp {
+    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.stream).poll_write(cx, bytes)
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_flush(cx)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_shutdown(cx)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.stream.is_write_vectored()
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        slices: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.stream).poll_write_vectored(cx, slices)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_most_recently_silent_address_is_last_and_the_list_is_bounded() {
+        let address = |port| SocketAddr::from(([192, 0, 2, 1], port));
+        let list = SilentAddresses::default();
+        (100..2000).chain([2, 1]).for_each(|port| list.add(address(port)));
+        let mut addresses = [1, 2, 4, 3].map(address);
+
+        list.sort(&mut addresses);
+
+        assert_eq!(addresses, [4, 3, 2, 1].map(address));
+        assert_eq!(list.lock().len(), ADDRESSES_MAX);
+    }
+}
