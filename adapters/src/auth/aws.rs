@@ -21,10 +21,19 @@ use crate::settings::form::{Form, Text};
 use crate::settings::values::Given;
 use crate::spec::{Field, Presence};
 
-/// How long the keys of a role are asked for: what every role allows.
+pub(crate) mod hosts;
+
+/// The code that [`error_code`] returns for every error about a signature's time. It is the one that S3 uses.
+pub(crate) const CLOCK_SKEW: &str = "RequestTimeTooSkewed";
+
+/// The requested lifetime of a role's keys. Every role allows this much.
 const ROLE_TIME: Duration = Duration::from_secs(3600);
-/// Bytes of the answer that brings them.
+/// The size of a response from STS.
 const ANSWER_BYTES: usize = 16 * 1024;
+/// The size of a session token. Amazon says that it is typically below 4,096 bytes, but sets no limit.
+const SESSION_TOKEN_BYTES_MAX: usize = 8192;
+/// The size of a session token that nodes of data format 2 accept.
+const FORMAT_2_SESSION_TOKEN_BYTES_MAX: usize = 1024;
 
 /// A region as it is signed. Compatible services use names such as `default:eu`.
 pub(crate) const REGION: Text = Text {
@@ -50,7 +59,7 @@ pub(crate) const ROLE: Field = Field {
         },
     }),
     presence: Presence::Default(""),
-    docs: "Assumed with the credential's key; what it may do counts then. Left out, the key's own rights count.",
+    docs: "An IAM role to assume with the access key. The role's permissions then apply instead of the user's.",
     example: "arn:aws:iam::123456789012:role/events",
 };
 /// The setting of the role's external id.
@@ -58,7 +67,7 @@ pub(crate) const EXTERNAL_ID: Field = Field {
     name: "external_id",
     form: Form::Text(Form::PHRASE),
     presence: Presence::Default(""),
-    docs: "What the role's owner wants to hear of whoever assumes it.",
+    docs: "The external id that the role's trust policy requires.",
     example: "acme-4711",
 };
 /// The credential's secret.
@@ -66,20 +75,28 @@ pub(crate) const SECRET_ACCESS_KEY: Field = Field {
     name: "secret_access_key",
     form: Form::Secret(Form::WORD),
     presence: Presence::Required,
-    docs: "The secret of that key.",
+    docs: "The access key's secret.",
     example: "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY",
 };
 
-/// The credential's session.
+/// The credential's session token.
 pub(crate) const SESSION_TOKEN: Field = Field {
     name: "session_token",
-    form: Form::Secret(Form::PHRASE),
+    form: Form::Secret(Text {
+        words: "string, up to 8,192 bytes",
+        check: |text| {
+            let fits = text.len() <= SESSION_TOKEN_BYTES_MAX && !text.chars().any(char::is_control);
+            let wrong =
+                || format!("must have at most {SESSION_TOKEN_BYTES_MAX} bytes and no control characters");
+            fits.then_some(()).ok_or_else(wrong)
+        },
+    }),
     presence: Presence::Default(""),
-    docs: "Of a key that ends. Rotate the credential before it does, or use a `role`, whose keys are renewed.",
+    docs: "The token of a temporary access key. Rotate the credential before it expires. The keys of a `role` are renewed automatically.",
     example: "IQoJb3JpZ2luX2VjEXAMPLE",
 };
 
-/// The credential's key; `docs` says what its user must be allowed.
+/// The credential's access key. `docs` names the permissions that its user needs.
 pub(crate) const fn access_key_id(docs: &'static str) -> Field {
     Field {
         name: "access_key_id",
@@ -97,11 +114,37 @@ pub(crate) fn domain(region: &str) -> Result<String, Vec<Invalid>> {
         let why = "must be one of Amazon's regions, such as eu-central-1";
         return Err(vec![Invalid::new("settings.region", why)]);
     }
-    let china = if region.starts_with("cn-") { ".cn" } else { "" };
-    Ok(format!("{region}.amazonaws.com{china}"))
+    Ok(format!("{region}.{}", hosts::partition_domain(region)))
 }
 
-/// Who signs a destination's requests.
+/// Returns whether a URL names Amazon's own S3 or SQS, including their VPC, FIPS and dual-stack endpoints.
+pub(crate) fn is_amazons(url: &Url) -> bool {
+    url.host_str().and_then(hosts::service_labels).is_some()
+}
+
+/// Returns a field that nodes of data format 2 reject or misread, for a type with the settings `endpoint` and `region`.
+pub(crate) fn format_3_value(given: &Given) -> Option<&'static str> {
+    let settings = &given.settings;
+    let setting = match settings.url("endpoint") {
+        // They would send `AssumeRole` to the store.
+        Some(endpoint) => {
+            (is_amazons(endpoint) && !settings.text("role").is_empty()).then_some("settings.role")
+        }
+        None => {
+            let domain = hosts::partition_domain(settings.text("region"));
+            (!hosts::is_in_format_2(domain)).then_some("settings.region")
+        }
+    };
+    format_3_credential(given).or(setting)
+}
+
+/// Returns a field of the credential that nodes of data format 2 reject.
+pub(crate) fn format_3_credential(given: &Given) -> Option<&'static str> {
+    let token = given.credential.text(SESSION_TOKEN.name);
+    (token.len() > FORMAT_2_SESSION_TOKEN_BYTES_MAX).then_some("credential.session_token")
+}
+
+/// Signs a destination's requests, with its access key or with the keys of its role.
 pub(crate) struct Identity {
     keys: Credentials,
     region: String,
@@ -111,15 +154,14 @@ pub(crate) struct Identity {
 struct Role {
     arn: String,
     external_id: String,
-    /// Who gives its keys.
     sts: Url,
     connections: Connections,
     keys: Tokens<Credentials>,
 }
 
 impl Role {
-    /// Asks for keys.
-    fn question(&self) -> Bytes {
+    /// Returns the body of the `AssumeRole` request.
+    fn form(&self) -> Bytes {
         let mut form = Serializer::new(String::new());
         form.append_pair("Action", "AssumeRole")
             .append_pair("Version", "2011-06-15")
@@ -134,7 +176,7 @@ impl Role {
 }
 
 impl Identity {
-    /// As credential and settings say. A compatible service gives the keys of roles at its own endpoint, too.
+    /// Reads the credential and the role. A compatible service, such as MinIO, serves STS at its own `endpoint`.
     pub(crate) fn of(
         given: &Given,
         region: &str,
@@ -148,7 +190,7 @@ impl Identity {
         let role = match given.settings.text("role") {
             "" => None,
             arn => {
-                let sts = match endpoint {
+                let sts = match endpoint.filter(|endpoint| !is_amazons(endpoint)) {
                     Some(endpoint) => Ok(endpoint.clone()),
                     None => endpoint::parse(&format!("https://sts.{}/", domain(region)?)),
                 };
@@ -169,7 +211,7 @@ impl Identity {
         })
     }
 
-    /// The request with its signature for this service.
+    /// Signs a request for this service.
     pub(crate) async fn signed(
         &self,
         request: Request,
@@ -200,7 +242,7 @@ impl Identity {
     }
 
     async fn assume(&self, role: &Role, now: Timestamp) -> Result<(Credentials, Duration), Failed> {
-        let body = role.question();
+        let body = role.form();
         let mut headers = HeaderMap::new();
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
         headers.insert(
@@ -223,20 +265,33 @@ impl Identity {
                 Credentials::new(id, secret, Some(token.to_owned()), None, "pushrail"),
                 life(part("Expiration"), now),
             )),
-            _ => {
-                let code = part("Code").unwrap_or_default();
-                // It says so with status 400.
-                let status = match code.starts_with("Throttl") {
-                    true => StatusCode::TOO_MANY_REQUESTS,
-                    false => answer.status,
-                };
-                Err(tokens::refused(status, code))
-            }
+            _ => Err(refused(&answer)),
         }
     }
 }
 
-/// How long keys live that end then; as long as was asked for, where nothing is said.
+/// Classifies a failed `AssumeRole`. STS returns some transient errors with status 400 or 403.
+fn refused(answer: &Answer) -> Failed {
+    let code = error_code(answer).unwrap_or_default();
+    let transient = [
+        "Throttl",
+        "ExpiredToken",
+        "RequestTimeout",
+        "RequestLimitExceeded",
+        CLOCK_SKEW,
+    ];
+    let is_transient = transient.iter().any(|prefix| code.starts_with(prefix));
+    let status = match is_transient || answer.status == StatusCode::REQUEST_TIMEOUT {
+        true => StatusCode::SERVICE_UNAVAILABLE,
+        false => answer.status,
+    };
+    Failed {
+        detail: format!("STS responded to AssumeRole with {}: {code}", answer.status),
+        ..tokens::refused(status, &code)
+    }
+}
+
+/// Returns the lifetime of keys with this expiry time, or the requested lifetime if there is none.
 fn life(ends: Option<&str>, now: Timestamp) -> Duration {
     let ends = ends.and_then(|ends| ends.parse::<jiff::Timestamp>().ok());
     let micros = ends.and_then(|ends| u64::try_from(ends.as_microsecond()).ok());
@@ -244,7 +299,7 @@ fn life(ends: Option<&str>, now: Timestamp) -> Duration {
     life.unwrap_or(ROLE_TIME).min(ROLE_TIME)
 }
 
-/// The code of an error: `<Error><Code>NoSuchBucket</Code>…`, or `{"__type":"com.amazonaws.sqs#QueueDoesNotExist"…}`.
+/// Returns the code in `<Error><Code>NoSuchBucket</Code>…`, or `{"__type":"com.amazonaws.sqs#QueueDoesNotExist"…}`.
 pub(crate) fn error_code(answer: &Answer) -> Option<String> {
     if answer.status.is_success() {
         return None;
@@ -254,13 +309,21 @@ pub(crate) fn error_code(answer: &Answer) -> Option<String> {
         let (_, rest) = text.split_once("\"__type\"")?;
         let (_, rest) = rest.split_once('"')?;
         let (name, _) = rest.split_once('"')?;
+        let name = name.split_once(':').map_or(name, |(name, _)| name);
         Some(name.rsplit_once('#').map_or(name, |(_, code)| code))
     };
     let code = element(&text, "Code").or_else(json)?;
-    Some(code.chars().take(64).collect())
+    // Only its message tells an expired signature from a wrong one.
+    let is_untimely = ["Signature expired", "Signature not yet current"]
+        .iter()
+        .any(|message| text.contains(message));
+    match is_untimely || matches!(code, "RequestExpired" | "RequestInTheFuture") {
+        true => Some(CLOCK_SKEW.to_owned()),
+        false => Some(code.chars().take(64).collect()),
+    }
 }
 
-/// What stands in the first element of this name.
+/// Returns the text of the first element with this name.
 fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
     let (_, rest) = xml.split_once(&format!("<{name}>"))?;
     let (text, _) = rest.split_once(&format!("</{name}>"))?;
@@ -273,8 +336,10 @@ mod fuzz;
 #[cfg(test)]
 mod tests {
     use http::Version;
+    use serde_json::json;
 
     use super::*;
+    use crate::settings::values;
 
     fn code(status: u16, body: &'static str) -> Option<String> {
         error_code(&Answer {
@@ -288,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_live_as_long_as_their_giver_says() {
+    fn keys_live_until_their_expiry_time() {
         let now = Timestamp(1_700_000_000_000_000);
         for (ends, seconds) in [
             (Some("2023-11-14T22:13:50Z"), 30),
@@ -298,6 +363,99 @@ mod tests {
             (None, 3600),
         ] {
             assert_eq!(life(ends, now), Duration::from_secs(seconds), "{ends:?}");
+        }
+    }
+
+    fn given(settings: &serde_json::Value, token_bytes: usize) -> Given {
+        const SETTINGS: &[Field] = &[
+            ROLE,
+            Field {
+                name: "region",
+                ..EXTERNAL_ID
+            },
+            Field {
+                name: "endpoint",
+                form: Form::Url,
+                ..EXTERNAL_ID
+            },
+        ];
+        let credential = json!({ "session_token": "t".repeat(token_bytes) });
+        Given {
+            settings: values::read("settings", SETTINGS, settings.as_object().unwrap()).unwrap(),
+            credential: values::read("credential", &[SESSION_TOKEN], credential.as_object().unwrap())
+                .unwrap(),
+            previous: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn a_role_is_assumed_at_amazons_sts_unless_the_endpoint_is_another_service() {
+        let net = Net::new(crate::net::NetConfig::default()).unwrap();
+        let sts = |host: &str, region| {
+            let endpoint = endpoint::parse(&format!("https://{host}/")).unwrap();
+            let identity = Identity::of(
+                &given(&json!({ "role": ROLE.example }), 0),
+                region,
+                Some(&endpoint),
+                &net,
+            );
+            identity.unwrap().role.unwrap().sts.host_str().unwrap().to_owned()
+        };
+
+        for host in [
+            "s3.us-east-2.amazonaws.com",
+            "s3-us-east-2.amazonaws.com",
+            "s3-fips.dualstack.us-east-2.amazonaws.com",
+            "bucket.vpce-0a1b-c2.s3.us-east-2.vpce.amazonaws.com",
+            "vpce-0a1b-c2.sqs.us-east-2.vpce.amazonaws.com",
+            "sqs-fips.us-east-2.amazonaws.com.",
+            "sqs.us-east-2.api.aws",
+        ] {
+            assert_eq!(sts(host, "us-east-2"), "sts.us-east-2.amazonaws.com", "{host}");
+        }
+        assert_eq!(
+            sts("s3.eusc-de-east-1.amazonaws.eu", "eusc-de-east-1"),
+            "sts.eusc-de-east-1.amazonaws.eu"
+        );
+        assert_eq!(
+            sts("sqs.cn-north-1.amazonaws.com.cn", "cn-north-1"),
+            "sts.cn-north-1.amazonaws.com.cn"
+        );
+        for host in [
+            "s3.example.com",
+            "s3.notamazonaws.com",
+            "ec2-192-0-2-1.us-east-2.compute.amazonaws.com",
+            "s3-minio-0a1b.elb.us-east-2.amazonaws.com",
+            "vpce-0a1b-c2.vpce-svc-3d4e.us-east-2.vpce.amazonaws.com",
+        ] {
+            assert_eq!(sts(host, "us-east-2"), host);
+        }
+    }
+
+    #[test]
+    fn only_values_that_older_nodes_reject_or_misread_need_format_3() {
+        let (role, amazon) = (ROLE.example, "https://s3.us-east-2.amazonaws.com");
+        for (settings, token_bytes, field) in [
+            (json!({ "role": role, "region": "cn-north-1" }), 1024, None),
+            (json!({}), 1025, Some("credential.session_token")),
+            (json!({ "region": "eusc-de-east-1" }), 0, Some("settings.region")),
+            (json!({ "endpoint": amazon }), 0, None),
+            (
+                json!({ "endpoint": amazon, "role": role }),
+                0,
+                Some("settings.role"),
+            ),
+            (
+                json!({ "endpoint": "https://minio.example.com", "role": role }),
+                0,
+                None,
+            ),
+        ] {
+            assert_eq!(
+                format_3_value(&given(&settings, token_bytes)),
+                field,
+                "{settings}"
+            );
         }
     }
 

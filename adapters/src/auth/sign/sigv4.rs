@@ -13,7 +13,7 @@ use pushrail_model::time::Timestamp;
 
 use crate::net::Request;
 
-/// What a signature is good for.
+/// The service and region for which a signature is valid.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Scope<'a> {
     /// The service, as Amazon names it: `s3`.
@@ -22,7 +22,7 @@ pub(crate) struct Scope<'a> {
     pub(crate) region: &'a str,
 }
 
-/// The request with its signature. None where a header or the URL cannot be signed.
+/// Signs a request. Returns `None` if a header or the URL cannot be signed.
 pub(crate) fn signed(
     mut request: Request,
     credentials: &Credentials,
@@ -52,7 +52,7 @@ pub(crate) fn signed(
     let (instructions, _) = sign(signable, &params).ok()?.into_parts();
     for (name, value) in instructions.headers() {
         let mut value = HeaderValue::from_str(value).ok()?;
-        // Stores repeat a session's token that has ended.
+        // S3 repeats an expired session token in its error response.
         value.set_sensitive(matches!(name, "authorization" | "x-amz-security-token"));
         let name = HeaderName::from_bytes(name.as_bytes()).ok()?;
         request.headers.insert(name, value);

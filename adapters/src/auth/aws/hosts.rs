@@ -1,0 +1,43 @@
+//! Builds and recognises the host names of Amazon's services in each AWS partition.
+
+/// Each partition's region prefix, domain and dual-stack domain, as in botocore's `partitions.json`.
+const PARTITIONS: &[(&str, &str, &str)] = &[
+    ("cn-", "amazonaws.com.cn", "api.amazonwebservices.com.cn"),
+    ("eusc-", "amazonaws.eu", "api.amazonwebservices.eu"),
+    ("us-iso-", "c2s.ic.gov", "api.aws.ic.gov"),
+    ("us-isob-", "sc2s.sgov.gov", "api.aws.scloud"),
+    ("eu-isoe-", "cloud.adc-e.uk", "api.cloud-aws.adc-e.uk"),
+    ("us-isof-", "csp.hci.ic.gov", "api.aws.hci.ic.gov"),
+    ("", "amazonaws.com", "api.aws"),
+];
+
+/// Returns the domain of a region's partition.
+pub(super) fn partition_domain(region: &str) -> &'static str {
+    let partition = PARTITIONS.iter().find(|(prefix, ..)| region.starts_with(prefix));
+    partition.map_or("", |(_, domain, _)| domain)
+}
+
+/// Returns the labels before the domain if the host is Amazon's S3 or SQS, such as `sqs.eu-central-1`.
+///
+/// Customers' own servers, such as MinIO on EC2 or behind a load balancer, have names in the same domains.
+pub(crate) fn service_labels(host: &str) -> Option<&str> {
+    let host = host.trim_end_matches('.');
+    let mut domains = PARTITIONS
+        .iter()
+        .flat_map(|(_, domain, dual_stack)| [domain, dual_stack]);
+    let labels = domains.find_map(|domain| host.strip_suffix(domain)?.strip_suffix('.'))?;
+    let is_service = |label: &str| {
+        matches!(
+            label.split('-').next(),
+            Some("s3" | "s3express" | "sqs" | "queue")
+        )
+    };
+    let is_load_balancer = labels.split('.').any(|label| label == "elb");
+    (labels.split('.').any(is_service) && !is_load_balancer).then_some(labels)
+}
+
+/// Returns whether nodes of data format 2 know this name's domain.
+pub(crate) fn is_in_format_2(name: &str) -> bool {
+    let domains = ["amazonaws.com", "amazonaws.com.cn", "api.aws"];
+    domains.iter().any(|domain| name.ends_with(domain))
+}
