@@ -122,6 +122,10 @@ impl Adapter for S3 {
     fn format_3_fields(&self) -> &'static [&'static str] {
         &["settings.kms_key_id"]
     }
+
+    fn format_3_value(&self, given: &Given) -> Option<&'static str> {
+        aws::format_3_value(given)
+    }
 }
 
 const KMS_KEY: Text = Text {
@@ -165,12 +169,6 @@ fn base(bucket: &str, region: &str, endpoint: Option<&Url>) -> Result<Url, Vec<I
         None => endpoint::parse(&format!("https://{bucket}.s3.{}/", aws::domain(region)?)),
     };
     url.map_err(|why| vec![Invalid::new("settings.endpoint", why)])
-}
-
-/// Amazon wants a checksum where a bucket locks its objects. Other stores may not know this one, and refuse it.
-fn is_amazons(base: &Url) -> bool {
-    let host = base.host_str().unwrap_or_default();
-    host.ends_with(".amazonaws.com") || host.ends_with(".amazonaws.com.cn")
 }
 
 /// Returns the bucket's URL with the bucket in the host name, for an endpoint that is only a domain name.
@@ -277,7 +275,7 @@ impl HttpKind for Configured {
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
         headers.insert(IF_NONE_MATCH, HeaderValue::from_static("*"));
         headers.insert(CONTENT_TYPE, text(object.content_type)?);
-        if is_amazons(&self.base) {
+        if aws::is_amazons(&self.base) {
             let digest = STANDARD.encode(Sha256::digest(&object.body));
             headers.insert("x-amz-checksum-sha256", text(&digest)?);
         } else {
