@@ -1,13 +1,15 @@
-"""Kafka: three brokers that librdkafka's makers test it with; their client reads what arrived. These know no TLS and no
-users: a front of ours stands before each and does, as Kafka's own brokers do it."""
+"""Kafka: three of librdkafka's mock brokers, read with Confluent's client. The mock has no TLS and no users, so a proxy
+of ours in front of each broker adds them."""
 
 import ctypes
+import re
 import socket
 import ssl
 import struct
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from secrets import token_hex
 from typing import Any, cast
@@ -16,13 +18,15 @@ import confluent_kafka
 from confluent_kafka import Consumer, TopicPartition
 from scramp import ScramException, ScramMechanism
 
+import page
 from certificate import certificate
 from ports import free_ports
-from target import Target
+from target import Stored, Target
 
 PRODUCE, METADATA, HANDSHAKE, AUTHENTICATE = 0, 3, 17, 36
 MESSAGE_TOO_LARGE, UNSUPPORTED_MECHANISM, NOT_AUTHENTICATED, OVER_QUOTA = 10, 33, 58, 89
 MECHANISMS = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]
+OWN_HEADERS = {"event-id", "event-type", "content-type", "tenant"}
 BROKERS = 3
 # Of the topic `small`, as `max.message.bytes` has it.
 BATCH_BYTES = 8_000
@@ -84,11 +88,16 @@ class Cluster:
         self.handle = ctypes.c_void_p(self.library.rd_kafka_mock_cluster_new(self.client, BROKERS))
         self.addresses = cast(bytes, self.library.rd_kafka_mock_cluster_bootstraps(self.handle)).decode()
 
-    def topic(self, name: str) -> None:
-        """Makes a topic with a partition on each broker."""
-        self.library.rd_kafka_mock_topic_create(self.handle, name.encode(), BROKERS, 1)
-        for number in range(BROKERS):
-            self.library.rd_kafka_mock_partition_set_leader(self.handle, name.encode(), number, number + 1)
+    def topic(self, name: str, partitions: int = BROKERS, leaders: int = BROKERS) -> list[TopicPartition]:
+        """Creates a topic whose partitions are spread over the first `leaders` brokers."""
+        self.library.rd_kafka_mock_topic_create(self.handle, name.encode(), partitions, 1)
+        for number in range(partitions):
+            self.library.rd_kafka_mock_partition_set_leader(self.handle, name.encode(), number, number % leaders + 1)
+        return [TopicPartition(name, number, 0) for number in range(partitions)]
+
+    def topic_error(self, name: str, error: int) -> None:
+        """Makes metadata responses report this error for a topic. Zero clears it."""
+        self.library.rd_kafka_mock_topic_set_error(self.handle, name.encode(), error)
 
     def refuse(self, broker: int, error: int) -> None:
         """The next records that this broker is sent, it answers with this error."""
@@ -113,6 +122,7 @@ class Front:
         self.context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         self.context.load_cert_chain(certificate())
         self.open: list[socket.socket] = []
+        self.sessions: set[socket.socket] = set()
         self.up()
 
     def up(self) -> None:
@@ -141,8 +151,12 @@ class Front:
                 near = self.context.wrap_socket(near, server_side=True)
                 self.open.append(near)
             with near, socket.create_connection(("127.0.0.1", self.behind)) as far:
-                if self.lets_in(near):
-                    self.pass_on(near, far)
+                self.sessions.add(near)
+                try:
+                    if self.lets_in(near):
+                        self.pass_on(near, far)
+                finally:
+                    self.sessions.discard(near)
 
     def lets_in(self, near: socket.socket) -> bool:
         """Whether a client proves to be a user. One that says anything else first is left, as Kafka leaves it."""
@@ -194,11 +208,13 @@ class Front:
         """One request after the other, as our client asks them."""
         while request := message(near):
             (kind,) = struct.unpack(">h", request[:2])
+            if kind == PRODUCE and self.server.is_stalled:
+                continue
             with self.lock:
                 if kind == PRODUCE and is_too_large(request):
                     self.server.cluster.refuse(self.broker, MESSAGE_TOO_LARGE)
-                elif kind == PRODUCE and self.server.is_over_quota:
-                    self.server.cluster.refuse(self.broker, OVER_QUOTA)
+                elif kind == PRODUCE and (error := self.server.produce_error):
+                    self.server.cluster.refuse(self.broker, error)
                 far.sendall(struct.pack(">i", len(request)) + request)
                 answer = message(far)
             if not answer:
@@ -226,21 +242,31 @@ def is_too_large(request: bytes) -> bool:
 class Server(Target):
     kind = "kafka"
     folds_repeats = False
+    time_step = timedelta(milliseconds=1)
+    held_per_request = BROKERS
+    batches_one_key = True
+    reads_in_order = True
 
     def __init__(self, folder: Path, cache: Path) -> None:
         self.user = ("pushrail", "correct, horse = 1")
-        self.is_over_quota = False
+        self.produce_error = 0
+        self.is_stalled = False
         self.cluster = Cluster()
-        for topic in ["events", "small"]:
-            self.cluster.topic(topic)
+        # The mock cannot run the page's command, so it gets the command's topic and number of partitions.
+        [(self.topic, count)] = re.findall(r"--topic (\S+) --partitions (\d+)", page.block("kafka", "kafka-topics.sh"))
+        # Checks can only intercept the first broker, which leads all of `ordered`.
+        partitions = self.cluster.topic(self.topic, int(count)) + self.cluster.topic("ordered", leaders=1)
+        self.cluster.topic("small")
         addresses = self.cluster.addresses.split(",")
         self.fronts = [Front(self, number + 1, int(at.rsplit(":")[-1])) for number, at in enumerate(addresses)]
         self.address = ("127.0.0.1", self.fronts[0].port)
         # Where the first broker says that it is, and the host of the others.
         self.named = self.address
+        self.metadata_responses = 0
         self.found: dict[str, list[bytes]] = {}
+        self.records: dict[str, Stored] = {}
         self.reader = Consumer({"bootstrap.servers": self.cluster.addresses, "group.id": "reader"})
-        self.reader.assign([TopicPartition("events", number, 0) for number in range(BROKERS)])
+        self.reader.assign(partitions)
 
     def stop(self) -> None:
         self.reader.close()
@@ -249,6 +275,7 @@ class Server(Target):
 
     def renamed(self, answer: bytes) -> bytes:
         """What the cluster says of itself, with the fronts in place of the brokers."""
+        self.metadata_responses += 1
         reader = Reader(answer)
         said = reader.take(8) + struct.pack(">i", reader.number("i"))
         for _ in range(BROKERS):
@@ -260,7 +287,7 @@ class Server(Target):
 
     def settings(self, address: tuple[str, int]) -> dict[str, Any]:
         self.named = address
-        return {"brokers": f"{address[0]}:{address[1]}", "topic": "events", "sasl": "scram-sha-512"}
+        return {"brokers": f"{address[0]}:{address[1]}", "topic": self.topic, "sasl": "scram-sha-512"}
 
     def credential(self) -> dict[str, Any]:
         return {"user": self.user[0], "password": self.user[1]}
@@ -270,8 +297,40 @@ class Server(Target):
             for one in messages:
                 if not one.error():
                     headers = cast(dict[str, bytes], dict(one.headers() or []))
-                    self.found.setdefault(headers["event-id"].decode(), []).append(one.value() or b"")
+                    event, payload = headers["event-id"].decode(), one.value() or b""
+                    self.found.setdefault(event, []).append(payload)
+                    attributes = {name: value.decode() for name, value in headers.items() if name not in OWN_HEADERS}
+                    time = datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=one.timestamp()[1])
+                    self.records[event] = Stored(payload, attributes, time)
         return self.found
+
+    def stored(self) -> dict[str, Stored]:
+        self.arrived()
+        return self.records
+
+    def same_values(self, sent: bytes, found: bytes) -> bool:
+        return sent == found
+
+    def one_by_one(self, address: tuple[str, int]) -> dict[str, Any]:
+        # The proxy's SCRAM is slow, and these attempts have two seconds.
+        return {**super().one_by_one(address), "sasl": "plain"}
+
+    def held(self) -> dict[str, int]:
+        return {"connections": sum(len(front.sessions) for front in self.fronts)}
+
+    @contextmanager
+    def stalled(self) -> Iterator[None]:
+        self.is_stalled = True
+        try:
+            yield
+        finally:
+            self.is_stalled = False
+
+    def listed(self, addresses: list[tuple[str, int]]) -> dict[str, Any]:
+        return {**self.settings(self.address), "brokers": ",".join(f"{host}:{port}" for host, port in addresses)}
+
+    def batched(self, address: tuple[str, int]) -> dict[str, Any]:
+        return {**self.settings(address), "topic": "ordered"}
 
     def picky(self, address: tuple[str, int]) -> tuple[dict[str, Any], bytes, bytes]:
         settings, payload = self.too_large(address)
@@ -287,12 +346,18 @@ class Server(Target):
         return {**self.settings(address), "topic": "small", "sasl": "scram-sha-256"}, b"x" * (BATCH_BYTES + 1)
 
     @contextmanager
-    def throttled(self) -> Iterator[None]:
-        self.is_over_quota = True
+    def failing(self, error: int) -> Iterator[None]:
+        """While this lasts, brokers reject all records with this error code."""
+        self.produce_error = error
         try:
             yield
         finally:
-            self.is_over_quota = False
+            self.produce_error = 0
+
+    @contextmanager
+    def throttled(self) -> Iterator[None]:
+        with self.failing(OVER_QUOTA):
+            yield
 
     def down(self) -> None:
         for front in self.fronts:

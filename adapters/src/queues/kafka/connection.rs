@@ -1,18 +1,18 @@
-//! One connection to a broker: the four things that it is asked.
+//! One connection to a broker, with its requests: SASL login, metadata and produce.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
+use std::{fmt, io};
 
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::{Instant, timeout_at};
 
 use crate::adapter::Fault;
 use crate::net::Failed;
-use crate::net::stream::Io;
+use crate::net::stream::{Io, Streams, Tls};
 use crate::queues::kafka::records::{self, Record};
+use crate::queues::kafka::rules;
 use crate::queues::kafka::scram::Scram;
 use crate::queues::kafka::wire::{Reader, Writer};
-use crate::queues::kafka::{Dialer, rules};
 
 /// The size of a metadata response: enough for 100,000 partitions with three replicas.
 const METADATA_BYTES_MAX: usize = 4 * 1024 * 1024;
@@ -27,7 +27,7 @@ const HOST_BYTES_MAX: usize = 255;
 /// How long a broker waits for its replicas, in milliseconds.
 const REPLICAS_TIME: i32 = 10_000;
 
-/// How an answer begins that is none of Kafka's.
+/// The first two bytes of a TLS alert, which a TLS listener sends in response to plain text.
 const TLS_ALERT: i32 = 0x1503;
 
 const PRODUCE: (i16, i16) = (0, 3);
@@ -35,24 +35,30 @@ const METADATA: (i16, i16) = (3, 4);
 const SASL_HANDSHAKE: (i16, i16) = (17, 1);
 const SASL_AUTHENTICATE: (i16, i16) = (36, 0);
 
-/// Where a broker is.
+/// A broker's address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Broker {
     pub(super) host: String,
     pub(super) port: u16,
 }
 
-/// How a user proves itself.
+impl fmt::Display for Broker {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.host, self.port)
+    }
+}
+
+/// A SASL mechanism and its credential.
 pub(super) struct Login {
     pub(super) mechanism: String,
     pub(super) user: String,
     pub(super) password: String,
 }
 
-/// What a cluster says of a topic.
+/// A topic's metadata.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Topic {
-    /// Zero: none.
+    /// The error code, or zero.
     pub(super) error: i16,
     /// The partitions in ascending order, each with its leader.
     pub(super) leaders: Vec<(i32, i32)>,
@@ -67,20 +73,26 @@ pub(super) struct Connection {
 
 impl Connection {
     /// Connects and signs in.
-    pub(super) async fn open(dialer: &Dialer, broker: &Broker, until: Instant) -> Result<Self, Failed> {
+    pub(super) async fn open(
+        streams: &Streams,
+        tls: Tls,
+        login: Option<&Login>,
+        broker: &Broker,
+        until: Instant,
+    ) -> Result<Self, Failed> {
         let Broker { host, port } = broker;
-        let (io, _) = dialer.streams.open_as(dialer.tls, host, *port, until).await?;
+        let (io, _) = streams.open_as(tls, host, *port, until).await?;
         let mut connection = Self {
             broker: broker.clone(),
             io,
             count: 0,
         };
-        if let Some(login) = &dialer.login {
+        if let Some(login) = login {
             let signing = connection.sign_in(login);
             timeout_at(until, signing).await.unwrap_or_else(|_| {
                 Err(Failed {
                     fault: Fault::ConnectTimeout,
-                    detail: format!("{host}:{port} did not let us in in time"),
+                    detail: format!("{host}:{port} did not complete the login in time"),
                 })
             })?;
         }
@@ -90,14 +102,17 @@ impl Connection {
     async fn sign_in(&mut self, login: &Login) -> Result<(), Failed> {
         let mut request = Writer::default();
         request.string(&login.mechanism);
-        let answer = self.call(SASL_HANDSHAKE, &request, RESPONSE_BYTES_MAX).await?;
-        let mut answer = Reader(&answer);
-        let error = answer.i16().map_err(|error| self.broken(&error))?;
+        let response = self.call(SASL_HANDSHAKE, &request, RESPONSE_BYTES_MAX).await?;
+        let mut response = Reader(&response);
+        let error = response.i16().map_err(|error| self.broken(&error))?;
         if error != 0 {
-            let offered = answer.list(Reader::string).unwrap_or_default().join(", ");
+            let offered = response.list(Reader::string).unwrap_or_default().join(", ");
             return Err(Failed {
                 fault: Fault::Code(rules::name(error)),
-                detail: format!("the broker does not take {}; it takes {offered}", login.mechanism),
+                detail: format!(
+                    "the broker does not support {}; it supports {offered}",
+                    login.mechanism
+                ),
             });
         }
         if login.mechanism == "PLAIN" {
@@ -118,22 +133,22 @@ impl Connection {
     async fn prove(&mut self, proof: &[u8]) -> Result<Vec<u8>, Failed> {
         let mut request = Writer::default();
         request.bytes(proof);
-        let answer = self.call(SASL_AUTHENTICATE, &request, RESPONSE_BYTES_MAX).await?;
-        let mut answer = Reader(&answer);
-        let read = |answer: &mut Reader<'_>| {
-            let (error, words) = (answer.i16()?, answer.string()?);
-            Ok::<_, io::Error>((error, words, answer.bytes()?.to_vec()))
+        let response = self.call(SASL_AUTHENTICATE, &request, RESPONSE_BYTES_MAX).await?;
+        let mut response = Reader(&response);
+        let read = |response: &mut Reader<'_>| {
+            let (error, message) = (response.i16()?, response.string()?);
+            Ok::<_, io::Error>((error, message, response.bytes()?.to_vec()))
         };
-        match read(&mut answer).map_err(|error| self.broken(&error))? {
+        match read(&mut response).map_err(|error| self.broken(&error))? {
             (0, _, bytes) => Ok(bytes),
-            (error, words, _) => Err(Failed {
+            (error, message, _) => Err(Failed {
                 fault: Fault::Code(rules::name(error)),
-                detail: format!("{}: {words}", self.broker.host),
+                detail: format!("{}: {message}", self.broker.host),
             }),
         }
     }
 
-    /// The brokers, and these topics.
+    /// Returns the brokers, and the metadata of these topics.
     pub(super) async fn metadata(
         &mut self,
         topics: &[&str],
@@ -143,24 +158,24 @@ impl Connection {
         for topic in topics {
             request.string(topic);
         }
-        // No topic is made by asking for it.
+        // Do not create missing topics.
         request.i8(0);
-        let answer = self.call(METADATA, &request, METADATA_BYTES_MAX).await?;
-        read_metadata(&mut Reader(&answer), topics).map_err(|error| self.broken(&error))
+        let response = self.call(METADATA, &request, METADATA_BYTES_MAX).await?;
+        read_metadata(&mut Reader(&response), topics).map_err(|error| self.broken(&error))
     }
 
-    /// Appends records to partitions; answers with the code of each.
+    /// Appends records to partitions, and returns the error code of each partition.
     pub(super) async fn produce<'a>(
         &mut self,
-        shares: &BTreeMap<(&'a str, i32), Vec<&Record>>,
+        batches: &BTreeMap<(&'a str, i32), Vec<&Record>>,
     ) -> Result<BTreeMap<(&'a str, i32), i16>, Failed> {
         let mut topics: BTreeMap<&str, Vec<(i32, Vec<u8>)>> = BTreeMap::new();
-        for ((topic, partition), records) in shares {
+        for ((topic, partition), records) in batches {
             let batch = records::batch(records);
             topics.entry(topic).or_default().push((*partition, batch));
         }
         let mut request = Writer::default();
-        // No transaction; all replicas in sync.
+        // No transactional id, and `acks=all`.
         request.i16(-1).i16(-1).i32(REPLICAS_TIME).count(topics.len());
         for (topic, partitions) in &topics {
             request.string(topic).count(partitions.len());
@@ -168,14 +183,14 @@ impl Connection {
                 request.i32(*partition).bytes(batch);
             }
         }
-        let results: usize = shares.keys().map(|(topic, _)| topic.len() + RESULT_BYTES).sum();
-        let answer = self.call(PRODUCE, &request, RESPONSE_BYTES_MAX + results).await?;
+        let results: usize = batches.keys().map(|(topic, _)| topic.len() + RESULT_BYTES).sum();
+        let response = self.call(PRODUCE, &request, RESPONSE_BYTES_MAX + results).await?;
         let mut errors = BTreeMap::new();
-        let read = Reader(&answer).list(|answer| {
-            let topic = topics.get_key_value(answer.string()?.as_str());
-            let partitions = answer.list(|answer| {
-                let (partition, error) = (answer.i32()?, answer.i16()?);
-                let _offset_and_time = (answer.i64()?, answer.i64()?);
+        let read = Reader(&response).list(|response| {
+            let topic = topics.get_key_value(response.string()?.as_str());
+            let partitions = response.list(|response| {
+                let (partition, error) = (response.i32()?, response.i16()?);
+                let _offset_and_time = (response.i64()?, response.i64()?);
                 if let Some((topic, _)) = topic {
                     errors.entry((*topic, partition)).or_insert(error);
                 }
@@ -206,7 +221,7 @@ impl Connection {
             self.io.flush().await?;
             let length = match self.io.read_i32().await {
                 Ok(length) if length >> 16 == TLS_ALERT => {
-                    return Err(io::Error::other("the broker speaks TLS: `tls` has to be `true`"));
+                    return Err(io::Error::other("the broker requires TLS; set `tls` to `true`"));
                 }
                 Ok(length) => usize::try_from(length).unwrap_or(usize::MAX),
                 Err(error)
@@ -217,7 +232,7 @@ impl Connection {
                         ) =>
                 {
                     return Err(io::Error::other(
-                        "the broker hung up at the first request, as brokers do that want TLS, or a user",
+                        "the broker closed the connection at the first request; it may require TLS or a user",
                     ));
                 }
                 Err(error) => return Err(error),
@@ -229,16 +244,16 @@ impl Connection {
             }
             let number = self.io.read_i32().await?;
             if number != self.count {
-                return Err(io::Error::other("the broker answers something else"));
+                return Err(io::Error::other("the response has the wrong correlation id"));
             }
-            // As it comes: a broker that only names a length costs nothing.
-            let mut answer = Vec::new();
+            // The buffer grows as data arrives, so a false length costs no memory.
+            let mut response = Vec::new();
             let left = length as u64 - 4;
-            (&mut self.io).take(left).read_to_end(&mut answer).await?;
-            if answer.len() as u64 != left {
+            (&mut self.io).take(left).read_to_end(&mut response).await?;
+            if response.len() as u64 != left {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }
-            Ok(answer)
+            Ok(response)
         };
         let outcome = exchange.await;
         outcome.map_err(|error| self.broken(&error))
@@ -247,7 +262,7 @@ impl Connection {
     fn broken(&self, error: &io::Error) -> Failed {
         Failed {
             fault: Fault::Broken,
-            detail: format!("{}:{}: {error}", self.broker.host, self.broker.port),
+            detail: format!("{}: {error}", self.broker),
         }
     }
 }
@@ -255,13 +270,13 @@ impl Connection {
 type Metadata = (BTreeMap<i32, Broker>, BTreeMap<String, Topic>);
 
 /// Keeps only the requested topics.
-fn read_metadata(answer: &mut Reader<'_>, requested: &[&str]) -> io::Result<Metadata> {
+fn read_metadata(response: &mut Reader<'_>, requested: &[&str]) -> io::Result<Metadata> {
     let (mut brokers, mut topics) = Metadata::default();
     let requested: BTreeSet<&str> = requested.iter().copied().collect();
-    let _throttled = answer.i32()?;
-    answer.list(|answer| {
-        let (id, host, port) = (answer.i32()?, answer.string()?, answer.i32()?);
-        let _rack = answer.string()?;
+    let _throttled = response.i32()?;
+    response.list(|response| {
+        let (id, host, port) = (response.i32()?, response.string()?, response.i32()?);
+        let _rack = response.string()?;
         let port = u16::try_from(port).map_err(io::Error::other)?;
         if brokers.len() >= CLUSTER_BROKERS_MAX {
             return Err(io::Error::other(format!(
@@ -276,13 +291,13 @@ fn read_metadata(answer: &mut Reader<'_>, requested: &[&str]) -> io::Result<Meta
         brokers.insert(id, Broker { host, port });
         Ok(())
     })?;
-    let _cluster_and_controller = (answer.string()?, answer.i32()?);
-    answer.list(|answer| {
-        let (error, name) = (answer.i16()?, answer.string()?);
-        let _is_internal = answer.flag()?;
-        let mut leaders = answer.list(|answer| {
-            let (_error, partition, leader) = (answer.i16()?, answer.i32()?, answer.i32()?);
-            let _replicas = (answer.list(Reader::i32)?, answer.list(Reader::i32)?);
+    let _cluster_and_controller = (response.string()?, response.i32()?);
+    response.list(|response| {
+        let (error, name) = (response.i16()?, response.string()?);
+        let _is_internal = response.flag()?;
+        let mut leaders = response.list(|response| {
+            let (_error, partition, leader) = (response.i16()?, response.i32()?, response.i32()?);
+            let _replicas = (response.list(Reader::i32)?, response.list(Reader::i32)?);
             Ok((partition, leader))
         })?;
         if requested.contains(name.as_str()) {

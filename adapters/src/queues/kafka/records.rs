@@ -1,4 +1,4 @@
-//! Records as a topic keeps them, and the partition that a key belongs to.
+//! Encodes record batches, and selects the partition for a key.
 
 use bytes::Bytes;
 
@@ -13,7 +13,7 @@ pub(super) struct Record {
     pub(super) headers: Vec<(String, String)>,
 }
 
-/// A batch of records, format 2.
+/// Encodes a record batch in message format 2.
 pub(super) fn batch(records: &[&Record]) -> Vec<u8> {
     let times = records.iter().map(|record| record.time);
     let (first, last) = (times.clone().min().unwrap_or(0), times.max().unwrap_or(0));
@@ -22,7 +22,7 @@ pub(super) fn batch(records: &[&Record]) -> Vec<u8> {
         .i32(i32::try_from(records.len()).unwrap_or(i32::MAX) - 1)
         .i64(first)
         .i64(last)
-        // No producer whose numbers a broker would follow.
+        // No producer id, epoch or sequence: the producer is not idempotent.
         .i64(-1)
         .i16(-1)
         .i32(-1)
@@ -40,7 +40,7 @@ pub(super) fn batch(records: &[&Record]) -> Vec<u8> {
         }
         body.varbytes(&one.0);
     }
-    // Behind the length stand the leader's epoch, the format and the checksum.
+    // The length includes the leader's epoch, the format and the checksum.
     let mut whole = Writer::default();
     whole
         .i64(0)
@@ -52,7 +52,7 @@ pub(super) fn batch(records: &[&Record]) -> Vec<u8> {
     whole.0
 }
 
-/// The partition of a key among so many, as Kafka's own producers have it; `None`: there is none.
+/// Returns the partition that Kafka's Java producer selects for a key, or `None` if there are no partitions.
 pub(super) fn partition(key: &str, partitions: usize) -> Option<usize> {
     let hash = usize::try_from(murmur2(key.as_bytes()) & 0x7fff_ffff).ok()?;
     hash.checked_rem(partitions)

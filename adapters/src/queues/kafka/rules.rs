@@ -1,25 +1,34 @@
-//! What the codes of Kafka's brokers mean for an attempt.
+//! Classifies Kafka's error codes by the column "retriable" of <https://kafka.apache.org/protocol#protocol_error_codes>,
+//! which the Java producer follows. A comment marks each exception.
 
 use pushrail_model::outcome::Cause;
 
 use crate::rules::{Class, Effects, On, Rule, rule};
 
-/// One record of several may be what the broker does not take.
-pub(super) const WITH_OTHERS: &str = "refused with others";
+/// The broker rejected a record batch, possibly because of only one of its records.
+pub(super) const WITH_OTHERS: &str = "rejected with other records";
+/// The topic is unknown, and its grace period has not ended.
+pub(super) const NO_TOPIC_YET: &str = "topic not found yet";
 pub(super) const UNKNOWN: i16 = -1;
 pub(super) const NO_TOPIC: i16 = 3;
 pub(super) const NO_LEADER: i16 = 5;
-pub(super) const NOT_LEADER: i16 = 6;
 pub(super) const NOT_AUTHENTICATED: i16 = 58;
 
-/// Names of codes, as Kafka's own tools print them.
+/// Prefixes for the codes without a name below.
+const RETRIABLE: &str = "retriable error ";
+const NOT_RETRIABLE: &str = "non-retriable error ";
+const OTHER: &str = "error ";
+
+/// The codes that a producer can expect, with their names in the protocol.
 const NAMES: &[(i16, &str)] = &[
     (UNKNOWN, "UNKNOWN_SERVER_ERROR"),
     (2, "CORRUPT_MESSAGE"),
     (NO_TOPIC, "UNKNOWN_TOPIC_OR_PARTITION"),
     (NO_LEADER, "LEADER_NOT_AVAILABLE"),
-    (NOT_LEADER, "NOT_LEADER_OR_FOLLOWER"),
+    (6, "NOT_LEADER_OR_FOLLOWER"),
     (7, "REQUEST_TIMED_OUT"),
+    (8, "BROKER_NOT_AVAILABLE"),
+    (9, "REPLICA_NOT_AVAILABLE"),
     (10, "MESSAGE_TOO_LARGE"),
     (13, "NETWORK_EXCEPTION"),
     (17, "INVALID_TOPIC_EXCEPTION"),
@@ -33,107 +42,171 @@ const NAMES: &[(i16, &str)] = &[
     (34, "ILLEGAL_SASL_STATE"),
     (35, "UNSUPPORTED_VERSION"),
     (44, "POLICY_VIOLATION"),
+    (55, "OPERATION_NOT_ATTEMPTED"),
     (56, "KAFKA_STORAGE_ERROR"),
     (NOT_AUTHENTICATED, "SASL_AUTHENTICATION_FAILED"),
+    (74, "FENCED_LEADER_EPOCH"),
+    (75, "UNKNOWN_LEADER_EPOCH"),
     (87, "INVALID_RECORD"),
     (89, "THROTTLING_QUOTA_EXCEEDED"),
 ];
 
-/// A code as people look it up.
+/// Returns a code's name, or else its class and number. Codes above 100 are not classified, so they are retried.
 pub(super) fn name(code: i16) -> String {
-    let known = NAMES.iter().find(|(known, _)| *known == code);
-    known.map_or_else(|| format!("error {code}"), |(_, name)| (*name).to_owned())
+    if let Some((_, name)) = NAMES.iter().find(|(known, _)| *known == code) {
+        return (*name).to_owned();
+    }
+    let class = match code {
+        14..=16 | 41 | 51 | 70..=72 | 78 | 80 | 83 | 84 | 88 | 100 => RETRIABLE,
+        1..=99 => NOT_RETRIABLE,
+        _ => OTHER,
+    };
+    format!("{class}{code}")
 }
 
-/// Whether one record alone may have caused it.
-pub(super) fn is_of_one(code: i16) -> bool {
+/// Returns whether a code of this name says nothing about its cause.
+pub(super) fn is_unknown(code: &str) -> bool {
+    code.starts_with(OTHER) || code == name(UNKNOWN)
+}
+
+/// Returns whether a single record can make the broker reject its whole record batch with this code.
+pub(super) fn can_be_caused_by_one_record(code: i16) -> bool {
     matches!(code, 10 | 18 | 32 | 87)
 }
 
-const fn later(code: &'static str, why: &'static str) -> Rule {
+const fn transient(code: &'static str, why: &'static str) -> Rule {
     rule(On::Code(code), Class::Transient(Cause::Server), why)
 }
 
-const fn denied(code: &'static str, why: &'static str) -> Rule {
-    rule(On::Code(code), Class::Permanent(Cause::Auth), why)
+const fn throttled(code: &'static str, why: &'static str) -> Rule {
+    Rule {
+        on: On::Code(code),
+        class: Class::Transient(Cause::Throttle),
+        why,
+        effects: Effects::Floors,
+    }
+}
+
+const fn permanent(code: &'static str, cause: Cause, why: &'static str) -> Rule {
+    rule(On::Code(code), Class::Permanent(cause), why)
 }
 
 pub(super) const RULES: &[Rule] = &[
     rule(
         On::Code(WITH_OTHERS),
         Class::Transient(Cause::FailedWithBatch),
-        "the broker refused several records together",
+        "the broker rejected several records together",
     ),
-    later(
-        "LEADER_NOT_AVAILABLE",
-        "the partition has no leader at this moment",
+    rule(
+        On::Code(NO_TOPIC_YET),
+        Class::Transient(Cause::Missing),
+        "the broker does not know the topic, possibly because it is starting",
     ),
-    later("NOT_LEADER_OR_FOLLOWER", "the partition has another leader now"),
-    later("CORRUPT_MESSAGE", "the record was damaged on its way"),
-    later("NOT_ENOUGH_REPLICAS", "too few replicas are in sync"),
-    later(
+    transient("LEADER_NOT_AVAILABLE", "the partition currently has no leader"),
+    transient("NOT_LEADER_OR_FOLLOWER", "the partition's leader has changed"),
+    transient("FENCED_LEADER_EPOCH", "the partition's leader has changed"),
+    transient("UNKNOWN_LEADER_EPOCH", "the partition's leader is changing"),
+    transient("REPLICA_NOT_AVAILABLE", "the partition's replica is unavailable"),
+    transient(
+        "CORRUPT_MESSAGE",
+        "the record failed the broker's integrity check",
+    ),
+    transient("NOT_ENOUGH_REPLICAS", "too few replicas are in sync"),
+    transient(
         "NOT_ENOUGH_REPLICAS_AFTER_APPEND",
         "too few replicas have confirmed the record",
     ),
-    later("KAFKA_STORAGE_ERROR", "the broker's disk failed"),
-    later("UNKNOWN_SERVER_ERROR", "the broker failed, and does not say how"),
+    transient("KAFKA_STORAGE_ERROR", "the broker's disk failed"),
+    // Exceptions: these two are not marked retriable, but describe the broker's state and not the request.
+    transient("BROKER_NOT_AVAILABLE", "the broker is unavailable"),
+    transient("OPERATION_NOT_ATTEMPTED", "the broker did not attempt the write"),
     rule(
         On::Code("NETWORK_EXCEPTION"),
         Class::Transient(Cause::Network),
-        "the broker lost a connection of its own",
+        "the broker lost one of its own connections",
     ),
     rule(
         On::Code("REQUEST_TIMED_OUT"),
         Class::Transient(Cause::Timeout),
         "the replicas did not confirm the record in time",
     ),
-    Rule {
-        on: On::Code("THROTTLING_QUOTA_EXCEEDED"),
-        class: Class::Transient(Cause::Throttle),
-        why: "the user's quota is used up for now",
-        effects: Effects::Floors,
-    },
-    rule(
-        On::Code("UNKNOWN_TOPIC_OR_PARTITION"),
-        Class::Permanent(Cause::Missing),
-        "there is no such topic, or this user may not see it",
+    throttled("THROTTLING_QUOTA_EXCEEDED", "the user's quota is exceeded"),
+    // Exception: see "Server Busy exception" in Microsoft's troubleshooting guide for Event Hubs with Kafka.
+    throttled(
+        "POLICY_VIOLATION",
+        "the request violates a policy, which is how Azure Event Hubs throttles",
     ),
-    rule(
-        On::Code("INVALID_TOPIC_EXCEPTION"),
-        Class::Permanent(Cause::Missing),
-        "no topic can have this name",
+    // Exception: it is retriable, but only for a grace period, as in librdkafka.
+    permanent(
+        "UNKNOWN_TOPIC_OR_PARTITION",
+        Cause::Missing,
+        "the topic does not exist, or the user cannot see it",
     ),
-    denied(
+    permanent(
+        "INVALID_TOPIC_EXCEPTION",
+        Cause::Missing,
+        "the topic's name is invalid",
+    ),
+    permanent(
         "TOPIC_AUTHORIZATION_FAILED",
-        "this user may not write to the topic",
+        Cause::Auth,
+        "the user is not allowed to write to the topic",
     ),
-    denied(
+    permanent(
         "CLUSTER_AUTHORIZATION_FAILED",
-        "this user may not use the cluster",
+        Cause::Auth,
+        "the user is not allowed to use the cluster",
     ),
-    denied(
+    permanent(
         "SASL_AUTHENTICATION_FAILED",
-        "the broker does not accept user or password",
+        Cause::Auth,
+        "the broker rejected the user or password",
     ),
-    denied("UNSUPPORTED_SASL_MECHANISM", "the broker wants another `sasl`"),
-    denied(
+    permanent(
+        "UNSUPPORTED_SASL_MECHANISM",
+        Cause::Auth,
+        "the broker requires a different `sasl` mechanism",
+    ),
+    permanent(
         "ILLEGAL_SASL_STATE",
-        "the broker wants no user here, or another `sasl`",
+        Cause::Auth,
+        "the broker expects no login, or a different `sasl` mechanism",
     ),
-    rule(
-        On::Code("MESSAGE_TOO_LARGE"),
-        Class::Permanent(Cause::TooLarge),
+    permanent(
+        "MESSAGE_TOO_LARGE",
+        Cause::TooLarge,
         "the record is larger than the topic's `max.message.bytes`",
     ),
-    rule(
-        On::Code("RECORD_LIST_TOO_LARGE"),
-        Class::Permanent(Cause::TooLarge),
-        "the record is larger than a file of the topic",
+    permanent(
+        "RECORD_LIST_TOO_LARGE",
+        Cause::TooLarge,
+        "the record is larger than the topic's `segment.bytes`",
     ),
-    rule(
-        On::Code("INVALID_TIMESTAMP"),
-        Class::Permanent(Cause::Rejected),
+    permanent(
+        "INVALID_TIMESTAMP",
+        Cause::Rejected,
         "the event's time is further from the broker's than the topic allows",
     ),
-    rule(On::Done, Class::Delivered, "all replicas in sync have the record"),
+    permanent(
+        "INVALID_RECORD",
+        Cause::Rejected,
+        "the record failed the broker's validation",
+    ),
+    permanent(
+        "UNSUPPORTED_VERSION",
+        Cause::Rejected,
+        "the broker does not support this version of the protocol",
+    ),
+    rule(
+        On::Codes(RETRIABLE),
+        Class::Transient(Cause::Server),
+        "Kafka's protocol marks the error as retriable",
+    ),
+    rule(
+        On::Codes(NOT_RETRIABLE),
+        Class::Permanent(Cause::Rejected),
+        "Kafka's protocol marks the error as not retriable",
+    ),
+    // Exception: UNKNOWN_SERVER_ERROR has no rule here, so it is retried like any unknown code.
+    rule(On::Done, Class::Delivered, "all in-sync replicas have the record"),
 ];

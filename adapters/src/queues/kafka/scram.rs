@@ -1,4 +1,4 @@
-//! How a user proves that it knows a password without telling it (SCRAM, RFC 5802), with SHA-256 or SHA-512.
+//! The client side of SCRAM authentication (RFC 5802), with SHA-256 or SHA-512.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -6,10 +6,10 @@ use hmac::{Hmac, KeyInit, Mac};
 use rand::RngExt as _;
 use sha2::{Digest as _, Sha256, Sha512};
 
-/// The iteration counts that Kafka allows. Each login runs them on a thread that all tenants share.
+/// The iteration counts that Kafka's `ScramMechanism` allows. Each login runs them on a thread that all tenants share.
 const ROUNDS: std::ops::RangeInclusive<u32> = 4096..=16_384;
 
-/// One proof.
+/// One login.
 pub(super) struct Scram {
     is_long: bool,
     password: String,
@@ -35,18 +35,19 @@ impl Scram {
         }
     }
 
-    /// What is said first.
+    /// Returns the client's first message.
     pub(super) fn first(&self) -> String {
         format!("n,,{}", self.first)
     }
 
-    /// The proof, after what the server said.
-    pub(super) fn last(&mut self, said: &[u8]) -> Result<String, String> {
-        let said = std::str::from_utf8(said).map_err(|_| "the server's challenge is no text".to_owned())?;
-        let (nonce, salt, rounds) = self.challenge(said)?;
+    /// Returns the client's final message, with the proof for the server's challenge.
+    pub(super) fn last(&mut self, message: &[u8]) -> Result<String, String> {
+        let message =
+            std::str::from_utf8(message).map_err(|_| "the server's challenge is not UTF-8".to_owned())?;
+        let (nonce, salt, rounds) = self.challenge(message)?;
         let salted = self.salted(&salt, rounds);
         let without = format!("c=biws,r={nonce}");
-        let all = format!("{},{said},{without}", self.first);
+        let all = format!("{},{message},{without}", self.first);
         let client = self.mac(&salted, &[b"Client Key"]);
         let signature = self.mac(&self.hash(&client), &[all.as_bytes()]);
         self.expected = self.mac(&self.mac(&salted, &[b"Server Key"]), &[all.as_bytes()]);
@@ -58,18 +59,18 @@ impl Scram {
     }
 
     /// Returns the nonce, the salt and the iteration count of the server's challenge.
-    fn challenge<'a>(&self, said: &'a str) -> Result<(&'a str, Vec<u8>, u32), String> {
-        let part = |name: &str| said.split(',').find_map(|part| part.strip_prefix(name));
+    fn challenge<'a>(&self, message: &'a str) -> Result<(&'a str, Vec<u8>, u32), String> {
+        let part = |name: &str| message.split(',').find_map(|part| part.strip_prefix(name));
         let (nonce, salt, rounds) = (part("r="), part("s="), part("i="));
         let nonce = nonce.filter(|nonce| nonce.starts_with(&self.nonce) && nonce.len() > self.nonce.len());
         let salt = salt.and_then(|salt| STANDARD.decode(salt).ok());
         let rounds = rounds.and_then(|rounds| rounds.parse().ok());
         let (Some(nonce), Some(salt), Some(rounds)) = (nonce, salt, rounds) else {
-            return Err("the server's challenge is not one of SCRAM".to_owned());
+            return Err("the server's challenge is not valid SCRAM".to_owned());
         };
         if !ROUNDS.contains(&rounds) {
             return Err(format!(
-                "the server asks for {rounds} rounds; {} to {} are made",
+                "the server requires {rounds} SCRAM iterations; {} to {} are allowed",
                 ROUNDS.start(),
                 ROUNDS.end()
             ));
@@ -77,14 +78,14 @@ impl Scram {
         Ok((nonce, salt, rounds))
     }
 
-    /// The server knows the password, too.
-    pub(super) fn check(&self, said: &[u8]) -> Result<(), String> {
-        let signature = said
+    /// Verifies the server's signature.
+    pub(super) fn check(&self, message: &[u8]) -> Result<(), String> {
+        let signature = message
             .strip_prefix(b"v=")
             .and_then(|text| STANDARD.decode(text).ok());
         match signature.is_some_and(|signature| signature == self.expected) {
             true => Ok(()),
-            false => Err("the server does not prove that it knows the user".to_owned()),
+            false => Err("the server's SCRAM signature is wrong".to_owned()),
         }
     }
 
@@ -132,7 +133,7 @@ mod tests {
 
     /// The example of RFC 7677.
     #[test]
-    fn the_example_of_the_standard_is_proved_alike() {
+    fn the_proof_matches_the_example_of_the_standard() {
         let mut scram = Scram::with_nonce(
             "SCRAM-SHA-256",
             "user",
@@ -163,7 +164,7 @@ mod tests {
         for rounds in [16_385, 4_000_000_000_u32] {
             let refused = scram.last(format!("r=abcdef,s=W22ZaJ0SNY7soEsUEjb6gQ==,i={rounds}").as_bytes());
 
-            assert!(refused.unwrap_err().contains("rounds"));
+            assert!(refused.unwrap_err().contains("iterations"));
         }
     }
 }

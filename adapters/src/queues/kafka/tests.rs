@@ -2,11 +2,13 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use pushrail_model::outcome::{FailureClass, Outcome};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
 use super::*;
 use crate::net::NetConfig;
+use crate::queues::kafka::producer::LEADERS_AT_ONCE_MAX;
 use crate::queues::kafka::wire::Writer;
 use crate::registry;
 use crate::samples::{dispatch, golden};
@@ -48,7 +50,7 @@ fn an_event_is_the_record_of_the_golden_file() {
 }
 
 #[test]
-fn brokers_are_named_as_kafkas_tools_take_them() {
+fn brokers_are_parsed_as_in_kafkas_tools() {
     let named = |text: &str| {
         let brokers = brokers(text)?.into_iter();
         let brokers = brokers.map(|broker| format!("{}:{}", broker.host, broker.port));
@@ -65,6 +67,42 @@ fn brokers_are_named_as_kafkas_tools_take_them() {
     }
     for wrong in ["", "a:0", "a:x", "a b:9092", "kafka://a:9092"] {
         assert!(named(wrong).is_err(), "{wrong}");
+    }
+}
+
+#[test]
+fn events_of_one_ordering_key_share_a_batch_only_if_they_share_a_partition() {
+    let keeps_order = |topic: &str, key: &str| {
+        let spec = pushrail_model::destination::DestinationSpec {
+            kind: "kafka".to_owned(),
+            settings: format!(r#"{{"brokers":"kafka","topic":"{topic}","key":"{key}"}}"#).into(),
+            ..pushrail_model::destination::DestinationSpec::default()
+        };
+        let link = registry::open(&spec, &Net::new(NetConfig::default()).unwrap());
+        link.unwrap().batch().keeps_order
+    };
+
+    assert!(keeps_order("orders.{tenant}", ""));
+    assert!(!keeps_order("orders.{type}", ""));
+    assert!(!keeps_order("orders", "payload.id"));
+}
+
+#[test]
+fn retriable_and_unknown_codes_are_transient_and_the_others_permanent() {
+    let retriable = [
+        2, 5, 6, 7, 9, 13, 14, 15, 16, 19, 20, 41, 51, 56, 70, 71, 72, 74, 75, 78, 80, 83, 84, 88, 89, 100,
+    ];
+    let exceptions = [8, 44, 55];
+
+    for code in (-2..200).filter(|code| *code != 0) {
+        let reply = Reply::failed(Fault::EventCode(rules::name(code)), "");
+        let Outcome::Failed(failure) = crate::rules::classify(&SPEC, &reply) else {
+            panic!("{code} counts as delivered");
+        };
+
+        let is_transient =
+            retriable.contains(&code) || exceptions.contains(&code) || !(1..=100).contains(&code);
+        assert_eq!(failure.class == FailureClass::Transient, is_transient, "{code}");
     }
 }
 

@@ -1,5 +1,5 @@
-//! The parts that Kafka's messages are made of (<https://kafka.apache.org/protocol>). What a broker says is read within the
-//! bytes that came: it can name no length that would cost memory.
+//! Encodes and decodes the primitive types of <https://kafka.apache.org/protocol>. A length in a response never
+//! allocates more memory than the bytes that arrived.
 
 use std::io;
 
@@ -29,12 +29,12 @@ impl Writer {
         self
     }
 
-    /// How many of something follow, or how long it is.
+    /// Writes a count or a length.
     pub(super) fn count(&mut self, count: usize) -> &mut Self {
         self.i32(i32::try_from(count).unwrap_or(i32::MAX))
     }
 
-    /// Names here have far less than 32 KiB.
+    /// Writes a string. All callers pass far less than the limit of 32 KiB.
     pub(super) fn string(&mut self, text: &str) -> &mut Self {
         self.i16(i16::try_from(text.len()).unwrap_or(i16::MAX))
             .raw(text.as_bytes())
@@ -44,7 +44,7 @@ impl Writer {
         self.count(bytes.len()).raw(bytes)
     }
 
-    /// A number of as few bytes as it takes, its sign in the last bit.
+    /// Writes a variable-length integer in zigzag encoding.
     pub(super) fn varint(&mut self, number: i64) -> &mut Self {
         let mut left = ((number << 1) ^ (number >> 63)).cast_unsigned();
         while left >= 0x80 {
@@ -55,14 +55,14 @@ impl Writer {
         self
     }
 
-    /// A text or bytes behind such a number.
+    /// Writes bytes after their length as a variable-length integer.
     pub(super) fn varbytes(&mut self, bytes: &[u8]) -> &mut Self {
         self.varint(i64::try_from(bytes.len()).unwrap_or(i64::MAX))
             .raw(bytes)
     }
 }
 
-/// What is left of an answer.
+/// The unread part of a response.
 pub(super) struct Reader<'a>(pub(super) &'a [u8]);
 
 impl<'a> Reader<'a> {
@@ -96,7 +96,7 @@ impl<'a> Reader<'a> {
         Ok(i64::from_be_bytes(self.array()?))
     }
 
-    /// A text; none at all is an empty one.
+    /// Reads a string. Null becomes the empty string.
     pub(super) fn string(&mut self) -> io::Result<String> {
         let length = usize::try_from(self.i16()?).unwrap_or(0);
         Ok(String::from_utf8_lossy(self.take(length)?).into_owned())
@@ -107,7 +107,7 @@ impl<'a> Reader<'a> {
         self.take(length)
     }
 
-    /// So many of something, each of one byte at least.
+    /// Reads an array. Each item must consume at least one byte.
     pub(super) fn list<T>(&mut self, mut item: impl FnMut(&mut Self) -> io::Result<T>) -> io::Result<Vec<T>> {
         let count = usize::try_from(self.i32()?).unwrap_or(0);
         let mut items = Vec::new();

@@ -1,0 +1,157 @@
+//! Sends records to the leaders of their partitions, and reports the result of each.
+//!
+//! Invariant: a partition's records form one record batch in one request, so Kafka appends all of them in order, or none.
+
+use std::collections::BTreeMap;
+
+use futures::future::join_all;
+use tokio::sync::Semaphore;
+use tokio::time::Instant;
+
+use crate::adapter::{EventReply, Fault, Reply, detail_of};
+use crate::net::Failed;
+use crate::queues::kafka::connection::{Broker, Connection};
+use crate::queues::kafka::metadata::{Metadata, Snapshot};
+use crate::queues::kafka::pool::Pool;
+use crate::queues::kafka::records::{Record, partition};
+use crate::queues::kafka::rules;
+
+/// Leaders that one batch is sent to at a time. Each needs a connection, and a cluster can name one for each event.
+pub(super) const LEADERS_AT_ONCE_MAX: usize = 8;
+
+/// The client of one cluster.
+pub(super) struct Producer {
+    pub(super) pool: Pool,
+    pub(super) metadata: Metadata,
+}
+
+/// An event's record, with its index in the batch and its topic.
+pub(super) struct Message {
+    pub(super) index: usize,
+    pub(super) topic: String,
+    pub(super) record: Record,
+}
+
+/// One leader's messages, by topic and partition.
+type Partitions<'a> = BTreeMap<(&'a str, i32), Vec<&'a Message>>;
+
+impl Producer {
+    /// Sends these messages within the time limit of an attempt. Without messages, it only gets metadata.
+    pub(super) async fn send(&self, messages: &[Message]) -> Reply {
+        let until = Instant::now() + self.pool.timeout();
+        let mut topics: Vec<&str> = messages.iter().map(|message| message.topic.as_str()).collect();
+        topics.sort_unstable();
+        topics.dedup();
+        let snapshot = match self.metadata.get(&self.pool, &topics, until).await {
+            Ok(snapshot) => snapshot,
+            Err(Failed { fault, detail }) => return Reply::failed(fault, &detail),
+        };
+        let mut replies: BTreeMap<usize, EventReply> = BTreeMap::new();
+        let mut leaders: BTreeMap<i32, (&Broker, Partitions<'_>)> = BTreeMap::new();
+        for message in messages {
+            match target(&snapshot, message) {
+                Ok((leader, broker, partition)) => {
+                    let (_, partitions) = leaders.entry(leader).or_insert((broker, Partitions::new()));
+                    partitions
+                        .entry((&message.topic, partition))
+                        .or_default()
+                        .push(message);
+                }
+                Err(code) => {
+                    replies.insert(message.index, self.reply(code, &message.topic, 1));
+                }
+            }
+        }
+        let slots = &Semaphore::new(LEADERS_AT_ONCE_MAX);
+        let sent = leaders.values().map(|(broker, partitions)| async move {
+            let _slot = slots.acquire().await;
+            self.produce(broker, partitions, until).await
+        });
+        replies.extend(join_all(sent).await.into_iter().flatten());
+        let events: Vec<EventReply> = replies.into_values().collect();
+        if events.iter().all(|event| event.fault.is_none()) {
+            return Reply::default();
+        }
+        // A leader may have moved.
+        self.metadata.invalidate();
+        failed(events)
+    }
+
+    /// Sends one leader its messages, and returns the result of each with its index.
+    async fn produce(
+        &self,
+        broker: &Broker,
+        partitions: &Partitions<'_>,
+        until: Instant,
+    ) -> Vec<(usize, EventReply)> {
+        let mut records: BTreeMap<(&str, i32), Vec<&Record>> = BTreeMap::new();
+        for (partition, messages) in partitions {
+            records.insert(
+                *partition,
+                messages.iter().map(|message| &message.record).collect(),
+            );
+        }
+        let records = &records;
+        let request =
+            |mut connection: Connection| async move { Ok((connection.produce(records).await?, connection)) };
+        let produced = self.pool.call(broker, until, request).await;
+        let mut replies = Vec::new();
+        for (partition, messages) in partitions {
+            let reply = match &produced {
+                Ok(codes) => {
+                    let code = codes.get(partition).copied().unwrap_or(rules::UNKNOWN);
+                    self.reply(code, partition.0, messages.len())
+                }
+                Err(failed) => EventReply {
+                    fault: Some(failed.fault.clone()),
+                    detail: detail_of(&failed.detail),
+                },
+            };
+            replies.extend(messages.iter().map(|message| (message.index, reply.clone())));
+        }
+        replies
+    }
+
+    /// Returns the result for each of `records` records that got this error code together.
+    fn reply(&self, code: i16, topic: &str, records: usize) -> EventReply {
+        let name = rules::name(code);
+        let fault = match code {
+            0 => return EventReply::default(),
+            rules::NO_TOPIC if !self.metadata.is_missing(topic) => rules::NO_TOPIC_YET,
+            _ if records > 1 && rules::can_be_caused_by_one_record(code) => rules::WITH_OTHERS,
+            _ => &name,
+        };
+        EventReply {
+            fault: Some(Fault::EventCode(fault.to_owned())),
+            detail: format!("the broker returned {name} for the topic {topic}"),
+        }
+    }
+}
+
+/// Returns the leader's id and address and the partition for a message, or an error code.
+fn target<'a>(snapshot: &'a Snapshot, message: &Message) -> Result<(i32, &'a Broker, i32), i16> {
+    let topic = snapshot.topics.get(&message.topic).ok_or(rules::NO_TOPIC)?;
+    if topic.error != 0 {
+        return Err(topic.error);
+    }
+    let partition = partition(&message.record.key, topic.leaders.len()).ok_or(rules::NO_LEADER)?;
+    let (partition, leader) = topic.leaders.get(partition).ok_or(rules::NO_LEADER)?;
+    let broker = snapshot.brokers.get(leader).ok_or(rules::NO_LEADER)?;
+    Ok((*leader, broker, *partition))
+}
+
+/// Returns the reply for a batch with failures. An unknown code that all events got is reported for the batch as a
+/// whole, because any one record may have caused it.
+fn failed(events: Vec<EventReply>) -> Reply {
+    if let Some(first) = events.first()
+        && let Some(Fault::EventCode(code)) = &first.fault
+        && rules::is_unknown(code)
+        && events.iter().all(|event| event.fault == first.fault)
+    {
+        return Reply::failed(Fault::Code(code.clone()), &first.detail);
+    }
+    Reply {
+        events,
+        ..Reply::default()
+    }
+}
