@@ -1,6 +1,5 @@
-//! `sqs`: events as messages of an Amazon SQS queue, up to ten in a request.
+//! `sqs`: sends events as messages to an Amazon SQS queue, up to ten in a request.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,41 +8,36 @@ use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use futures::future::BoxFuture;
 use http::header::{CONTENT_TYPE, USER_AGENT};
 use http::{HeaderMap, HeaderValue, Method};
-use pushrail_model::outcome::Cause;
 use pushrail_model::time::Timestamp;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
 use url::Url;
 
-use crate::adapter::{Adapter, Dispatch, EventReply, Fault, Link};
-use crate::auth::aws::{self, Identity};
+use crate::adapter::{Adapter, Dispatch, EXISTED, EventReply, Fault, Link};
+use crate::auth::aws::{self, Identity, hosts};
 use crate::auth::tokens;
 use crate::envelope;
 use crate::http::{AGENT, HttpKind, HttpLink};
 use crate::net::{Answer, Failed, Net, Request};
 use crate::queues::CONTENT;
-use crate::rules::{Class, Effects, On, Rule, rule};
 use crate::settings::Invalid;
 use crate::settings::batch;
 use crate::settings::form::Form;
 use crate::settings::values::Given;
 use crate::spec::{Batch, Family, Field, Presence, Spec};
 
+mod rules;
 #[cfg(test)]
 mod tests;
 
-/// Messages of a request, as SQS bounds them.
+/// The limit of SQS on messages in a request.
 const MESSAGES_MAX: usize = 10;
-/// Attributes of a message, as SQS bounds them.
+/// The limit of SQS on attributes of a message.
 const ATTRIBUTES_MAX: usize = 10;
-/// What the code of a wrong value means here, where its words say so.
-const TOO_LONG: &str = "InvalidParameterValue: too long";
-/// Nobody has to ask SQS for this.
-const EMPTY: &str = "no body";
-/// Bytes of an answer.
+/// The size of a response.
 const ANSWER_BYTES: usize = 64 * 1024;
-/// All messages of a request have 1 MiB together, and with older queues 256 KiB.
+/// A request can hold 1 MiB of messages, or 256 KiB with older queues. SQS can reject one message and accept the next.
 const BATCH: Batch = Batch {
     events_max: MESSAGES_MAX,
     bytes_max: 192 * 1024,
@@ -52,7 +46,7 @@ const BATCH: Batch = Batch {
     keeps_order: false,
 };
 
-/// The type.
+/// The destination type.
 pub struct Sqs;
 
 static SPEC: Spec = Spec {
@@ -64,14 +58,14 @@ static SPEC: Spec = Spec {
             name: "url",
             form: Form::Url,
             presence: Presence::Required,
-            docs: "The queue's URL. One whose name ends with `.fifo` keeps the order of events with the same ordering key.",
+            docs: "The queue's URL. A name that ends with `.fifo` marks a FIFO queue.",
             example: "https://sqs.eu-central-1.amazonaws.com/123456789012/events",
         },
         Field {
             name: "region",
             form: Form::Text(aws::REGION),
             presence: Presence::Default(""),
-            docs: "Where the queue is, where its URL does not say so.",
+            docs: "The queue's region. By default it is taken from the URL, or is `us-east-1`.",
             example: "eu-central-1",
         },
         aws::ROLE,
@@ -81,108 +75,15 @@ static SPEC: Spec = Spec {
     ],
     neutral: &["content", "batch"],
     credential: &[
-        aws::access_key_id(
-            "Of a user who may send messages to the queue (`sqs:SendMessage`), and nothing else.",
-        ),
+        aws::access_key_id("The access key of an IAM user. It needs only `sqs:SendMessage` on the queue."),
         aws::SECRET_ACCESS_KEY,
         aws::SESSION_TOKEN,
     ],
     batch: BATCH,
     rate: 0,
-    repeat: "a FIFO queue recognises a repeat by the event's id for five minutes; elsewhere the attribute `event_id` tells it",
-    own_rules: &[RULES, tokens::RULES],
+    repeat: "the attribute `event_id` is the same in every copy; a FIFO queue discards a repeated id for five minutes, whatever its content",
+    own_rules: &[rules::RULES, tokens::RULES],
 };
-
-const fn throttled(code: &'static str) -> Rule {
-    Rule {
-        on: On::Code(code),
-        class: Class::Transient(Cause::Throttle),
-        why: "SQS asks to slow down",
-        effects: Effects::Floors,
-    }
-}
-
-const fn failed(code: &'static str) -> Rule {
-    rule(
-        On::Code(code),
-        Class::Transient(Cause::Server),
-        "SQS failed for now",
-    )
-}
-
-const fn denied(code: &'static str) -> Rule {
-    rule(
-        On::Code(code),
-        Class::Permanent(Cause::Auth),
-        "SQS does not accept the key, or its user may not send to the queue",
-    )
-}
-
-const fn without_key(code: &'static str) -> Rule {
-    rule(
-        On::Code(code),
-        Class::Permanent(Cause::Missing),
-        "SQS cannot use the key that the queue is encrypted with",
-    )
-}
-
-const RULES: &[Rule] = &[
-    // SQS says these with status 400.
-    throttled("RequestThrottled"),
-    throttled("ThrottlingException"),
-    throttled("Throttling"),
-    throttled("KmsThrottled"),
-    throttled("OverLimit"),
-    failed("ServiceUnavailable"),
-    failed("InternalError"),
-    failed("InternalFailure"),
-    rule(
-        On::Code("QueueDoesNotExist"),
-        Class::Permanent(Cause::Missing),
-        "there is no such queue",
-    ),
-    rule(
-        On::Code("AWS.SimpleQueueService.NonExistentQueue"),
-        Class::Permanent(Cause::Missing),
-        "there is no such queue",
-    ),
-    denied("InvalidClientTokenId"),
-    denied("InvalidAccessKeyId"),
-    denied("SignatureDoesNotMatch"),
-    denied("AccessDenied"),
-    denied("AccessDeniedException"),
-    denied("InvalidSecurity"),
-    // What answers requests of this form before SQS does has words of its own.
-    denied("UnrecognizedClientException"),
-    denied("InvalidSignatureException"),
-    denied("IncompleteSignatureException"),
-    denied("MissingAuthenticationTokenException"),
-    denied("ExpiredTokenException"),
-    denied("KmsAccessDenied"),
-    without_key("KmsDisabled"),
-    without_key("KmsInvalidState"),
-    without_key("KmsNotFound"),
-    rule(
-        On::Code("BatchRequestTooLong"),
-        Class::Permanent(Cause::TooLarge),
-        "the messages are larger than the queue takes",
-    ),
-    rule(
-        On::Code(TOO_LONG),
-        Class::Permanent(Cause::TooLarge),
-        "the message is larger than the queue takes",
-    ),
-    rule(
-        On::Code(EMPTY),
-        Class::Permanent(Cause::Rejected),
-        "SQS takes no empty message; with `content` set to `envelope` there is none",
-    ),
-    rule(
-        On::Code("InvalidMessageContents"),
-        Class::Permanent(Cause::Rejected),
-        "the payload has letters that SQS does not take",
-    ),
-];
 
 impl Adapter for Sqs {
     fn spec(&self) -> &'static Spec {
@@ -199,14 +100,12 @@ impl Adapter for Sqs {
             ("", Some(region)) => region,
             (region, _) => region,
         };
-        // Who answers under another name gives the keys of roles, too.
         let mut endpoint = queue.clone();
         endpoint.set_path("/");
         endpoint.set_query(None);
-        let others = named.is_none().then_some(&endpoint);
         Ok(Arc::new(HttpLink {
             kind: Configured {
-                identity: Identity::of(given, region, others, net)?,
+                identity: Identity::of(given, region, Some(&endpoint), net)?,
                 is_fifo: queue.path().ends_with(".fifo"),
                 queue: queue.to_string(),
                 endpoint,
@@ -216,12 +115,20 @@ impl Adapter for Sqs {
             connections: net.connections(),
         }))
     }
+
+    fn format_3_value(&self, given: &Given) -> Option<&'static str> {
+        let settings = &given.settings;
+        let (host, region) = (settings.url("url")?.host_str()?, settings.text("region"));
+        // In a domain that they do not know, older nodes find no region, and send `AssumeRole` to the queue.
+        let is_new = hosts::service_labels(host).is_some() && !hosts::is_in_format_2(host);
+        let is_misread = is_new && (region.is_empty() || !settings.text("role").is_empty());
+        aws::format_3_credential(given).or(is_misread.then_some("settings.url"))
+    }
 }
 
-/// `sqs.eu-central-1.amazonaws.com`, or as it was, `eu-central-1.queue.amazonaws.com`; others have more around it.
+/// Returns the region in a host such as `sqs.eu-central-1.amazonaws.com`, or the legacy `eu-central-1.queue.amazonaws.com`.
 fn region_of(host: &str) -> Option<String> {
-    let ours = [".amazonaws.com", ".amazonaws.com.cn", ".api.aws"];
-    let name = ours.iter().find_map(|suffix| host.strip_suffix(suffix))?;
+    let name = hosts::service_labels(host)?;
     let mut parts = name.split('.');
     let region = match name.split_once(".queue") {
         Some((region, "")) => Some(region),
@@ -233,7 +140,7 @@ fn region_of(host: &str) -> Option<String> {
     region.map(str::to_owned)
 }
 
-/// A queue, configured.
+/// A configured queue.
 struct Configured {
     queue: String,
     endpoint: Url,
@@ -243,7 +150,7 @@ struct Configured {
     batch: Batch,
 }
 
-/// What SQS says of a batch that it took.
+/// The response to `SendMessageBatch`.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Sent {
@@ -261,6 +168,8 @@ struct Entry {
     code: String,
     #[serde(default)]
     message: String,
+    #[serde(default)]
+    sender_fault: bool,
 }
 
 impl Configured {
@@ -275,7 +184,7 @@ impl Configured {
             false => dispatch.body.clone(),
         };
         if body.is_empty() {
-            return Err(Fault::Code(EMPTY.to_owned()));
+            return Err(Fault::Code(rules::EMPTY.to_owned()));
         }
         let body = match std::str::from_utf8(&body).ok().filter(|body| is_text(body)) {
             Some(body) => body.to_owned(),
@@ -286,8 +195,10 @@ impl Configured {
         };
         let own = dispatch.details.attributes.iter();
         let own = own.filter(|(name, value)| is_name(name) && !value.is_empty() && is_text(value));
-        for (name, value) in own.take(ATTRIBUTES_MAX - attributes.len()) {
-            attributes.entry(name.clone()).or_insert_with(|| text(value));
+        for (name, value) in own {
+            if attributes.len() < ATTRIBUTES_MAX {
+                attributes.entry(name.clone()).or_insert_with(|| text(value));
+            }
         }
         let mut message =
             json!({ "Id": place.to_string(), "MessageBody": body, "MessageAttributes": attributes });
@@ -305,7 +216,7 @@ impl Configured {
         Ok(message)
     }
 
-    fn ask(&self, action: &str, body: &Value) -> Result<Request, Fault> {
+    fn call(&self, action: &str, body: &Value) -> Result<Request, Fault> {
         let action = HeaderValue::from_str(&format!("AmazonSQS.{action}"));
         let mut headers = HeaderMap::new();
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
@@ -323,13 +234,13 @@ impl Configured {
     }
 }
 
-/// Whether SQS takes these letters: those that XML can hold.
+/// Returns whether SQS accepts all characters of a string. It accepts those that XML allows.
 fn is_text(text: &str) -> bool {
     text.chars()
-        .all(|letter| matches!(letter, '\t' | '\n' | '\r' | ' '..='\u{fffd}' | '\u{10000}'..))
+        .all(|character| matches!(character, '\t' | '\n' | '\r' | ' '..='\u{fffd}' | '\u{10000}'..))
 }
 
-/// The group of a key. SQS takes ASCII without spaces there; what other keys have in common is their digest.
+/// Returns the message group of a key. SQS accepts only ASCII without spaces, so other keys use their digest.
 fn group(key: &str) -> String {
     match key.bytes().all(|byte| byte.is_ascii_graphic()) {
         true => key.to_owned(),
@@ -337,13 +248,7 @@ fn group(key: &str) -> String {
     }
 }
 
-/// The code of an error; a wrong value may be a message that is too long.
-fn code_of(code: &str, said: &str) -> String {
-    let is_long = code == "InvalidParameterValue" && said.contains("must be shorter than");
-    (if is_long { TOO_LONG } else { code }).to_owned()
-}
-
-/// Whether SQS takes an attribute of this name.
+/// Returns whether SQS accepts an attribute with this name.
 fn is_name(name: &str) -> bool {
     let known = |byte: u8| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte);
     let reserved = ["aws.", "amazon."];
@@ -367,7 +272,7 @@ impl HttpKind for Configured {
         let entries = batch.iter().enumerate();
         let entries = entries.map(|(place, dispatch)| self.message(place, dispatch));
         let entries = entries.collect::<Result<Vec<_>, _>>()?;
-        self.ask(
+        self.call(
             "SendMessageBatch",
             &json!({ "QueueUrl": self.queue, "Entries": entries }),
         )
@@ -378,8 +283,8 @@ impl HttpKind for Configured {
     }
 
     fn probe(&self) -> Request {
-        let asked = json!({ "QueueUrl": self.queue, "AttributeNames": ["QueueArn"] });
-        let request = self.ask("GetQueueAttributes", &asked);
+        let body = json!({ "QueueUrl": self.queue, "AttributeNames": ["QueueArn"] });
+        let request = self.call("GetQueueAttributes", &body);
         request.unwrap_or_else(|_| Request {
             method: Method::GET,
             url: self.endpoint.clone(),
@@ -394,31 +299,46 @@ impl HttpKind for Configured {
 
     fn code(&self, answer: &Answer) -> Option<String> {
         let code = aws::error_code(answer)?;
-        Some(code_of(&code, &String::from_utf8_lossy(&answer.excerpt)))
+        Some(rules::code(&code, &String::from_utf8_lossy(&answer.excerpt)))
     }
 
     fn events(&self, answer: &Answer, events: usize) -> Vec<EventReply> {
         if !answer.status.is_success() {
             return Vec::new();
         }
-        // Only what it names has arrived: something else than SQS may have answered.
+        // Only a message that the response lists has arrived, because the server may not be SQS at all.
         let sent = serde_json::from_slice::<Sent>(&answer.excerpt).unwrap_or_default();
-        if sent.successful.len() == events {
-            return Vec::new();
-        }
-        let failed: BTreeMap<&str, &Entry> = sent.failed.iter().map(|one| (one.id.as_str(), one)).collect();
-        let arrived = |place: &str| sent.successful.iter().any(|one| one.id == place);
-        let reply = |place: usize| match failed.get(place.to_string().as_str()) {
-            Some(entry) => EventReply {
-                fault: Some(Fault::EventCode(code_of(&entry.code, &entry.message))),
-                detail: format!("SQS refused the message: {}: {}", entry.code, entry.message),
-            },
-            None if arrived(&place.to_string()) => EventReply::default(),
-            None => EventReply {
-                fault: Some(Fault::Broken),
-                detail: "SQS does not say what became of the message".to_owned(),
-            },
+        let reply = |index: usize| {
+            let is_this = |entry: &&Entry| entry.id == index.to_string();
+            match (
+                sent.failed.iter().find(is_this),
+                sent.successful.iter().find(is_this),
+            ) {
+                (Some(entry), _) => EventReply {
+                    fault: Some(Fault::EventCode(match entry.sender_fault {
+                        true => rules::code(&entry.code, &entry.message),
+                        false => rules::server_fault(&entry.code),
+                    })),
+                    detail: format!("SQS rejected the message: {}: {}", entry.code, entry.message),
+                },
+                // The response to a discarded duplicate has no flag, and its MD5 digests are those of the request.
+                (None, Some(_)) if self.is_fifo => EventReply {
+                    fault: None,
+                    detail: format!(
+                        "accepted; SQS does not report whether the event's id was new or {EXISTED}"
+                    ),
+                },
+                (None, Some(_)) => EventReply::default(),
+                (None, None) => EventReply {
+                    fault: Some(Fault::Broken),
+                    detail: "the response has no result for the message".to_owned(),
+                },
+            }
         };
-        (0..events).map(reply).collect()
+        let replies: Vec<EventReply> = (0..events).map(reply).collect();
+        match replies.iter().all(|reply| *reply == EventReply::default()) {
+            true => Vec::new(),
+            false => replies,
+        }
     }
 }

@@ -1,5 +1,5 @@
-"""Amazon SQS: moto's server, which checks signatures and rights as the real one does; Amazon's own client reads what
-arrived. A front before it asks to slow down, and refuses what moto takes and SQS does not."""
+"""Amazon SQS: the emulator moto, which checks signatures and permissions, read with Amazon's client. A proxy of ours
+injects errors, and rejects messages that moto accepts and SQS does not."""
 
 import base64
 import json
@@ -13,14 +13,16 @@ from typing import Any
 
 import boto3
 
+import page
 from front import Front
 from ports import free_ports
 from product import eventually
 from receiver import Answer, Request
-from target import Target, program, venv
+from target import Stored, Target, program, venv
 
 REGION = "eu-central-1"
 ACCOUNT = "123456789012"
+OWN_ATTRIBUTES = {"event_id", "event_type", "content_type", "encoding"}
 # The least that a queue can have.
 SMALL_BYTES = 1024
 # As SQS takes them: what XML can hold.
@@ -33,8 +35,18 @@ def allowed(*actions: str) -> str:
     return json.dumps({"Version": "2012-10-17", "Statement": [statement]})
 
 
+def error(code: str, message: str = "Rejected.", status: int = 400) -> Answer:
+    """An error response of the JSON protocol."""
+    body = {"__type": f"com.amazonaws.sqs#{code}", "message": message}
+    return Answer(status, json.dumps(body).encode(), {"content-type": "application/x-amz-json-1.0"})
+
+
 class Server(Target):
     kind = "sqs"
+    keeps_first_copy = True
+    reads_in_order = True
+    # A request can start just before the previous one's connection is back in the pool, and then opens another.
+    held_per_request = 2
 
     def __init__(self, folder: Path, cache: Path) -> None:
         port = free_ports(1)[0]
@@ -45,10 +57,12 @@ class Server(Target):
         with (folder / "log").open("wb") as log:
             self.server = subprocess.Popen(command, stdout=log, stderr=log)
         eventually("moto answers", self.answers)
-        self.is_slow = False
+        # The response to every request, while it is set.
+        self.instead: Answer | None = None
         self.front = Front(("127.0.0.1", port), self.refuses)
         self.address = self.front.address
         self.found: dict[str, list[bytes]] = {}
+        self.messages: dict[str, Stored] = {}
         self.provide()
 
     def answers(self) -> bool:
@@ -63,8 +77,8 @@ class Server(Target):
         """Makes queues, users and a role that one may assume; after that only they may do anything."""
         first = boto3.Session("first", "key", region_name=REGION)
         self.iam = first.client("iam", endpoint_url=self.behind)
-        # The second action is one to moto alone.
-        send = ["sqs:SendMessage", "sqs:SendMessageBatch"]
+        # Only moto has an action of its own for batches.
+        send = [json.loads(page.block("sqs", '"Statement"'))["Statement"][0]["Action"], "sqs:SendMessageBatch"]
         for user, policy in [("owner", allowed("*")), ("pushrail", allowed(*send, "sts:AssumeRole"))]:
             self.iam.create_user(UserName=user)
             self.iam.put_user_policy(UserName=user, PolicyName="own", PolicyDocument=policy)
@@ -77,7 +91,11 @@ class Server(Target):
         session = boto3.Session(owner["access_key_id"], owner["secret_access_key"], region_name=REGION)
         self.iam = session.client("iam", endpoint_url=self.behind)
         self.sqs = session.client("sqs", endpoint_url=self.behind)
-        self.queue = self.sqs.create_queue(QueueName="events.fifo", Attributes={"FifoQueue": "true"})["QueueUrl"]
+        commands = re.findall(r"--queue-name (\S+)(?: --attributes (\w+)=(\w+))?", page.block("sqs", "create-queue"))
+        self.queues = [
+            self.sqs.create_queue(QueueName=queue, Attributes={name: value} if name else {})["QueueUrl"]
+            for queue, name, value in commands
+        ]
         self.sqs.create_queue(QueueName="small", Attributes={"MaximumMessageSize": str(SMALL_BYTES)})
         checks = urllib.request.Request(f"{self.behind}/moto-api/reset-auth", b"0", {"content-type": "text/plain"})
         with urllib.request.urlopen(checks):
@@ -89,19 +107,18 @@ class Server(Target):
         return {"access_key_id": key["AccessKeyId"], "secret_access_key": key["SecretAccessKey"]}
 
     def refuses(self, request: Request) -> Answer | None:
-        def refused(code: str) -> Answer:
-            said = {"__type": f"com.amazonaws.sqs#{code}", "message": "Refused."}
-            return Answer(400, json.dumps(said).encode(), {"content-type": "application/x-amz-json-1.0"})
-
-        if self.is_slow:
-            return refused("RequestThrottled")
+        if self.instead:
+            return self.instead
         if request.headers.get("x-amz-target") != "AmazonSQS.SendMessageBatch":
             return None
+        # The check for leaks counts connections, which end here. moto would need half a minute for its requests.
+        if json.loads(request.body)["QueueUrl"].endswith("/unread"):
+            return Answer(200, b'{"Successful":[{"Id":"0"}]}')
         for entry in json.loads(request.body)["Entries"]:
             attributes = entry.get("MessageAttributes", {}).values()
             texts = [entry["MessageBody"], *(attribute["StringValue"] for attribute in attributes)]
             if len(attributes) > 10 or not all(LETTERS.fullmatch(text) for text in texts):
-                return refused("InvalidMessageContents")
+                return error("InvalidMessageContents")
         return None
 
     def stop(self) -> None:
@@ -116,17 +133,39 @@ class Server(Target):
         return self.key
 
     def arrived(self) -> dict[str, list[bytes]]:
+        for queue in self.queues:
+            self.drain(queue)
+        return self.found
+
+    def drain(self, queue: str) -> None:
         """Order: while a message of a group is read and not deleted, the others of that group are held back."""
-        wanted = {"QueueUrl": self.queue, "MaxNumberOfMessages": 10, "MessageAttributeNames": ["All"]}
+        wanted = {"QueueUrl": queue, "MaxNumberOfMessages": 10, "MessageAttributeNames": ["All"]}
         while messages := self.sqs.receive_message(**wanted).get("Messages"):
             for message in messages:
                 attributes = {name: value["StringValue"] for name, value in message["MessageAttributes"].items()}
                 body = message["Body"].encode()
                 payload = base64.b64decode(body) if attributes.get("encoding") == "base64" else body
                 self.found.setdefault(attributes["event_id"], []).append(payload)
+                own = {name: value for name, value in attributes.items() if name not in OWN_ATTRIBUTES}
+                self.messages[attributes["event_id"]] = Stored(payload, own, None)
             read = [{"Id": str(at), "ReceiptHandle": one["ReceiptHandle"]} for at, one in enumerate(messages)]
-            self.sqs.delete_message_batch(QueueUrl=self.queue, Entries=read)
-        return self.found
+            self.sqs.delete_message_batch(QueueUrl=queue, Entries=read)
+
+    def layouts(self, address: tuple[str, int]) -> list[dict[str, Any]]:
+        return [self.settings(address), self.settings(address, "events")]
+
+    def every_part(self, address: tuple[str, int]) -> dict[str, Any]:
+        return self.settings(address, "events")
+
+    def stored(self) -> dict[str, Stored]:
+        self.arrived()
+        return self.messages
+
+    def same_values(self, sent: bytes, found: bytes) -> bool:
+        return sent == found
+
+    def one_by_one(self, address: tuple[str, int]) -> dict[str, Any]:
+        return {**self.settings(address, "unread"), "batch": {"events": 1}}
 
     def unfit(self) -> set[str]:
         return {"empty"}
@@ -145,10 +184,18 @@ class Server(Target):
         return {**self.settings(address, "small"), "role": self.role}, b"x" * 2 * SMALL_BYTES
 
     @contextmanager
+    def responding(self, response: Answer) -> Iterator[None]:
+        """While this lasts, every request gets this response."""
+        self.instead = response
+        try:
+            yield
+        finally:
+            self.instead = None
+
+    @contextmanager
     def throttled(self) -> Iterator[None]:
-        self.is_slow = True
-        yield
-        self.is_slow = False
+        with self.responding(error("RequestThrottled")):
+            yield
 
     def down(self) -> None:
         """What moto has is in its memory alone, so that only the way to it ends."""
