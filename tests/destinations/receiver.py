@@ -1,4 +1,4 @@
-"""An HTTP server that keeps what it is asked, for types whose receivers are anybody's or cannot be had."""
+"""An HTTP server that records its requests. It serves as a webhook receiver, or as a stand-in for a hosted service."""
 
 import socket
 import threading
@@ -10,7 +10,7 @@ from ports import free_ports
 
 
 class Request(NamedTuple):
-    """What was asked."""
+    """A request, with header names in lower case."""
 
     method: str
     path: str
@@ -19,7 +19,7 @@ class Request(NamedTuple):
 
 
 class Answer(NamedTuple):
-    """What is answered."""
+    """A response."""
 
     status: int
     body: bytes = b""
@@ -27,7 +27,7 @@ class Answer(NamedTuple):
 
 
 class Receiver:
-    """Answers as it is told, and can end and come back."""
+    """Responds through a callback, and can stop and restart on the same port."""
 
     def __init__(self, answer: Callable[[Request], Answer]) -> None:
         self.port = free_ports(1)[0]
@@ -38,34 +38,38 @@ class Receiver:
         self.up()
 
     def up(self) -> None:
-        """Listens."""
+        """Starts listening."""
         outer = self
 
         class Handler(BaseHTTPRequestHandler):
             protocol_version = "HTTP/1.1"
+            # The head and the body are separate writes, and the second would wait 40 ms for an acknowledgement.
+            disable_nagle_algorithm = True
 
             def handle_one(self) -> None:
                 body = self.rfile.read(int(self.headers.get("content-length") or 0))
                 headers = {name.lower(): value for name, value in self.headers.items()}
                 request = Request(self.command, self.path, headers, body)
-                said = outer.answer(request)
+                response = outer.answer(request)
                 outer.requests.append(request)
-                self.send_response(said.status)
-                for name, value in said.headers.items():
+                self.send_response(response.status)
+                for name, value in response.headers.items():
                     self.send_header(name, value)
-                self.send_header("content-length", str(len(said.body)))
+                self.send_header("content-length", str(len(response.body)))
                 self.end_headers()
                 if self.command != "HEAD":
-                    self.wfile.write(said.body)
+                    self.wfile.write(response.body)
 
             do_POST = do_GET = do_PUT = do_HEAD = handle_one  # noqa: N815
 
             def log_message(self, format: str, *args: object) -> None:
-                """Says nothing."""
+                """Suppresses the access log."""
 
         class Server(ThreadingHTTPServer):
             daemon_threads = True
             allow_reuse_address = True
+            # With the default of 5, concurrent connections are dropped and can time out.
+            request_queue_size = 128
 
             def get_request(self) -> tuple[socket.socket, object]:
                 connection, address = super().get_request()
@@ -73,13 +77,13 @@ class Receiver:
                 return connection, address
 
             def handle_error(self, request: object, client_address: object) -> None:
-                """Connections that were ended are what some checks want."""
+                """Ignores errors, because some checks break connections on purpose."""
 
         self._server = Server(("127.0.0.1", self.port), Handler)
         threading.Thread(target=self._server.serve_forever, daemon=True).start()
 
     def down(self) -> None:
-        """Listens no more, and ends its connections."""
+        """Stops listening and closes all connections."""
         if self._server:
             self._server.shutdown()
             self._server.server_close()
