@@ -1,10 +1,15 @@
 //! Validates and looks up the event field paths used in settings, such as `payload.customer.id`.
 
-use pushrail_model::json;
-use serde_json::Value;
+use std::collections::BTreeMap;
+
+use serde_json::Number;
+use serde_json::value::RawValue;
 
 use crate::adapter::Dispatch;
 use crate::settings::form::Text;
+
+/// The most steps of a path that are followed. Each one reads a part of the payload again.
+const STEPS_MAX: usize = 127;
 
 /// Where something stands in an event.
 pub(crate) const PLACE: Text = Text {
@@ -19,17 +24,43 @@ pub(crate) const PLACE: Text = Text {
 pub(crate) fn found(dispatch: &Dispatch<'_>, place: &str) -> Option<String> {
     let found = match (place.strip_prefix("attribute."), place.strip_prefix("payload.")) {
         (Some(name), _) => dispatch.details.attributes.get(name).cloned(),
-        (None, Some(path)) => {
-            let payload = json::parse_payload(&dispatch.body).ok()?;
-            match payload.pointer(&format!("/{}", path.replace('.', "/")))? {
-                Value::String(text) => Some(text.clone()),
-                Value::Number(number) => Some(number.to_string()),
-                Value::Null | Value::Bool(_) | Value::Array(_) | Value::Object(_) => None,
-            }
-        }
+        (None, Some(path)) => field(&dispatch.body, path).and_then(id),
         (None, None) => None,
     };
     found.filter(|id| !id.is_empty())
+}
+
+/// Follows a path whose steps are keys or array indexes, escaped as in a JSON pointer.
+fn field<'a>(payload: &'a [u8], path: &str) -> Option<&'a RawValue> {
+    let mut field: &RawValue = serde_json::from_slice(payload).ok()?;
+    let mut steps = path.split(['.', '/']);
+    for step in steps.by_ref().take(STEPS_MAX) {
+        field = if field.get().starts_with('[') {
+            let elements: Vec<&RawValue> = serde_json::from_str(field.get()).ok()?;
+            let index = step
+                .parse()
+                .ok()
+                .filter(|index: &usize| index.to_string() == step);
+            elements.get(index?).copied()?
+        } else {
+            let mut members: BTreeMap<String, &RawValue> = serde_json::from_str(field.get()).ok()?;
+            members.remove(&step.replace("~1", "/").replace("~0", "~"))?
+        };
+    }
+    steps.next().is_none().then_some(field)
+}
+
+/// Returns a string, an integer with all its digits, or the shortest form of a double.
+fn id(field: &RawValue) -> Option<String> {
+    let json = field.get();
+    if json.starts_with('"') {
+        return serde_json::from_str(json).ok();
+    }
+    let double = json.parse().ok()?;
+    match json.contains(['.', 'e', 'E']) || json == "-0" {
+        true => Number::from_f64(double).map(|number| number.to_string()),
+        false => Some(json.to_owned()),
+    }
 }
 
 #[cfg(test)]
@@ -46,5 +77,23 @@ mod tests {
         assert_eq!(found(&event, "payload.customer"), None);
         assert_eq!(found(&event, "attribute.user_id"), None);
         assert_eq!(found(&dispatch("evt_2", b"no json"), "payload.a"), None);
+    }
+
+    #[test]
+    fn a_numeric_id_keeps_its_value() {
+        let event = dispatch(
+            "evt_1",
+            br#"{"a/b":[18446744073709551617, 117.63331139400017, 12.10, true]}"#,
+        );
+
+        let ids = [0, 1, 2, 3].map(|index| found(&event, &format!("payload.a~1b.{index}")));
+
+        let expected = [
+            Some("18446744073709551617"),
+            Some("117.63331139400017"),
+            Some("12.1"),
+            None,
+        ];
+        assert_eq!(ids.each_ref().map(Option::as_deref), expected);
     }
 }
