@@ -1,22 +1,20 @@
-//! `mongodb`: events as documents of a MongoDB collection, many in one command. A document that is there already stays as it
-//! is.
+//! `mongodb`: inserts batches of events as documents of a MongoDB collection. An existing document is never changed.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 use mongodb::Client;
-use mongodb::bson::{Bson, Document, RawArrayBuf, RawDocumentBuf, rawdoc};
-use mongodb::error::{Error, ErrorKind};
+use mongodb::bson::{Document, RawArrayBuf, RawDocumentBuf, rawdoc};
 use mongodb::options::{ClientOptions, ServerMonitoringMode, Socks5Proxy};
 use pushrail_model::time::Span;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
-use crate::adapter::{Adapter, Dispatch, EventReply, Fault, Link, Reply};
+use crate::adapter::{Adapter, Dispatch, Fault, Link, Reply};
 use crate::databases;
 use crate::databases::mongodb::connection_string::Server;
+use crate::databases::mongodb::response::failed;
 use crate::http::shown::ShownRequest;
 use crate::net::records::{Records, Service};
 use crate::net::relay::calls::RelayClient;
@@ -31,6 +29,8 @@ use crate::spec::{Batch, Family, Field, Presence, Spec};
 
 mod connection_string;
 mod document;
+mod payload;
+mod response;
 mod rules;
 #[cfg(test)]
 mod tests;
@@ -40,6 +40,7 @@ const BATCH: Batch = Batch {
     bytes_max: 4 * 1024 * 1024,
     wait: Duration::ZERO,
     by_type: false,
+    // An unordered insert continues after a document fails.
     keeps_order: false,
 };
 /// The most connections in the pool of one server, and to all servers together including their monitors.
@@ -48,7 +49,7 @@ const CONNECTIONS_MAX: u32 = 200;
 /// How often the SRV records are read again, as in MongoDB's specification.
 const RECORDS_FRESH_FOR: Duration = Duration::from_secs(60);
 
-/// The type.
+/// The `mongodb` destination type.
 pub struct MongoDb;
 
 const URL: Text = Text {
@@ -62,27 +63,27 @@ const URL: Text = Text {
 static SPEC: Spec = Spec {
     kind: "mongodb",
     family: Family::Databases,
-    summary: "Events as documents of a MongoDB collection.",
+    summary: "Writes events as documents to a MongoDB collection.",
     settings: &[
         Field {
             name: "url",
             form: Form::Text(URL),
             presence: Presence::Required,
-            docs: "The connection string, with the database and as many hosts as there are.",
+            docs: "The connection string. It names the database and one or more hosts.",
             example: "mongodb+srv://cluster0.example.mongodb.net/shop",
         },
         Field {
             name: "collection",
             form: Form::Text(template::TABLE),
             presence: Presence::Required,
-            docs: "Where the documents go. MongoDB makes it with the first one.",
+            docs: "The collection for the documents. MongoDB creates it on the first insert.",
             example: "events",
         },
         Field {
             name: "payload",
             form: Form::Choice(&["document", "text"]),
             presence: Presence::Default("document"),
-            docs: "A payload of JSON as a document, whose numbers have at most 17 digits after that; or every payload as a text.",
+            docs: "`document` stores a JSON payload as BSON that you can query. `text` stores it as a string, byte for byte.",
             example: "text",
         },
         trust::CA_CERTIFICATE,
@@ -94,7 +95,7 @@ static SPEC: Spec = Spec {
             name: "user",
             form: Form::Text(Form::PHRASE),
             presence: Presence::Default(""),
-            docs: "Needs the role `readWrite` for the database, or the actions `insert` and `find` for the collection.",
+            docs: "The user. It needs the action `insert` on the collection, which the role `readWrite` includes.",
             example: "pushrail",
         },
         Field {
@@ -107,8 +108,8 @@ static SPEC: Spec = Spec {
     ],
     batch: BATCH,
     rate: 0,
-    repeat: "`_id` is the event's id: a document that is there already stays as it is",
-    own_rules: &[rules::RULES, crate::rules::DRIVER],
+    repeat: "`_id` is the event's id, and an existing document is not changed",
+    own_rules: &[rules::RULES, crate::rules::OTHER_CODE, crate::rules::DRIVER],
 };
 
 impl Adapter for MongoDb {
@@ -134,7 +135,7 @@ impl Adapter for MongoDb {
     }
 }
 
-/// A collection, configured.
+/// A configured collection.
 struct Collection {
     server: Server,
     user: String,
@@ -153,9 +154,6 @@ struct Cached {
     records: Records,
     fresh_until: Instant,
 }
-
-/// What came of single events, where the server says it.
-type Refused = BTreeMap<usize, EventReply>;
 
 impl Collection {
     async fn client(&self) -> Result<Client, Failed> {
@@ -203,7 +201,7 @@ impl Collection {
         options.app_name = Some("pushrail".to_owned());
         options.retry_writes = Some(false);
         options.max_pool_size = Some(pool_size(options.hosts.len()));
-        // Streaming would take a second connection to each server.
+        // Streaming would need a second connection to each server.
         options.server_monitoring_mode = Some(ServerMonitoringMode::Poll);
         options.server_selection_timeout = Some(self.streams.total_timeout / 2);
         options.connect_timeout = Some(self.streams.dialler.limit);
@@ -229,7 +227,7 @@ impl Collection {
         timeout(within, running).await.unwrap_or_else(|_| {
             Err(Failed {
                 fault: Fault::Timeout,
-                detail: format!("no answer within {within:?}"),
+                detail: format!("no response within {within:?}"),
             })
         })
     }
@@ -241,12 +239,14 @@ impl Collection {
             let document = RawDocumentBuf::try_from(&document::of(dispatch, self.as_text)?);
             documents.push(document.map_err(|_| Fault::Unsendable)?);
         }
-        let wait = i64::try_from(self.streams.total_timeout.as_millis() / 2).unwrap_or(i64::MAX);
+        let timeout_ms = i64::try_from(self.streams.total_timeout.as_millis()).unwrap_or(i64::MAX);
         Ok(rawdoc! {
             "insert": template::table(&self.name, batch),
             "documents": documents,
             "ordered": false,
-            "writeConcern": { "w": "majority", "wtimeout": wait },
+            "writeConcern": { "w": "majority", "wtimeout": timeout_ms / 2 },
+            // Closing the connection does not stop an insert, so blocked inserts would pile up on the server.
+            "maxTimeMS": timeout_ms - timeout_ms / 10,
         })
     }
 }
@@ -259,67 +259,6 @@ fn pool_size(hosts: usize) -> u32 {
         .clamp(1, POOL_SIZE_MAX)
 }
 
-fn failed(error: &Error) -> Failed {
-    let (fault, detail) = if let ErrorKind::Command(said) = error.kind.as_ref() {
-        (Fault::Code(said.code.to_string()), said.message.clone())
-    } else {
-        (fault_of(&error.kind), error.kind.to_string())
-    };
-    Failed { fault, detail }
-}
-
-#[allow(
-    clippy::wildcard_enum_match_arm,
-    reason = "the driver has many others, which all mean the same here"
-)]
-fn fault_of(kind: &ErrorKind) -> Fault {
-    match kind {
-        ErrorKind::Authentication { .. } => Fault::Code(rules::NOT_AUTHENTICATED.to_owned()),
-        ErrorKind::DnsResolve { .. } => Fault::Dns,
-        ErrorKind::ServerSelection { message, .. } if message.contains("uthentication") => {
-            Fault::Code(rules::NOT_AUTHENTICATED.to_owned())
-        }
-        ErrorKind::ServerSelection { .. }
-        | ErrorKind::ProxyConnect { .. }
-        | ErrorKind::ConnectionPoolCleared { .. } => Fault::Connect,
-        ErrorKind::Bson(_) | ErrorKind::BsonSerialization(_) | ErrorKind::InvalidArgument { .. } => {
-            Fault::Unsendable
-        }
-        _ => Fault::Broken,
-    }
-}
-
-/// What an answer says of single events, or of all.
-fn refused(answer: &Document) -> Result<Refused, Failed> {
-    if let Ok(concern) = answer.get_document("writeConcernError") {
-        return Err(Failed {
-            fault: Fault::Code(rules::NOT_COPIED.to_owned()),
-            detail: concern.get_str("errmsg").unwrap_or_default().to_owned(),
-        });
-    }
-    let errors = answer
-        .get_array("writeErrors")
-        .map(Vec::as_slice)
-        .unwrap_or_default();
-    let errors = errors.iter().filter_map(Bson::as_document);
-    let refused = errors.filter_map(|error| {
-        let place = usize::try_from(error.get_i32("index").ok()?).ok()?;
-        let code = error.get_i32("code").unwrap_or_default();
-        let words = error.get_str("errmsg").unwrap_or_default();
-        // Not all that speak like MongoDB name the key apart.
-        let is_id = error
-            .get_document("keyPattern")
-            .map_or_else(|_| words.contains("index: _id_"), |key| key.keys().eq(["_id"]));
-        let is_repeat = code == 11_000 && is_id;
-        let fault = (!is_repeat).then(|| Fault::EventCode(code.to_string()));
-        // What stands in braces repeats the event.
-        let words = words.split(" {").next().unwrap_or_default();
-        let detail = format!("the server answered {code}: {}", words.trim_end_matches(':'));
-        Some((place, EventReply { fault, detail }))
-    });
-    Ok(refused.collect())
-}
-
 #[async_trait]
 impl Link for Collection {
     fn batch(&self) -> Batch {
@@ -330,14 +269,13 @@ impl Link for Collection {
         let began = Instant::now();
         let command = match self.command(batch) {
             Ok(command) => command,
-            Err(fault) => return Reply::failed(fault, "the event does not fit into a document"),
+            Err(fault) => return Reply::failed(fault, "the event cannot be encoded as a document"),
         };
-        let mut reply = match self.run(command).await.and_then(|answer| refused(&answer)) {
-            Ok(refused) if !refused.is_empty() => Reply {
+        let response = self.run(command).await;
+        let mut reply = match response.and_then(|response| response::events(&response, batch.len())) {
+            Ok(events) if !events.is_empty() => Reply {
                 took: Span::from_duration(began.elapsed()),
-                events: (0..batch.len())
-                    .map(|place| refused.get(&place).cloned().unwrap_or_default())
-                    .collect(),
+                events,
                 ..Reply::default()
             },
             outcome => databases::reply(began, String::new(), outcome.map(drop)),

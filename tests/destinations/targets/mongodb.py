@@ -1,29 +1,32 @@
-"""MongoDB: the real server of conda-forge, as a replica set of one; its makers' client reads what arrived."""
+"""MongoDB: the real server from conda-forge, as a replica set with one member. PyMongo reads what arrived."""
 
 import base64
 import json
+import re
 import secrets
 import ssl
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
+from datetime import UTC, timedelta
 from pathlib import Path
 from typing import Any
 
 from pymongo import MongoClient
 from pymongo.errors import PyMongoError
 
+import page
 from certificate import SRV_HOST, certificate
 from checks import arrived, holds
 from name_server import name_server
 from ports import free_ports
 from product import Failed, Product, eventually, started
-from target import Target, conda
+from target import Stored, Target, conda
 from targets.postgres import with_us
 
 
 class ReplicaSet:
-    """One server that knows itself as a member of a set, under this host."""
+    """A replica set whose only member has the name `host`."""
 
     def __init__(self, programs: Path, folder: Path, host: str) -> None:
         self.programs = programs
@@ -35,12 +38,12 @@ class ReplicaSet:
         (folder / "members").write_text(secrets.token_hex())
         (folder / "members").chmod(0o400)
         self.up()
-        # Who comes from this machine may do this as long as there is no user.
+        # A local client may do this until the first user exists.
         first: MongoClient[dict[str, Any]] = self.client()
         members = [{"_id": 0, "host": f"{host}:{self.port}"}]
         soon = {"electionTimeoutMillis": 1000}
         first.admin.command("replSetInitiate", {"_id": "rs0", "members": members, "settings": soon})
-        eventually("MongoDB takes writes", lambda: bool(first.admin.command("hello")["isWritablePrimary"]))
+        eventually("MongoDB accepts writes", lambda: bool(first.admin.command("hello")["isWritablePrimary"]))
         first.admin.command("createUser", "root", pwd=self.password, roles=["root"])
         first.close()
         self.root = self.client(username="root", password=self.password)
@@ -66,7 +69,7 @@ class ReplicaSet:
         with open(self.folder / "log", "ab") as log:
             self.process = subprocess.Popen(with_us(command), stdout=log, stderr=log)
         client = self.client()
-        eventually("MongoDB answers", lambda: answers(client))
+        eventually("MongoDB responds", lambda: responds(client))
         client.close()
 
     def down(self) -> None:
@@ -74,12 +77,21 @@ class ReplicaSet:
         self.process.wait()
 
 
-def answers(client: MongoClient[dict[str, Any]]) -> bool:
-    """Whether there is a server."""
+def responds(client: MongoClient[dict[str, Any]]) -> bool:
+    """Whether the server is up."""
     try:
         return bool(client.admin.command("hello"))
     except PyMongoError:
         return False
+
+
+def payload_of(document: dict[str, Any]) -> bytes:
+    """Rebuilds a document's payload. Only integers are expected as Decimal128."""
+    if "payload_base64" in document:
+        return base64.b64decode(document["payload_base64"])
+    if isinstance(document["payload"], str):
+        return document["payload"].encode()
+    return json.dumps(document["payload"], default=lambda decimal: int(str(decimal))).encode()
 
 
 def fails_with(product: Product, destination: str, reason: str) -> None:
@@ -96,6 +108,11 @@ def fails_with(product: Product, destination: str, reason: str) -> None:
 
 class Server(Target):
     kind = "mongodb"
+    keeps_first_copy = True
+    time_step = timedelta(milliseconds=1)
+    # The driver also has a connection that monitors the server.
+    held_per_request = 2
+    reads_in_order = True
 
     def __init__(self, folder: Path, cache: Path) -> None:
         self.programs = conda(cache, "mongodb")
@@ -105,7 +122,8 @@ class Server(Target):
         self.sets = [self.set]
         self.address = ("127.0.0.1", self.set.port)
         shop = self.set.root.shop
-        shop.command("createUser", "pushrail", pwd=self.password, roles=["readWrite"])
+        for command in re.findall(r"runCommand\((.*?)\)", page.block(self.kind, "createUser"), flags=re.DOTALL):
+            shop.command(json.loads(command))
         shop.picky.create_index("payload.voucher", unique=True, partialFilterExpression={"payload.voucher": "used"})
         shop.picky.insert_one({"_id": "other", "payload": {"voucher": "used"}})
         shop.large.create_index([("payload.places", "2dsphere"), ("payload.tags", 1)])
@@ -115,7 +133,7 @@ class Server(Target):
             one.down()
 
     def settings(self, address: tuple[str, int]) -> dict[str, Any]:
-        # The set names its members: to whomever stands before one, there is only the direct way.
+        # The driver would bypass a gate and connect to the member that the set names.
         way = "replicaSet=rs0" if address == self.address else "directConnection=true"
         url = f"mongodb://{address[0]}:{address[1]}/shop?{way}&tls=true"
         return {"url": url, "collection": "events"}
@@ -124,17 +142,34 @@ class Server(Target):
         return {"user": "pushrail", "password": self.password}
 
     def arrived(self) -> dict[str, list[bytes]]:
-        found: dict[str, list[bytes]] = {}
-        for document in self.set.root.shop.events.find():
-            payload = document.get("payload")
-            if "payload_base64" in document:
-                payload = base64.b64decode(document["payload_base64"])
-            elif isinstance(payload, str):
-                payload = payload.encode()
-            else:
-                payload = json.dumps(payload).encode()
-            found.setdefault(document["_id"], []).append(payload)
-        return found
+        return {document["_id"]: [payload_of(document)] for document in self.set.root.shop.events.find()}
+
+    def layouts(self, address: tuple[str, int]) -> list[dict[str, Any]]:
+        return [{**self.settings(address), "payload": form} for form in ("document", "text")]
+
+    def stored(self) -> dict[str, Stored]:
+        return {
+            found["_id"]: Stored(payload_of(found), found.get("attributes", {}), found["time"].replace(tzinfo=UTC))
+            for found in self.set.root.shop.events.find()
+        }
+
+    def held(self) -> dict[str, int]:
+        # A connection that Pushrail has closed stays open on the server for as long as its insert runs.
+        inserts = {"appName": "pushrail", "command.insert": {"$exists": True}}
+        running = self.set.root.admin.aggregate([{"$currentOp": {"allUsers": True}}, {"$match": inserts}])
+        return {"operations": len(list(running))}
+
+    @contextmanager
+    def stalled(self) -> Iterator[None]:
+        self.set.root.admin.command("fsync", lock=True)
+        try:
+            yield
+        finally:
+            self.set.root.admin.command("fsyncUnlock")
+
+    def listed(self, addresses: list[tuple[str, int]]) -> dict[str, Any]:
+        hosts = ",".join(f"{host}:{port}" for host, port in addresses)
+        return {"url": f"mongodb://{hosts}/shop?replicaSet=rs0&tls=true", "collection": "events"}
 
     def same(self, sent: bytes, found: bytes) -> bool:
         try:
@@ -143,7 +178,7 @@ class Server(Target):
             return sent == found
 
     def picky(self, address: tuple[str, int]) -> tuple[dict[str, Any], bytes, bytes]:
-        # The document that has this voucher is another event's.
+        # Another event's document already has this voucher.
         url = f"mongodb://{address[0]}:{address[1]}/shop"
         return {"url": url, "collection": "picky"}, b'{"voucher":"new"}', b'{"voucher":"used"}'
 
@@ -163,14 +198,20 @@ class Server(Target):
         return {**self.settings(address), "collection": "large"}, json.dumps(payload).encode()
 
     @contextmanager
-    def throttled(self) -> Iterator[None]:
-        # As a server says it whose limit of requests is reached.
-        refusal = {"failCommands": ["insert", "update"], "errorCode": 462, "errorLabels": ["SystemOverloadedError"]}
-        self.set.root.admin.command("configureFailPoint", "failCommand", mode="alwaysOn", data=refusal)
+    def failing(self, commands: list[str], code: int, labels: list[str]) -> Iterator[None]:
+        """While this lasts, the server fails these commands of Pushrail with this code and these labels."""
+        failure = {"failCommands": commands, "errorCode": code, "errorLabels": labels, "appName": "pushrail"}
+        self.set.root.admin.command("configureFailPoint", "failCommand", mode="alwaysOn", data=failure)
         try:
             yield
         finally:
             self.set.root.admin.command("configureFailPoint", "failCommand", mode="off")
+
+    @contextmanager
+    def throttled(self) -> Iterator[None]:
+        # The response of a server that has reached its request rate limit.
+        with self.failing(["insert"], 462, ["SystemOverloadedError"]):
+            yield
 
     def down(self) -> None:
         self.set.down()

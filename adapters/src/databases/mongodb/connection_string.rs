@@ -117,7 +117,7 @@ impl Server {
                 name: options.remove("srvservicename").unwrap_or("mongodb".to_owned()),
                 domain: domain.clone(),
             }),
-            _ => return Err("mongodb+srv:// takes one host name and no port".to_owned()),
+            _ => return Err("mongodb+srv:// requires one host name without a port".to_owned()),
         };
         let hosts_max = match options.get("srvmaxhosts").map(|given| given.parse()) {
             None | Some(Ok(0)) => HOSTS_MAX,
@@ -241,8 +241,8 @@ fn check_hosts(hosts: &[String]) -> Result<(), String> {
     if !(1..=HOSTS_MAX).contains(&hosts.len()) {
         return Err(format!("must name 1 to {HOSTS_MAX} hosts, not {}", hosts.len()));
     }
-    let is_plain = |letter: char| letter.is_alphanumeric() || "-._:[]".contains(letter);
-    // The driver takes a host that ends in `.sock` for the path of a Unix socket.
+    let is_plain = |next: char| next.is_alphanumeric() || "-._:[]".contains(next);
+    // The driver treats a host that ends in `.sock` as the path of a Unix socket.
     let is_tcp = |host: &String| host.chars().all(is_plain) && !host.ends_with(".sock");
     match hosts.iter().all(is_tcp) {
         true => Ok(()),

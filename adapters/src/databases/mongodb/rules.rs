@@ -1,30 +1,40 @@
-//! What MongoDB's codes mean for an attempt.
+//! Classifies MongoDB's error labels and codes. They were checked against `error_codes.yml` of the server and the
+//! retryable codes of the Rust driver 3.10. Codes that are not listed are transient.
 
+use mongodb::error::{
+    RETRYABLE_ERROR, RETRYABLE_WRITE_ERROR, SYSTEM_OVERLOADED_ERROR, TRANSIENT_TRANSACTION_ERROR,
+};
 use pushrail_model::outcome::Cause;
 
 use crate::rules::{Class, Effects, On, Rule, rule};
 
 pub(super) const NOT_AUTHENTICATED: &str = "18";
-/// The primary has the documents; whether a majority has them is not known.
-pub(super) const NOT_COPIED: &str = "64";
+/// The primary has the documents, but a majority may not have them.
+pub(super) const NOT_REPLICATED: &str = "64";
+/// The labels that make an error transient whatever its code. The first one that it has becomes the fault's code.
+pub(super) const LABELS: [&str; 4] = [
+    SYSTEM_OVERLOADED_ERROR,
+    RETRYABLE_ERROR,
+    RETRYABLE_WRITE_ERROR,
+    TRANSIENT_TRANSACTION_ERROR,
+];
 
-const fn moving(code: &'static str) -> Rule {
-    rule(
-        On::Code(code),
-        Class::Transient(Cause::Server),
-        "the server is no primary, or is stopping: another one is taking over",
-    )
+const RETRYABLE: &str = "the server labeled the error as retryable";
+const OVERLOADED: &str = "the server is overloaded or limits the request rate";
+const FAILOVER: &str = "the server is not the primary or is shutting down, probably during a failover";
+const NETWORK: &str = "the server lost a connection to another server of the cluster";
+const INVALID: &str = "the document has a value or a key that the server does not accept";
+const NOT_INDEXABLE: &str = "an index of the collection cannot hold one of the document's values";
+
+const fn transient(code: &'static str, cause: Cause, why: &'static str) -> Rule {
+    rule(On::Code(code), Class::Transient(cause), why)
 }
 
-const fn network(code: &'static str) -> Rule {
-    rule(
-        On::Code(code),
-        Class::Transient(Cause::Network),
-        "the server lost a connection of its own",
-    )
+const fn permanent(code: &'static str, cause: Cause, why: &'static str) -> Rule {
+    rule(On::Code(code), Class::Permanent(cause), why)
 }
 
-const fn slower(code: &'static str, why: &'static str) -> Rule {
+const fn throttle(code: &'static str, why: &'static str) -> Rule {
     Rule {
         on: On::Code(code),
         class: Class::Transient(Cause::Throttle),
@@ -33,96 +43,71 @@ const fn slower(code: &'static str, why: &'static str) -> Rule {
     }
 }
 
+#[rustfmt::skip]
 pub(super) const RULES: &[Rule] = &[
-    moving("91"),
-    moving("189"),
-    moving("10107"),
-    moving("11600"),
-    moving("11602"),
-    moving("13435"),
-    moving("13436"),
-    network("6"),
-    network("7"),
-    network("89"),
-    network("9001"),
-    rule(
-        On::Code("50"),
-        Class::Transient(Cause::Timeout),
-        "the command took longer than the server allows",
-    ),
-    rule(
-        On::Code("262"),
-        Class::Transient(Cause::Timeout),
-        "the command took longer than the server allows",
-    ),
-    rule(
-        On::Code("112"),
-        Class::Transient(Cause::Server),
-        "another write was in the way",
-    ),
-    rule(
-        On::Code(NOT_COPIED),
-        Class::Transient(Cause::Server),
-        "no majority of the servers has confirmed the documents; a repeat finds them",
-    ),
-    rule(
-        On::Code("365"),
-        Class::Transient(Cause::Server),
-        "the server has no room in its cache for now",
-    ),
-    slower("14031", "the server has no room on its disk"),
-    slower("433", "the server has more to do than it can"),
-    slower("462", "the server takes no more requests for now"),
-    slower("16500", "Cosmos DB takes no more requests for now"),
-    rule(
-        On::Code("13"),
-        Class::Permanent(Cause::Auth),
-        "this user may not write into the collection",
-    ),
-    rule(
-        On::Code(NOT_AUTHENTICATED),
-        Class::Permanent(Cause::Auth),
-        "the server does not accept user or password",
-    ),
-    rule(
-        On::Code("8000"),
-        Class::Permanent(Cause::Auth),
-        "Atlas does not accept user or password, or does not allow this",
-    ),
-    rule(
-        On::Code("73"),
-        Class::Permanent(Cause::Missing),
-        "the collection's name is not one that MongoDB takes",
-    ),
-    rule(
-        On::Code("166"),
-        Class::Permanent(Cause::Missing),
-        "what has the collection's name is a view",
-    ),
-    rule(
-        On::Code("11000"),
-        Class::Permanent(Cause::Rejected),
-        "another unique field of the collection has this value already",
-    ),
-    rule(
-        On::Code("121"),
-        Class::Permanent(Cause::Rejected),
-        "the document is not as the collection's rules want it",
-    ),
-    rule(
-        On::Code("10334"),
-        Class::Permanent(Cause::TooLarge),
-        "the document is larger than MongoDB takes",
-    ),
-    rule(
-        On::Code("201"),
-        Class::Permanent(Cause::TooLarge),
-        "the document has more entries in an index than the server allows",
-    ),
-    rule(
-        On::Code("388"),
-        Class::Permanent(Cause::TooLarge),
-        "the document and its entries in the collection's indexes are larger than the server's cache takes",
-    ),
-    rule(On::Done, Class::Delivered, "the documents are there"),
+    throttle(SYSTEM_OVERLOADED_ERROR, OVERLOADED),
+    transient(RETRYABLE_ERROR, Cause::Server, RETRYABLE),
+    transient(RETRYABLE_WRITE_ERROR, Cause::Server, RETRYABLE),
+    transient(TRANSIENT_TRANSACTION_ERROR, Cause::Server, RETRYABLE),
+    transient("91", Cause::Server, FAILOVER),
+    transient("189", Cause::Server, FAILOVER),
+    transient("10058", Cause::Server, FAILOVER),
+    transient("10107", Cause::Server, FAILOVER),
+    transient("11600", Cause::Server, FAILOVER),
+    transient("11602", Cause::Server, FAILOVER),
+    transient("13435", Cause::Server, FAILOVER),
+    transient("13436", Cause::Server, FAILOVER),
+    transient("133", Cause::Server, "a shard has no primary, probably during a failover"),
+    transient("134", Cause::Server, "the replica set has no majority yet"),
+    transient(NOT_REPLICATED, Cause::Server, "a majority of the replica set has not confirmed the documents"),
+    transient("112", Cause::Server, "the insert conflicted with another write"),
+    transient("365", Cause::Server, "the server's cache is full"),
+    transient("371", Cause::Server, "the cluster blocks writes, for example during a migration"),
+    transient("11601", Cause::Server, "the insert was interrupted, for example by `killOp`"),
+    transient("6", Cause::Network, NETWORK),
+    transient("7", Cause::Network, NETWORK),
+    transient("89", Cause::Network, NETWORK),
+    transient("9001", Cause::Network, NETWORK),
+    transient("24", Cause::Timeout, "the insert timed out waiting for a lock"),
+    transient("50", Cause::Timeout, "the server stopped the insert at its time limit"),
+    transient("202", Cause::Timeout, "another server of the cluster did not respond in time"),
+    transient("262", Cause::Timeout, "the server stopped the insert at its time limit"),
+    transient("407", Cause::Timeout, "the server timed out waiting for a connection to a shard"),
+    throttle("402", OVERLOADED),
+    throttle("433", OVERLOADED),
+    throttle("449", OVERLOADED),
+    throttle("462", OVERLOADED),
+    throttle("14031", "the server's disk is full"),
+    throttle("16500", "the request rate exceeds the throughput of the Cosmos DB account"),
+    permanent("11", Cause::Auth, "the user does not exist"),
+    permanent("13", Cause::Auth, "the user may not insert into the collection"),
+    permanent(NOT_AUTHENTICATED, Cause::Auth, "the server rejected the user or the password"),
+    permanent("334", Cause::Auth, "the server does not offer this `authMechanism` for the user"),
+    permanent("8000", Cause::Auth, "the user or the password is wrong, or Atlas does not allow the insert"),
+    permanent("26", Cause::Missing, "the collection does not exist, and the server does not create it"),
+    permanent("73", Cause::Missing, "the name of the database or the collection is invalid"),
+    permanent("166", Cause::Missing, "the collection is a view"),
+    permanent("13297", Cause::Missing, "a database with this name exists in different upper and lower case"),
+    permanent("11000", Cause::Rejected, "another document has the same value in a unique index"),
+    permanent("121", Cause::Rejected, "the collection's validator rejected the document"),
+    permanent("61", Cause::Rejected, "the document has no valid shard key"),
+    permanent("2", Cause::Rejected, INVALID),
+    permanent("14", Cause::Rejected, INVALID),
+    permanent("15", Cause::Rejected, "the document is nested too deeply"),
+    permanent("22", Cause::Rejected, INVALID),
+    permanent("52", Cause::Rejected, INVALID),
+    permanent("55", Cause::Rejected, INVALID),
+    permanent("56", Cause::Rejected, INVALID),
+    permanent("57", Cause::Rejected, INVALID),
+    permanent("171", Cause::Rejected, NOT_INDEXABLE),
+    permanent("16746", Cause::Rejected, NOT_INDEXABLE),
+    permanent("16755", Cause::Rejected, NOT_INDEXABLE),
+    permanent("16766", Cause::Rejected, NOT_INDEXABLE),
+    permanent("17261", Cause::Rejected, NOT_INDEXABLE),
+    permanent("17262", Cause::Rejected, NOT_INDEXABLE),
+    permanent("116", Cause::TooLarge, "the document is larger than the capped collection"),
+    permanent("201", Cause::TooLarge, "the document has too many entries in an index"),
+    permanent("388", Cause::TooLarge, "the document and its index entries do not fit in the server's cache"),
+    permanent("10334", Cause::TooLarge, "the document exceeds MongoDB's size limit"),
+    rule(On::Done, Class::Delivered, "the collection has a document with the event's id"),
 ];

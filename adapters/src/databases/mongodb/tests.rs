@@ -1,6 +1,4 @@
-//! The command of a batch, connection strings, and what an answer says of single events.
-
-use mongodb::bson::doc;
+//! Tests the insert command, connection strings and the classification of codes.
 
 use super::*;
 use crate::net::stream::Tls;
@@ -25,7 +23,7 @@ fn a_batch_is_the_command_of_the_golden_file() {
         dispatch("evt_1", br#"{"$date":1,"many":9007199254740993,"price":12.10}"#),
         dispatch("evt_2", "no json, ä".as_bytes()),
         dispatch("evt_3", b"\xff\x00"),
-        // No name in a document has this letter.
+        // A BSON key cannot contain NUL.
         dispatch("evt_4", br#"{"a\u0000b":1}"#),
     ];
 
@@ -39,7 +37,7 @@ fn a_batch_is_the_command_of_the_golden_file() {
 }
 
 #[test]
-fn connection_strings_are_taken_as_they_are_copied() {
+fn connection_strings_are_accepted_as_they_are_copied() {
     for (good, tls) in [
         ("mongodb://a.example.com/shop", Tls::Off),
         (
@@ -57,7 +55,7 @@ fn connection_strings_are_taken_as_they_are_copied() {
     ] {
         assert_eq!(Server::parse(good).map(|server| server.tls), Ok(tls), "{good}");
     }
-    for (wrong, said) in [
+    for (wrong, expected) in [
         ("mongodb://a.example.com", "name a database"),
         ("https://a.example.com/shop", "mongodb://"),
         ("mongodb://me:hunter2@a.example.com/shop", "credential"),
@@ -65,7 +63,7 @@ fn connection_strings_are_taken_as_they_are_copied() {
     ] {
         let invalid = opened(wrong).err().unwrap();
         assert!(
-            invalid[0].why.contains(said) && !invalid[0].why.contains("hunter2"),
+            invalid[0].why.contains(expected) && !invalid[0].why.contains("hunter2"),
             "{invalid:?}"
         );
     }
@@ -151,21 +149,21 @@ fn dns_records_supply_hosts_of_the_same_domain_and_three_options() {
 }
 
 #[test]
-fn only_the_events_own_id_makes_a_repeat() {
-    let errors = |key: &str| {
-        let mut pattern = Document::new();
-        pattern.insert(key, 1);
-        doc! { "writeErrors": [{ "index": 1, "code": 11_000, "errmsg": "dup", "keyPattern": pattern }] }
+fn only_the_listed_codes_are_permanent() {
+    use pushrail_model::outcome::{FailureClass, Outcome};
+
+    let is_transient = |code: &str| {
+        let reply = Reply::failed(Fault::EventCode(code.to_owned()), "");
+        let outcome = crate::rules::classify(&SPEC, &reply);
+        matches!(outcome, Outcome::Failed(failure) if failure.class == FailureClass::Transient)
     };
 
-    assert_eq!(refused(&errors("_id")).unwrap()[&1].fault, None);
-    let unnamed = "E11000 duplicate key error collection: shop.events index: _id_ dup key: { : 1 }";
-    let unnamed = doc! { "writeErrors": [{ "index": 0, "code": 11_000, "errmsg": unnamed }] };
-    assert_eq!(refused(&unnamed).unwrap()[&0].fault, None);
-    let other = refused(&errors("customer_id")).unwrap()[&1].fault.clone();
-    assert_eq!(other, Some(Fault::EventCode("11000".to_owned())));
-    let late = refused(&doc! { "writeConcernError": { "code": 64, "errmsg": "late" } });
-    assert_eq!(late.unwrap_err().fault, Fault::Code(rules::NOT_COPIED.to_owned()));
+    for code in ["133", "134", "11601", "24", "1", "7654321", "RetryableError"] {
+        assert!(is_transient(code), "{code}");
+    }
+    for code in ["2", "13", "18", "121", "166", "11000"] {
+        assert!(!is_transient(code), "{code}");
+    }
 }
 
 #[test]

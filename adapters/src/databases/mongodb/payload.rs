@@ -1,0 +1,163 @@
+//! Converts a JSON payload to BSON without changing its numbers or the order of its keys. `serde_json::Value` would
+//! change both, so serde_json only checks the syntax and decodes the strings.
+
+use mongodb::bson::{Bson, Document};
+use serde::de::IgnoredAny;
+
+/// The most levels of nesting. With the command around it, a payload stays below the server's limit of 180.
+const DEPTH_MAX: usize = 127;
+/// The significant digits that are enough to identify any double.
+const DOUBLE_DIGITS: usize = 17;
+
+/// Returns `None` if the text is not JSON, or if BSON cannot hold it. Extended JSON is not interpreted.
+pub(super) fn to_bson(mut json: &str) -> Option<Bson> {
+    serde_json::from_str::<IgnoredAny>(json).ok()?;
+    value(&mut json, DEPTH_MAX)
+}
+
+/// Consumes one value from the start of `rest`.
+fn value(rest: &mut &str, levels_left: usize) -> Option<Bson> {
+    if consume(rest, '{') {
+        let (levels_left, mut document) = (levels_left.checked_sub(1)?, Document::new());
+        while !consume(rest, '}') {
+            // A NUL ends a key in BSON.
+            let key = string(rest).filter(|key| !key.contains('\0'))?;
+            document.insert(key, value(rest, levels_left)?);
+        }
+        return Some(Bson::Document(document));
+    }
+    if consume(rest, '[') {
+        let (levels_left, mut array) = (levels_left.checked_sub(1)?, Vec::new());
+        while !consume(rest, ']') {
+            array.push(value(rest, levels_left)?);
+        }
+        return Some(Bson::Array(array));
+    }
+    if rest.starts_with('"') {
+        return string(rest).map(Bson::String);
+    }
+    let end = rest.find(|next| is_separator(next) || next == ']' || next == '}');
+    let (literal, after) = rest.split_at(end.unwrap_or(rest.len()));
+    *rest = after;
+    match literal {
+        "" => None,
+        "null" => Some(Bson::Null),
+        "true" => Some(Bson::Boolean(true)),
+        "false" => Some(Bson::Boolean(false)),
+        literal => Some(number(literal)),
+    }
+}
+
+/// Skips separators, and then `bracket` if it is next.
+fn consume(rest: &mut &str, bracket: char) -> bool {
+    *rest = rest.trim_start_matches(is_separator);
+    rest.strip_prefix(bracket).map(|after| *rest = after).is_some()
+}
+
+/// The syntax is already checked, so commas and colons carry no information.
+fn is_separator(next: char) -> bool {
+    next.is_ascii_whitespace() || next == ',' || next == ':'
+}
+
+fn string(rest: &mut &str) -> Option<String> {
+    let mut strings = serde_json::Deserializer::from_str(rest).into_iter::<String>();
+    let string = strings.next()?.ok()?;
+    *rest = rest.get(strings.byte_offset()..)?;
+    Some(string)
+}
+
+/// Chooses the first type that holds the number: an integer, a double, a Decimal128, or a string.
+fn number(literal: &str) -> Bson {
+    // Only a double has a negative zero.
+    let usual = match literal.contains(['.', 'e', 'E']) || literal == "-0" {
+        true => double(literal).map(Bson::Double),
+        false => (literal.parse().map(Bson::Int32))
+            .or_else(|_| literal.parse().map(Bson::Int64))
+            .ok(),
+    };
+    usual
+        .or_else(|| literal.parse().map(Bson::Decimal128).ok())
+        .unwrap_or_else(|| literal.into())
+}
+
+fn double(literal: &str) -> Option<f64> {
+    let mantissa = literal.split(['e', 'E']).next()?;
+    let significant = mantissa.trim_matches(['-', '0', '.']);
+    let digits = significant.bytes().filter(u8::is_ascii_digit).count();
+    let double: f64 = literal.parse().ok()?;
+    let is_in_range = double.is_finite() && (double != 0.0 || digits == 0);
+    (digits <= DOUBLE_DIGITS && is_in_range).then_some(double)
+}
+
+#[cfg(test)]
+mod tests {
+    use mongodb::bson::bson;
+    use pushrail_fuzzer::{Fuzzer, json_within_strings};
+
+    use super::*;
+
+    #[test]
+    fn a_number_gets_the_first_type_that_holds_it() {
+        let decimal = |text: &str| Bson::Decimal128(text.parse().unwrap());
+        let too_long = "1234567890".repeat(4);
+
+        for (json, expected) in [
+            ("-2147483648", Bson::Int32(i32::MIN)),
+            ("9223372036854775807", Bson::Int64(i64::MAX)),
+            ("9223372036854775808", decimal("9223372036854775808")),
+            ("117.63331139400017", Bson::Double(117.633_311_394_000_17)),
+            ("1.7976931348623157E+308", Bson::Double(f64::MAX)),
+            ("0.500000000000000000000", Bson::Double(0.5)),
+            ("0.0", Bson::Double(0.0)),
+            ("0.123456789012345678", decimal("0.123456789012345678")),
+            ("1e400", decimal("1e400")),
+            ("1e-400", decimal("1e-400")),
+            ("1e9999", "1e9999".into()),
+            (&too_long, too_long.as_str().into()),
+        ] {
+            assert_eq!(to_bson(json), Some(expected), "{json}");
+        }
+    }
+
+    #[test]
+    fn keys_keep_their_order_and_have_no_special_meaning() {
+        let json = r#" { "z" : [ 1 , { } , [ ] , "],\":" ] , "$numberLong":"7", "a.b":null, "":true } "#;
+
+        let Some(Bson::Document(document)) = to_bson(json) else {
+            panic!("not a document");
+        };
+
+        assert!(document.keys().eq(["z", "$numberLong", "a.b", ""]));
+        assert_eq!(document.get("z"), Some(&bson!([1, {}, [], "],\":"])));
+    }
+
+    #[test]
+    fn invalid_json_and_what_bson_cannot_hold_is_not_converted() {
+        let nested = |levels| "[".repeat(levels) + &"]".repeat(levels);
+
+        assert!(to_bson(&nested(DEPTH_MAX)).is_some());
+        for json in [
+            "",
+            "[1 2]",
+            "1,",
+            r#"{"\u0000":1}"#,
+            r#""\ud800""#,
+            &nested(DEPTH_MAX + 1),
+        ] {
+            assert_eq!(to_bson(json), None, "{json}");
+        }
+    }
+
+    #[test]
+    fn fuzz_any_payload_is_converted_within_limits() {
+        let samples = [
+            r#"{"a":[1,-2.5e3,"x\n",null],"b":{"c":99999999999999999999}}"#.to_owned(),
+            json_within_strings(200),
+        ];
+
+        Fuzzer::new(samples)
+            .cases(200)
+            .memory(1024 * 1024, 400)
+            .run_text(|text| drop(to_bson(text)));
+    }
+}

@@ -1,0 +1,170 @@
+//! Reads the driver's errors and the server's response to an insert. The functions are pure.
+
+use std::error::Error as _;
+
+use mongodb::bson::{Bson, Document};
+use mongodb::error::{Error, ErrorKind};
+
+use crate::adapter::{EXISTED, EventReply, Fault};
+use crate::databases::mongodb::rules;
+use crate::net::Failed;
+
+const DUPLICATE_KEY: i64 = 11_000;
+
+/// Describes an error of the driver.
+pub(super) fn failed(error: &Error) -> Failed {
+    // The driver reports every failed login alike, also during a shutdown. The server's code is in the source.
+    let source = error
+        .source()
+        .and_then(|source| source.downcast_ref::<Box<Error>>());
+    let error = match (error.kind.as_ref(), source) {
+        (ErrorKind::Authentication { .. }, Some(source)) => source.as_ref(),
+        _ => error,
+    };
+    let ErrorKind::Command(command) = error.kind.as_ref() else {
+        return Failed {
+            fault: fault_of(&error.kind),
+            detail: error.kind.to_string(),
+        };
+    };
+    let (code, message) = (command.code, &command.message);
+    match rules::LABELS
+        .into_iter()
+        .find(|label| error.contains_label(label))
+    {
+        Some(label) => Failed {
+            fault: Fault::Code(label.to_owned()),
+            detail: format!("error {code}: {message}"),
+        },
+        None => Failed {
+            fault: Fault::Code(code.to_string()),
+            detail: message.clone(),
+        },
+    }
+}
+
+#[allow(
+    clippy::wildcard_enum_match_arm,
+    reason = "the driver has many other errors, which all mean the same here"
+)]
+fn fault_of(kind: &ErrorKind) -> Fault {
+    match kind {
+        ErrorKind::Authentication { .. } => Fault::Code(rules::NOT_AUTHENTICATED.to_owned()),
+        ErrorKind::DnsResolve { .. } => Fault::Dns,
+        ErrorKind::ServerSelection { .. }
+        | ErrorKind::ProxyConnect { .. }
+        | ErrorKind::ConnectionPoolCleared { .. } => Fault::Connect,
+        ErrorKind::InvalidArgument { .. } => Fault::Unsendable,
+        _ => Fault::Broken,
+    }
+}
+
+/// Returns a reply for each of the `sent` events, or none if the server inserted them all.
+pub(super) fn events(response: &Document, sent: usize) -> Result<Vec<EventReply>, Failed> {
+    if let Ok(concern) = response.get_document("writeConcernError") {
+        return Err(Failed {
+            fault: Fault::Code(rules::NOT_REPLICATED.to_owned()),
+            detail: concern.get_str("errmsg").unwrap_or_default().to_owned(),
+        });
+    }
+    let incomplete = || Failed {
+        fault: Fault::Broken,
+        detail: format!("the server's response does not account for all {sent} documents"),
+    };
+    let count = |document: &Document, key| usize::try_from(integer(document, key)?).ok();
+    let errors = response.get_array("writeErrors").map(Vec::as_slice);
+    let errors = errors.unwrap_or_default();
+    if count(response, "n").is_some_and(|inserted| inserted < sent.saturating_sub(errors.len())) {
+        return Err(incomplete());
+    }
+    let mut events = Vec::new();
+    for error in errors {
+        let error = error.as_document().ok_or_else(incomplete)?;
+        events.resize(sent, EventReply::default());
+        let event = count(error, "index").and_then(|index| events.get_mut(index));
+        *event.ok_or_else(incomplete)? = write_error(error);
+    }
+    Ok(events)
+}
+
+fn write_error(error: &Document) -> EventReply {
+    let code = integer(error, "code").unwrap_or_default();
+    // From the first brace on, the message repeats values of the event.
+    let message = error.get_str("errmsg").unwrap_or_default();
+    let message = message.split(" {").next().unwrap_or_default();
+    // Some compatible servers name the index only in the message.
+    let is_id = error.get_document("keyPattern").map_or_else(
+        |_| message.split_whitespace().any(|word| word == "_id_"),
+        |pattern| pattern.keys().eq(["_id"]),
+    );
+    match code == DUPLICATE_KEY && is_id {
+        true => EventReply {
+            fault: None,
+            detail: EXISTED.to_owned(),
+        },
+        false => EventReply {
+            fault: Some(Fault::EventCode(code.to_string())),
+            detail: format!(
+                "the server returned error {code}: {}",
+                message.trim_end_matches(':')
+            ),
+        },
+    }
+}
+
+fn integer(document: &Document, key: &str) -> Option<i64> {
+    let value = document.get(key)?;
+    value.as_i32().map(i64::from).or_else(|| Bson::as_i64(value))
+}
+
+#[cfg(test)]
+mod tests {
+    use mongodb::bson::doc;
+
+    use super::*;
+
+    #[test]
+    fn only_a_duplicate_of_the_events_id_is_a_repeat() {
+        let message = |index: &str| {
+            format!("E11000 duplicate key error index: {index} dup key: {{ a: \"index: _id_ \" }}")
+        };
+        let response = doc! { "n": 1, "writeErrors": [
+            { "index": 0, "code": 11_000, "keyPattern": { "_id": 1 } },
+            { "index": 1_i64, "code": 11_000, "errmsg": message("_id_") },
+            { "index": 2, "code": 11_000, "keyPattern": { "customer_id": 1 } },
+            { "index": 3, "code": 11_000, "errmsg": message("a_1") },
+        ] };
+
+        let events = events(&response, 5).unwrap();
+
+        let results = events
+            .iter()
+            .map(|event| (event.fault.is_none(), event.detail == EXISTED));
+        let (existed, rejected, inserted) = ((true, true), (false, false), (true, false));
+        assert!(
+            results.eq([existed, existed, rejected, rejected, inserted]),
+            "{events:?}"
+        );
+    }
+
+    #[test]
+    fn a_response_that_leaves_a_document_in_doubt_fails_the_batch() {
+        let unreplicated = Fault::Code(rules::NOT_REPLICATED.to_owned());
+
+        for (response, fault) in [
+            (doc! { "n": 2, "writeConcernError": { "code": 64 } }, unreplicated),
+            (doc! { "n": 1 }, Fault::Broken),
+            (
+                doc! { "n": 0, "writeErrors": [{ "index": 0, "code": 121 }] },
+                Fault::Broken,
+            ),
+            (
+                doc! { "n": 1, "writeErrors": [{ "index": 2, "code": 121 }] },
+                Fault::Broken,
+            ),
+            (doc! { "n": 1, "writeErrors": [{ "code": 121 }] }, Fault::Broken),
+        ] {
+            assert_eq!(events(&response, 2).unwrap_err().fault, fault, "{response}");
+        }
+    }
+}
