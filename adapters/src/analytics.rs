@@ -1,11 +1,11 @@
-//! The family of destinations that take events as what somebody did: for product analytics.
+//! The destination types for product analytics, and the settings and event properties that they share.
 
 use std::collections::BTreeMap;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde_json::Value;
-use serde_json::value::RawValue;
+use serde::{Serialize, Serializer};
+use serde_json::value::{RawValue, to_raw_value};
 
 use crate::adapter::Dispatch;
 use crate::settings::form::Form;
@@ -20,38 +20,58 @@ const USER: Field = Field {
     name: "user",
     form: Form::Text(PLACE),
     presence: Presence::Default("attribute.user_id"),
-    docs: "Where the user's id stands.",
+    docs: "The attribute or payload field with the user's id.",
     example: "payload.customer.id",
 };
 const DEVICE: Field = Field {
     name: "device",
     form: Form::Text(PLACE),
     presence: Presence::Default("attribute.device_id"),
-    docs: "Where the id stands that a device or browser has from the service's own library: it joins what somebody did there \
-           with these events.",
+    docs: "The attribute or payload field with the id that the service's own library gave to a device or browser. It links \
+           these events to the activity on that device.",
     example: "payload.visitor",
 };
 
-/// What is known of an event: its attributes, and the fields of its payload, with all digits of their numbers. One that is
-/// no object is a field of its own, `payload`, or `payload_base64` where it is no text.
-fn properties(dispatch: &Dispatch<'_>) -> BTreeMap<String, Box<RawValue>> {
-    let text = |text: &str| RawValue::from_string(Value::from(text).to_string()).ok();
-    let attributes = dispatch.details.attributes.iter();
-    let mut properties: BTreeMap<_, _> = attributes
-        .filter_map(|(name, value)| Some((name.clone(), text(value)?)))
-        .collect();
-    match serde_json::from_slice::<BTreeMap<String, Box<RawValue>>>(&dispatch.body) {
-        Ok(fields) => properties.extend(fields),
-        Err(_) => {
-            let json = serde_json::from_slice::<Box<RawValue>>(&dispatch.body).ok();
-            let (name, payload) = match std::str::from_utf8(&dispatch.body) {
-                Ok(body) => ("payload", json.or_else(|| text(body))),
-                Err(_) => ("payload_base64", text(&STANDARD.encode(&dispatch.body))),
+/// The properties of an event, in the order in which they are sent. The values are the payload's own text.
+struct Properties(Vec<(String, Box<RawValue>)>);
+
+impl Properties {
+    /// Lists the attributes, and then the payload's fields, which replace attributes of the same name. A payload that
+    /// is not a JSON object becomes `payload`, or `payload_base64` if it is not UTF-8.
+    fn of(dispatch: &Dispatch<'_>) -> Self {
+        let string = |text: &str| to_raw_value(text).ok();
+        let body = &dispatch.body;
+        let fields = serde_json::from_slice::<BTreeMap<String, &RawValue>>(body);
+        let fields: Vec<_> = if let Ok(fields) = fields {
+            let mut fields = Vec::from_iter(fields);
+            // The values are slices of the payload, so their addresses give the original order.
+            fields.sort_by_key(|(_, value)| value.get().as_ptr());
+            let fields = fields.into_iter();
+            fields.map(|(name, value)| (name, value.to_owned())).collect()
+        } else {
+            let (name, value) = match std::str::from_utf8(body) {
+                Ok(text) => (
+                    "payload",
+                    serde_json::from_str(text).ok().or_else(|| string(text)),
+                ),
+                Err(_) => ("payload_base64", string(&STANDARD.encode(body))),
             };
-            properties.extend(payload.map(|payload| (name.to_owned(), payload)));
-        }
+            Vec::from_iter(value.map(|value| (name.to_owned(), value)))
+        };
+        let attributes = dispatch.details.attributes.iter();
+        let mut properties: Vec<_> = attributes
+            .filter(|(name, _)| fields.iter().all(|(field, _)| field != *name))
+            .filter_map(|(name, value)| Some((name.clone(), string(value)?)))
+            .collect();
+        properties.extend(fields);
+        Self(properties)
     }
-    properties
+}
+
+impl Serialize for Properties {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_map(self.0.iter().map(|(name, value)| (name, value)))
+    }
 }
 
 #[cfg(test)]
@@ -60,19 +80,20 @@ mod tests {
     use crate::samples::dispatch;
 
     #[test]
-    fn a_payload_of_any_kind_has_properties() {
-        for (body, made) in [
+    fn any_payload_becomes_properties_with_its_digits_and_order() {
+        for (body, expected) in [
             (
                 &b"{\"a\":12345678901234567890.10}"[..],
                 r#"{"a":12345678901234567890.10}"#,
             ),
+            (br#"{"z":1,"a":{"y":2,"b":3}}"#, r#"{"z":1,"a":{"y":2,"b":3}}"#),
             (b"[1]", r#"{"payload":[1]}"#),
             (b"two \"words\"", r#"{"payload":"two \"words\""}"#),
             (b"", r#"{"payload":""}"#),
             (b"\xff\x00", r#"{"payload_base64":"/wA="}"#),
         ] {
-            let properties = properties(&dispatch("evt_1", body));
-            assert_eq!(serde_json::to_string(&properties).unwrap(), made);
+            let properties = Properties::of(&dispatch("evt_1", body));
+            assert_eq!(serde_json::to_string(&properties).unwrap(), expected);
         }
     }
 }

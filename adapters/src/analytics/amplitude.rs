@@ -1,4 +1,4 @@
-//! `amplitude`: events of an Amplitude project, many in one request.
+//! `amplitude`: sends batches of events to an Amplitude project.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,12 +11,11 @@ use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use pushrail_model::outcome::Cause;
 use pushrail_model::time::Timestamp;
 use serde::Serialize;
-use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 use url::Url;
 
 use crate::adapter::{Adapter, Dispatch, EventReply, Fault, Link};
-use crate::analytics::{self, DEVICE, USER};
+use crate::analytics::{DEVICE, Properties, USER};
 use crate::envelope;
 use crate::http::endpoint;
 use crate::http::{AGENT, HttpKind, HttpLink};
@@ -29,9 +28,10 @@ use crate::settings::place::{self, PLACE};
 use crate::settings::values::Given;
 use crate::spec::{Batch, Family, Field, Presence, Spec};
 
-/// Bytes of an answer, which lists events by their places.
-const ANSWER_BYTES: usize = 1024 * 1024;
-/// Amplitude takes 2,000 events and 1 MB, of which a part is what stands around the payloads.
+/// The most that is read of a response, which lists rejected events by index.
+const RESPONSE_BYTES_MAX: usize = 1024 * 1024;
+/// Amplitude accepts 2,000 events and 1 MB, including the fields around the payloads. If it rejects an event, it
+/// ingests nothing of that request.
 const BATCH: Batch = Batch {
     events_max: 1_000,
     bytes_max: 640 * 1024,
@@ -43,42 +43,42 @@ const INVALID: &str = "invalid event";
 const SILENCED: &str = "silenced";
 const THROTTLED: &str = "throttled";
 const QUOTA: &str = "daily quota";
-const WITH_OTHERS: &str = "refused with others";
+const WITH_OTHERS: &str = "rejected with others";
 const NO_KEY: &str = "invalid key";
-/// The project's key once more: what stands in a sensitive header is taken out of answers, and Amplitude repeats a key that it
-/// does not know.
+/// A second copy of the API key. Amplitude repeats an unknown key in its response, and the values of sensitive headers are
+/// masked there.
 const KEY: HeaderName = HeaderName::from_static("x-api-key");
-/// Types of groups that Amplitude takes of an event.
+/// The most group types that Amplitude accepts in an event.
 const GROUPS_MAX: usize = 5;
 
-/// The type.
+/// The `amplitude` destination type.
 pub struct Amplitude;
 
 static SPEC: Spec = Spec {
     kind: "amplitude",
     family: Family::Analytics,
-    summary: "Events of an Amplitude project, many in one request.",
+    summary: "Sends batches of events to an Amplitude project.",
     settings: &[
         Field {
             name: "region",
             form: Form::Choice(&["us", "eu"]),
             presence: Presence::Default("us"),
-            docs: "Where the project's data are.",
+            docs: "The project's data residency region.",
             example: "eu",
         },
         Field {
             name: "endpoint",
             form: Form::Url,
             presence: Presence::Default(""),
-            docs: "Of a proxy that stands before Amplitude.",
+            docs: "The URL of a proxy in front of Amplitude.",
             example: "https://amplitude.example.com",
         },
         Field {
             name: "use_batch",
             form: Form::Flag,
             presence: Presence::Default("false"),
-            docs: "Sends to Amplitude's *batch* API: it takes 1,000 events a second of one user or device, not 30, and has them in \
-                   its reports some minutes later.",
+            docs: "Uses Amplitude's Batch Event Upload API. It accepts 1,000 events a second for one user or device instead of \
+                   30, but they can appear in reports a few minutes later.",
             example: "true",
         },
         USER,
@@ -86,7 +86,7 @@ static SPEC: Spec = Spec {
         Field {
             name: "groups",
             form: Form::Map(Members {
-                words: "an object of at most 5 types of groups, and where the group's name stands, as for `user`",
+                words: "an object that maps up to 5 group types to the attribute or payload field with the group's name",
                 check: |members| groups(members).map(drop),
             }),
             presence: Presence::Default("{}"),
@@ -100,47 +100,54 @@ static SPEC: Spec = Spec {
         name: "api_key",
         form: Form::Secret(Form::WORD),
         presence: Presence::Required,
-        docs: "The project's.",
+        docs: "The project's API key.",
         example: "8f14e45fceea167a5a36dedd4bea2543",
     }],
     batch: BATCH,
     rate: 1_000,
-    repeat: "`insert_id` is the event's id: Amplitude drops repeats of the last seven days",
+    repeat: "`insert_id` is the event's id, and Amplitude drops a repeat within seven days",
     own_rules: &[RULES],
 };
 
+/// Checked against the reference of the HTTP V2 API and the response handling of Amplitude's Python SDK 1.3.
 const RULES: &[Rule] = &[
     rule(
         On::Code(WITH_OTHERS),
         Class::Transient(Cause::FailedWithBatch),
-        "another event of the request was refused",
+        "another event in the request was rejected",
     ),
     rule(
         On::Code(INVALID),
         Class::Permanent(Cause::Rejected),
-        "Amplitude does not take the event as it is",
+        "the event has an invalid or missing field",
     ),
     rule(
         On::Code(SILENCED),
         Class::Permanent(Cause::Rejected),
-        "the project ignores events of this device",
+        "the project has silenced this device",
     ),
     Rule {
         on: On::Code(THROTTLED),
         class: Class::Transient(Cause::Throttle),
-        why: "there were too many events of this user in the last seconds",
+        why: "the user or device exceeded Amplitude's limit of events per second",
         effects: Effects::Floors,
     },
     Rule {
         on: On::Code(QUOTA),
         class: Class::Transient(Cause::Throttle),
-        why: "there were more events of this user today than Amplitude takes",
+        why: "the user or device exceeded Amplitude's daily quota",
         effects: Effects::Floors,
     },
     rule(
         On::Code(NO_KEY),
         Class::Permanent(Cause::Auth),
-        "Amplitude does not know the key",
+        "the API key is invalid",
+    ),
+    // An invalid key gets 400, so this status is about the request's content, and the batch must be split.
+    rule(
+        On::Status(403, 403),
+        Class::Permanent(Cause::Rejected),
+        "the request was blocked by Amplitude's firewall, usually because of a value in the event",
     ),
 ];
 
@@ -179,10 +186,16 @@ impl Adapter for Amplitude {
     }
 }
 
-/// Reads where the names of groups stand, by the groups' types.
+/// Parses the `groups` setting.
 fn groups(members: &Map<String, Value>) -> Result<BTreeMap<String, String>, Vec<Invalid>> {
     if members.len() > GROUPS_MAX {
-        return Err(vec![Invalid::new("", format!("must have at most {GROUPS_MAX}"))]);
+        return Err(vec![Invalid::new(
+            "",
+            format!(
+                "must have at most {GROUPS_MAX} group types, not {}",
+                members.len()
+            ),
+        )]);
     }
     let read = members.iter().map(|(name, place)| {
         let place = place.as_str().unwrap_or_default();
@@ -195,7 +208,7 @@ fn groups(members: &Map<String, Value>) -> Result<BTreeMap<String, String>, Vec<
     read.collect()
 }
 
-/// A project, configured.
+/// A configured project.
 struct Configured {
     url: Url,
     key: HeaderValue,
@@ -216,7 +229,7 @@ struct Event<'a> {
     insert_id: &'a str,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     groups: BTreeMap<&'a str, String>,
-    event_properties: BTreeMap<String, Box<RawValue>>,
+    event_properties: Properties,
 }
 
 #[derive(Serialize)]
@@ -243,11 +256,11 @@ impl Configured {
             event_type: dispatch.event_type,
             time: envelope::moment(dispatch.time())?.as_millisecond(),
             insert_id: &dispatch.event_id,
-            event_properties: analytics::properties(dispatch),
+            event_properties: Properties::of(dispatch),
         })
     }
 
-    fn ask(&self, body: Bytes) -> Request {
+    fn post(&self, body: Bytes) -> Request {
         let mut headers = HeaderMap::new();
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
@@ -272,10 +285,10 @@ impl HttpKind for Configured {
             options: Options { min_id_length: 1 },
         };
         let body = serde_json::to_vec(&events).map_err(|_| Fault::Unsendable)?;
-        Ok(self.ask(body.into()))
+        Ok(self.post(body.into()))
     }
 
-    /// The key stands in the body. It comes in last, so that nobody is shown it.
+    /// Adds the API key to the body only now, so that a request that is shown does not contain it.
     fn authorize(&self, mut request: Request, _: Timestamp) -> BoxFuture<'_, Result<Request, Failed>> {
         let key = Value::from(self.key.to_str().unwrap_or_default());
         let mut body = format!("{{\"api_key\":{key},").into_bytes();
@@ -286,11 +299,11 @@ impl HttpKind for Configured {
     }
 
     fn probe(&self) -> Request {
-        self.ask(Bytes::from_static(b"{\"events\":[]}"))
+        self.post(Bytes::from_static(b"{\"events\":[]}"))
     }
 
     fn answer_bytes(&self) -> usize {
-        ANSWER_BYTES
+        RESPONSE_BYTES_MAX
     }
 
     fn code(&self, answer: &Answer) -> Option<String> {
@@ -300,39 +313,39 @@ impl HttpKind for Configured {
         is_key.then(|| NO_KEY.to_owned())
     }
 
-    /// An answer lists events by their places; what it does not list was refused with them.
+    /// The response lists rejected events by index. The others failed only because of them.
     fn events(&self, answer: &Answer, events: usize) -> Vec<EventReply> {
         if answer.status != StatusCode::BAD_REQUEST && answer.status != StatusCode::TOO_MANY_REQUESTS {
             return Vec::new();
         }
         let body = pushrail_model::json::parse(&answer.excerpt).unwrap_or_default();
-        let places = |name: &str| -> BTreeSet<u64> {
+        let indexes = |name: &str| -> BTreeSet<u64> {
             let lists = match body.get(name) {
-                Some(Value::Array(places)) => vec![places],
+                Some(Value::Array(indexes)) => vec![indexes],
                 Some(Value::Object(fields)) => fields.values().filter_map(Value::as_array).collect(),
                 _ => Vec::new(),
             };
             lists.into_iter().flatten().filter_map(Value::as_u64).collect()
         };
         let named = [
-            (INVALID, places("events_with_invalid_fields")),
-            (INVALID, places("events_with_missing_fields")),
-            (INVALID, places("events_with_invalid_id_lengths")),
-            (SILENCED, places("silenced_events")),
-            (THROTTLED, places("throttled_events")),
+            (INVALID, indexes("events_with_invalid_fields")),
+            (INVALID, indexes("events_with_missing_fields")),
+            (INVALID, indexes("events_with_invalid_id_lengths")),
+            (SILENCED, indexes("silenced_events")),
+            (THROTTLED, indexes("throttled_events")),
         ];
-        if named.iter().all(|(_, places)| places.is_empty()) {
+        if named.iter().all(|(_, indexes)| indexes.is_empty()) {
             return Vec::new();
         }
         let any = |names: [&str; 2]| {
             let mut lists = names.iter().filter_map(|name| body.get(name)?.as_object());
             lists.any(|list| !list.is_empty())
         };
-        // It does not say of which events: where there are both, none is said to wait for tomorrow that need not.
+        // The response does not say which limit an event hit. If it names both, the shorter one is reported.
         let over_quota = any(["exceeded_daily_quota_users", "exceeded_daily_quota_devices"])
             && !any(["throttled_users", "throttled_devices"]);
-        let reply = |place: u64| {
-            let found = named.iter().find(|(_, places)| places.contains(&place));
+        let reply = |index: u64| {
+            let found = named.iter().find(|(_, indexes)| indexes.contains(&index));
             let code = match found.map(|(code, _)| *code) {
                 Some(THROTTLED) if over_quota => QUOTA,
                 Some(code) => code,
@@ -340,7 +353,7 @@ impl HttpKind for Configured {
             };
             EventReply {
                 fault: Some(Fault::EventCode(code.to_owned())),
-                detail: format!("Amplitude answered {}: {code}", answer.status),
+                detail: format!("Amplitude responded with {}: {code}", answer.status),
             }
         };
         (0..events as u64).map(reply).collect()
@@ -365,7 +378,7 @@ mod tests {
         }
     }
 
-    fn answer(status: u16, body: &'static str) -> Answer {
+    fn responded(status: u16, body: &'static str) -> Answer {
         Answer {
             status: StatusCode::from_u16(status).unwrap(),
             version: Version::HTTP_2,
@@ -399,23 +412,23 @@ mod tests {
 
     #[test]
     fn events_that_are_not_listed_failed_only_with_the_others() {
-        let said = answer(
+        let response = responded(
             400,
             r#"{"code":400,"events_with_invalid_fields":{"time":[1]},"error":"x"}"#,
         );
 
-        let events = configured().events(&said, 3);
+        let events = configured().events(&response, 3);
 
         let codes = events.iter().map(|event| event.fault.clone().unwrap());
         let expected = [WITH_OTHERS, INVALID, WITH_OTHERS].map(|code| Fault::EventCode(code.to_owned()));
         assert_eq!(codes.collect::<Vec<_>>(), expected);
-        assert!(configured().events(&answer(500, "{}"), 3).is_empty());
+        assert!(configured().events(&responded(500, "{}"), 3).is_empty());
     }
 
     #[test]
     fn an_unknown_key_is_no_fault_of_the_events() {
-        let said = answer(400, r#"{"code":400,"error":"Invalid API key: hidden"}"#);
+        let response = responded(400, r#"{"code":400,"error":"Invalid API key: hidden"}"#);
 
-        assert_eq!(configured().code(&said).as_deref(), Some(NO_KEY));
+        assert_eq!(configured().code(&response).as_deref(), Some(NO_KEY));
     }
 }

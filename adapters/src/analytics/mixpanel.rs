@@ -1,6 +1,6 @@
-//! `mixpanel`: events of a Mixpanel project, many in one import.
+//! `mixpanel`: imports batches of events into a Mixpanel project.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,11 +12,11 @@ use http::{HeaderMap, HeaderValue, Method, StatusCode};
 use pushrail_model::outcome::Cause;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use serde_json::value::RawValue;
+use serde_json::value::to_raw_value;
 use url::Url;
 
 use crate::adapter::{Adapter, Dispatch, EventReply, Fault, Link};
-use crate::analytics::{self, DEVICE, USER};
+use crate::analytics::{DEVICE, Properties, USER};
 use crate::http::endpoint;
 use crate::http::{AGENT, HttpKind, HttpLink};
 use crate::net::{Answer, Net, Request};
@@ -27,33 +27,32 @@ use crate::settings::values::Given;
 use crate::settings::{batch, place};
 use crate::spec::{Batch, Family, Field, Presence, Spec};
 
-/// Bytes of an answer, which says what is wrong with each event.
-const ANSWER_BYTES: usize = 4 * 1024 * 1024;
-/// Mixpanel takes 2,000 events, and 10 MB by its documentation, but 2 MiB by its specification.
+/// The most that is read of a response, which has a message for each rejected event.
+const RESPONSE_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// Mixpanel accepts 2,000 events. Its documentation allows 10 MB, but its API specification only 2 MiB.
 const BATCH: Batch = Batch {
     events_max: 2_000,
     bytes_max: 1536 * 1024,
     wait: Duration::from_secs(1),
     by_type: false,
+    // An import continues after an invalid event.
     keeps_order: false,
 };
-/// Of a request that was refused in part, an event that was taken.
+/// The code of an event that Mixpanel imported although it rejected others in the request.
 const IMPORTED: &str = "imported";
 const INVALID: &str = "invalid event";
-/// Letters of an event's id.
+/// The most characters in `$insert_id`.
 const ID_MAX: usize = 36;
-/// Properties that mean something to Mixpanel, and a payload's fields may be called the same.
-const TAKEN: [&str; 4] = ["time", "distinct_id", "$insert_id", "token"];
-/// A project has a number of some seven digits.
+/// Project ids have about seven digits.
 const PROJECT_MAX: u64 = 999_999_999_999;
 
-/// The type.
+/// The `mixpanel` destination type.
 pub struct Mixpanel;
 
 static SPEC: Spec = Spec {
     kind: "mixpanel",
     family: Family::Analytics,
-    summary: "Events of a Mixpanel project, many in one import.",
+    summary: "Imports batches of events into a Mixpanel project.",
     settings: &[
         Field {
             name: "project_id",
@@ -62,21 +61,21 @@ static SPEC: Spec = Spec {
                 max: PROJECT_MAX,
             },
             presence: Presence::Default(""),
-            docs: "The project's number. A service account needs it.",
+            docs: "The project's id. Required with a service account.",
             example: "2841507",
         },
         Field {
             name: "region",
             form: Form::Choice(&["us", "eu", "in"]),
             presence: Presence::Default("us"),
-            docs: "Where the project's data are.",
+            docs: "The project's data residency region.",
             example: "eu",
         },
         Field {
             name: "endpoint",
             form: Form::Url,
             presence: Presence::Default(""),
-            docs: "Of a proxy that stands before Mixpanel.",
+            docs: "The URL of a proxy in front of Mixpanel.",
             example: "https://mixpanel.example.com",
         },
         USER,
@@ -89,7 +88,7 @@ static SPEC: Spec = Spec {
             name: "username",
             form: Form::Secret(Form::WORD),
             presence: Presence::Required,
-            docs: "Of a service account that is an admin or owner; or, without `secret`, the project's token.",
+            docs: "The user name of a service account with the role admin or owner. Without `secret`, the project's token.",
             example: "pushrail.3f0a.mp-service-account",
         },
         Field {
@@ -102,20 +101,21 @@ static SPEC: Spec = Spec {
     ],
     batch: BATCH,
     rate: 500,
-    repeat: "`$insert_id` is the event's id: Mixpanel keeps one event of the same id, name, user and time",
+    repeat: "`$insert_id` is the event's id, and Mixpanel counts events with the same id, name, user and time once",
     own_rules: &[RULES],
 };
 
+/// Checked against Mixpanel's reference for `/import`, whose other statuses mean what the base rules say.
 const RULES: &[Rule] = &[
     rule(
         On::Code(IMPORTED),
         Class::Delivered,
-        "Mixpanel took this event, and refused others of its request",
+        "the event was imported, although others in its request were rejected",
     ),
     rule(
         On::Code(INVALID),
         Class::Permanent(Cause::Rejected),
-        "Mixpanel does not take the event as it is",
+        "the event failed Mixpanel's validation",
     ),
 ];
 
@@ -167,7 +167,7 @@ impl Adapter for Mixpanel {
     }
 }
 
-/// A project, configured.
+/// A configured project.
 struct Configured {
     url: Url,
     authorization: HeaderValue,
@@ -179,12 +179,13 @@ struct Configured {
 #[derive(Serialize)]
 struct Event<'a> {
     event: &'a str,
-    properties: BTreeMap<String, Box<RawValue>>,
+    properties: Properties,
 }
 
-/// What Mixpanel says of a request that it refused in part.
+/// The response to a request in which some events were invalid.
 #[derive(Deserialize)]
-struct Refused {
+struct PartialImport {
+    num_records_imported: Option<usize>,
     failed_records: Vec<Record>,
 }
 
@@ -201,31 +202,30 @@ impl Configured {
     fn event<'a>(&self, dispatch: &'a Dispatch<'_>) -> Result<Event<'a>, Fault> {
         let user = place::found(dispatch, &self.user);
         let device = place::found(dispatch, &self.device);
-        let mut properties = analytics::properties(dispatch);
-        for name in TAKEN {
-            let field = properties.remove(name);
-            properties.extend(field.map(|field| (format!("payload_{name}"), field)));
-        }
-        // It takes letters, digits and hyphens. Those of an event fit; those of a test are one more.
+        // The id may have letters, digits and hyphens. Only the id of a test event is longer than the limit.
         let id = dispatch.event_id.replace('_', "-").chars().take(ID_MAX).collect();
-        // Without anybody it must be empty: another word would be a user of its own, with all these events.
-        let whose = match (&user, &device) {
+        // Without a user or a device it must be empty, because Mixpanel would treat a placeholder as one user.
+        let distinct_id = match (&user, &device) {
             (Some(user), _) => user.clone(),
             (None, Some(device)) => format!("$device:{device}"),
             (None, None) => String::new(),
         };
-        let known = [
+        let reserved = [
             ("time", Some(Value::from(dispatch.time().0 / 1_000))),
             ("$insert_id", Some(Value::String(id))),
-            ("distinct_id", Some(whose.into())),
-            // Projects that join users with their devices do it by these two.
+            ("distinct_id", Some(distinct_id.into())),
+            // Projects that merge users with their devices use these two.
             ("$user_id", user.filter(|_| device.is_some()).map(Value::from)),
             ("$device_id", device.map(Value::from)),
         ];
-        for (name, value) in known {
+        let mut properties = Properties::of(dispatch);
+        // Mixpanel would read this one as the project's token.
+        rename(&mut properties, "token");
+        for (name, value) in reserved {
             if let Some(value) = value {
-                let value = RawValue::from_string(value.to_string()).map_err(|_| Fault::Unsendable)?;
-                properties.insert(name.to_owned(), value);
+                rename(&mut properties, name);
+                let value = to_raw_value(&value).map_err(|_| Fault::Unsendable)?;
+                properties.0.push((name.to_owned(), value));
             }
         }
         Ok(Event {
@@ -234,7 +234,7 @@ impl Configured {
         })
     }
 
-    fn ask(&self, body: Bytes) -> Request {
+    fn post(&self, body: Bytes) -> Request {
         let mut headers = HeaderMap::new();
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
         headers.insert(ACCEPT, HeaderValue::from_static("application/json"));
@@ -258,31 +258,44 @@ impl HttpKind for Configured {
         let events = batch.iter().map(|dispatch| self.event(dispatch));
         let events = events.collect::<Result<Vec<_>, _>>()?;
         let body = serde_json::to_vec(&events).map_err(|_| Fault::Unsendable)?;
-        Ok(self.ask(body.into()))
+        Ok(self.post(body.into()))
     }
 
     fn probe(&self) -> Request {
-        self.ask(Bytes::from_static(b"[]"))
+        self.post(Bytes::from_static(b"[]"))
     }
 
     fn answer_bytes(&self) -> usize {
-        ANSWER_BYTES
+        RESPONSE_BYTES_MAX
     }
 
     fn events(&self, answer: &Answer, events: usize) -> Vec<EventReply> {
-        let refused = serde_json::from_slice::<Refused>(&answer.excerpt).ok();
-        let refused = refused
-            .filter(|refused| answer.status == StatusCode::BAD_REQUEST && !refused.failed_records.is_empty());
-        let Some(refused) = refused else {
+        let import = serde_json::from_slice::<PartialImport>(&answer.excerpt).ok();
+        let Some(import) = import.filter(|_| answer.status == StatusCode::BAD_REQUEST) else {
             return Vec::new();
         };
-        let records = refused.failed_records.iter().map(|record| (record.index, record));
-        let records: BTreeMap<usize, &Record> = records.collect();
-        let reply = |place| {
-            let (code, detail) = match records.get(&place) {
+        let records = import
+            .failed_records
+            .iter()
+            .filter(|record| record.index < events);
+        let records: BTreeMap<usize, &Record> = records.map(|record| (record.index, record)).collect();
+        // If the list is incomplete, the status applies to all events, and the node splits the batch.
+        let unlisted = events - records.len();
+        if records.is_empty()
+            || import
+                .num_records_imported
+                .is_some_and(|imported| imported < unlisted)
+        {
+            return Vec::new();
+        }
+        let reply = |index| {
+            let (code, detail) = match records.get(&index) {
                 Some(record) => (
                     INVALID,
-                    format!("Mixpanel refused the event: {}: {}", record.field, record.message),
+                    format!(
+                        "Mixpanel rejected the event: {}: {}",
+                        record.field, record.message
+                    ),
                 ),
                 None => (IMPORTED, String::new()),
             };
@@ -293,6 +306,19 @@ impl HttpKind for Configured {
         };
         (0..events).map(reply).collect()
     }
+}
+
+/// Frees a reserved name: the property that has it gets the prefix `payload_` until its name is unique.
+fn rename(properties: &mut Properties, reserved: &str) {
+    let Some(index) = properties.0.iter().position(|(name, _)| name == reserved) else {
+        return;
+    };
+    let used: BTreeSet<&str> = properties.0.iter().map(|(name, _)| name.as_str()).collect();
+    let mut name = reserved.to_owned();
+    while used.contains(name.as_str()) {
+        name.insert_str(0, "payload_");
+    }
+    properties.0[index].0 = name;
 }
 
 #[cfg(test)]
@@ -327,9 +353,9 @@ mod tests {
     }
 
     #[test]
-    fn of_a_request_that_was_refused_in_part_the_others_arrived() {
+    fn unlisted_events_are_imported_only_if_the_count_agrees() {
         let body = r#"{"code":400,"num_records_imported":1,"failed_records":[{"index":1,"field":"time","message":"old"}]}"#;
-        let answer = Answer {
+        let response = Answer {
             status: StatusCode::BAD_REQUEST,
             version: Version::HTTP_2,
             headers: HeaderMap::new(),
@@ -338,10 +364,11 @@ mod tests {
             remote: String::new(),
         };
 
-        let events = configured().events(&answer, 2);
+        let events = configured().events(&response, 2);
 
         let codes = events.iter().map(|event| event.fault.clone().unwrap());
         let expected = [IMPORTED, INVALID].map(|code| Fault::EventCode(code.to_owned()));
         assert_eq!(codes.collect::<Vec<_>>(), expected);
+        assert_eq!(configured().events(&response, 3), []);
     }
 }

@@ -1,6 +1,5 @@
-//! `segment`: events as `track` calls of Twilio Segment, or of a service that speaks the same, such as RudderStack.
+//! `segment`: sends events as `track` calls to Twilio Segment, or to a compatible service such as RudderStack.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,11 +11,10 @@ use http::{HeaderMap, HeaderValue, Method};
 use pushrail_model::outcome::Cause;
 use pushrail_model::time::Timestamp;
 use serde::Serialize;
-use serde_json::value::RawValue;
 use url::Url;
 
 use crate::adapter::{Adapter, Dispatch, Fault, Link};
-use crate::analytics::{self, DEVICE, USER};
+use crate::analytics::{DEVICE, Properties, USER};
 use crate::envelope;
 use crate::http::endpoint;
 use crate::http::{AGENT, HttpKind, HttpLink};
@@ -29,7 +27,7 @@ use crate::settings::place::{self, PLACE};
 use crate::settings::values::Given;
 use crate::spec::{Batch, Family, Field, Presence, Spec};
 
-/// Segment takes 500 KB in a request, and 32 KB of an event.
+/// Segment accepts 500 KB in a request and 32 KB in an event. It accepts or rejects a request as a whole.
 const BATCH: Batch = Batch {
     events_max: 100,
     bytes_max: 400 * 1024,
@@ -37,31 +35,29 @@ const BATCH: Batch = Batch {
     by_type: false,
     keeps_order: true,
 };
-/// Bytes of a request.
 const REQUEST_BYTES_MAX: usize = 500_000;
-/// Bytes of an event.
 const EVENT_BYTES_MAX: usize = 32 * 1024;
 
-/// The type.
+/// The `segment` destination type.
 pub struct Segment;
 
 static SPEC: Spec = Spec {
     kind: "segment",
     family: Family::Analytics,
-    summary: "Events as `track` calls of Twilio Segment, or of a service that speaks the same.",
+    summary: "Sends events as `track` calls to Twilio Segment or a compatible service.",
     settings: &[
         Field {
             name: "region",
             form: Form::Choice(&["us", "eu"]),
             presence: Presence::Default("us"),
-            docs: "Where the workspace is.",
+            docs: "The region of the workspace.",
             example: "eu",
         },
         Field {
             name: "endpoint",
             form: Form::Url,
             presence: Presence::Default(""),
-            docs: "The data plane of a compatible service, such as RudderStack. Left out, it is Segment's.",
+            docs: "The data plane URL of a compatible service, such as RudderStack. The default is Segment's API.",
             example: "https://acme.dataplane.rudderstack.com",
         },
         USER,
@@ -70,7 +66,7 @@ static SPEC: Spec = Spec {
             name: "group",
             form: Form::Text(PLACE),
             presence: Presence::Default("attribute.group_id"),
-            docs: "Where the id of the user's group stands, such as an account.",
+            docs: "The attribute or payload field with the id of the user's group, such as an account.",
             example: "payload.company.id",
         },
         batch::field(r#"{"events":"100","bytes":"400KiB","wait":"1s"}"#),
@@ -80,19 +76,21 @@ static SPEC: Spec = Spec {
         name: "write_key",
         form: Form::Secret(Form::WORD),
         presence: Presence::Required,
-        docs: "Of an HTTP API source.",
+        docs: "The write key of an HTTP API source.",
         example: "oWz7Dt0pVZyFg3",
     }],
     batch: BATCH,
     rate: 1_000,
-    repeat: "`messageId` is the event's id: Segment drops repeats of the last day",
+    repeat: "`messageId` is the event's id, and Segment drops a repeat within 24 hours",
     own_rules: &[RULES],
 };
 
+/// Segment has no error codes. Its Python SDK 2.4 retries 408, 429 and 5xx as the base rules do. It also retries 410 and
+/// 460, which stay permanent here like the other 4xx.
 const RULES: &[Rule] = &[rule(
     On::Code(TOO_LARGE),
     Class::Permanent(Cause::TooLarge),
-    "Segment takes 32 KiB of an event",
+    "the event exceeds Segment's limit of 32 KiB",
 )];
 const TOO_LARGE: &str = "event too large";
 
@@ -128,7 +126,7 @@ impl Adapter for Segment {
     }
 }
 
-/// A source, configured.
+/// A configured source.
 struct Configured {
     url: Url,
     authorization: HeaderValue,
@@ -149,7 +147,7 @@ struct Track<'a> {
     user_id: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     anonymous_id: Option<String>,
-    properties: BTreeMap<String, Box<RawValue>>,
+    properties: Properties,
     context: Context,
 }
 
@@ -180,7 +178,7 @@ impl Configured {
             timestamp: envelope::moment(millis)?.to_string(),
             anonymous_id: device.or_else(|| user.is_none().then(|| dispatch.tenant.to_owned())),
             user_id: user,
-            properties: analytics::properties(dispatch),
+            properties: Properties::of(dispatch),
             context: Context {
                 library: Library {
                     name: "pushrail",
@@ -191,7 +189,7 @@ impl Configured {
         })
     }
 
-    fn ask(&self, body: Bytes) -> Request {
+    fn post(&self, body: Bytes) -> Request {
         let mut headers = HeaderMap::new();
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
@@ -210,7 +208,7 @@ impl HttpKind for Configured {
         self.batch
     }
 
-    /// Segment answers 200 to an event that it drops for its size: it is refused here.
+    /// Rejects an oversized event, because Segment would drop it and still respond with 200.
     fn request(&self, batch: &[Dispatch<'_>]) -> Result<Request, Fault> {
         let mut calls = Vec::new();
         for dispatch in batch {
@@ -224,11 +222,11 @@ impl HttpKind for Configured {
         if body.len() > REQUEST_BYTES_MAX {
             return Err(Fault::Code(TOO_LARGE.to_owned()));
         }
-        Ok(self.ask(body.into()))
+        Ok(self.post(body.into()))
     }
 
     fn probe(&self) -> Request {
-        self.ask(Bytes::from_static(b"{\"batch\":[]}"))
+        self.post(Bytes::from_static(b"{\"batch\":[]}"))
     }
 }
 
@@ -265,8 +263,8 @@ mod tests {
     fn an_event_that_segment_would_drop_is_not_sent() {
         let long = Box::leak(format!("{{\"a\":\"{}\"}}", "x".repeat(EVENT_BYTES_MAX)).into_boxed_str());
 
-        let refused = configured().request(&[dispatch("evt_1", long.as_bytes())]);
+        let rejected = configured().request(&[dispatch("evt_1", long.as_bytes())]);
 
-        assert_eq!(refused, Err(Fault::Code(TOO_LARGE.to_owned())));
+        assert_eq!(rejected, Err(Fault::Code(TOO_LARGE.to_owned())));
     }
 }

@@ -1,4 +1,4 @@
-"""Amplitude: a receiver of ours, which answers as Amplitude does; its own SDK must know every event."""
+"""Amplitude: our own stand-in, which responds as documented and checks each event's fields with Amplitude's SDK."""
 
 import json
 from copy import deepcopy
@@ -7,36 +7,43 @@ from typing import Any
 from amplitude import BaseEvent
 
 from receiver import Answer, Request
-from targets.segment import Analytics
+from targets.segment import Analytics, from_millis
+
+# A value that the firewall blocks.
+BLOCKED = b"<script>alert(1)</script>"
 
 
 class Server(Analytics):
     kind = "amplitude"
+    batches_one_key = True
 
-    def take(self, request: Request) -> Answer:
+    def ingest(self, request: Request) -> Answer:
         if request.path.removeprefix("/small") not in ("/2/httpapi", "/batch"):
-            return said(404, error="not found")
+            return response(404, error="not found")
+        if BLOCKED in request.body:
+            return response(403, error="Forbidden")
         body = json.loads(request.body)
         if body["api_key"] != self.key:
-            return said(400, error=f"Invalid API key: {body['api_key']}")
+            return response(400, error=f"Invalid API key: {body['api_key']}")
         events = body["events"]
         if len(request.body) > 1_000_000 or len(events) > 2000:
-            return said(413, error="Payload too large")
+            return response(413, error="Payload too large")
         if not events:
-            return said(400, error="Request missing required field", missing_field="events")
+            return response(400, error="Request missing required field", missing_field="events")
         if self.throttles:
             every = list(range(len(events)))
             users = {"ann": 31}
             error = "Too many requests for some devices and users"
-            return said(429, error=error, eps_threshold=30, throttled_users=users, throttled_events=every)
+            return response(429, error=error, eps_threshold=30, throttled_users=users, throttled_events=every)
         places = [place for place, event in enumerate(events) if event.get("user_id") == "null" or not known(event)]
         if places:
-            # None of them is taken.
+            # No event of the request is ingested.
             error = "Invalid field values on some events"
-            return said(400, error=error, events_with_invalid_fields={"user_id": places}, events_with_missing_fields={})
+            return response(400, error=error, events_with_invalid_fields={"user_id": places})
         for event in events:
-            self.events[(event["insert_id"], event.get("device_id", ""))] = event["event_properties"]
-        return said(200, events_ingested=len(events), payload_size_bytes=len(request.body))
+            key = (event["insert_id"], event.get("device_id", ""))
+            self.events[key] = (event["event_properties"], from_millis(event["time"]))
+        return response(200, events_ingested=len(events), payload_size_bytes=len(request.body))
 
     def credential(self) -> dict[str, Any]:
         return {"api_key": self.key}
@@ -50,12 +57,13 @@ class Server(Analytics):
 
 
 def known(event: dict[str, Any]) -> bool:
-    """Whether the SDK would send the same fields: it leaves out what Amplitude does not take."""
-    # It shortens texts in place.
-    made = BaseEvent(**deepcopy(event)).get_event_body()
+    """Whether the SDK would send the same fields: it omits those that Amplitude rejects."""
+    # The SDK would drop properties with nested arrays. The API's reference has no such rule.
+    fields = {**event, "event_properties": {"any": 1}}
+    made = BaseEvent(**deepcopy(fields)).get_event_body()
     return all(name in made and type(made[name]) is type(value) for name, value in event.items())
 
 
-def said(status: int, **fields: Any) -> Answer:
-    """An answer in Amplitude's words."""
+def response(status: int, **fields: Any) -> Answer:
+    """Builds a response in Amplitude's format."""
     return Answer(status, json.dumps({"code": status, **fields}).encode(), {"content-type": "application/json"})

@@ -1,31 +1,40 @@
-"""Segment: a receiver of ours, which takes what Segment's own SDK makes of the same event."""
+"""Segment: our own stand-in, which accepts a call only if Segment's SDK builds the same one."""
 
 import base64
 import json
 from abc import abstractmethod
 from collections.abc import Iterator
 from contextlib import contextmanager
-from datetime import datetime
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
 from segment.analytics.client import Client
 
 from receiver import Answer, Receiver, Request
-from target import Target
+from target import Stored, Target
 
 # More than three small events, and less than one large one.
 SMALL = 3000
+# The attributes that the checks publish. They arrive among the payload's fields.
+ATTRIBUTES = ("user_id", "note", "region")
 
 
 class Analytics(Target):
-    """What the receivers of the analytics types have in common: a project with a key, and events with properties."""
+    """The shared part of the analytics stand-ins: a project with a key, and events with properties.
+
+    The real services drop a repeated id without telling the sender. A stand-in keeps the last copy that it received, so
+    `new content` checks what Pushrail sent, not what a service would keep.
+    """
+
+    time_step = timedelta(milliseconds=1)
+    reads_in_order = True
 
     def __init__(self, folder: Path, cache: Path) -> None:
         self.key = "first"
         self.throttles = False
-        # By what tells a repeat from another event.
-        self.events: dict[tuple[str, ...], dict[str, Any]] = {}
+        # Properties and time, by the fields with which the service recognizes a repeat. The event's id is the first.
+        self.events: dict[tuple[str, ...], tuple[dict[str, Any], datetime]] = {}
         self.is_up = True
         self.receiver = Receiver(self.answer)
         self.address = ("127.0.0.1", self.receiver.port)
@@ -34,21 +43,21 @@ class Analytics(Target):
         self.receiver.down()
 
     def answer(self, request: Request) -> Answer:
-        """What no service does otherwise."""
+        """Handles the cases that are the same for all services."""
         if not self.is_up:
-            raise ConnectionError("connections that were kept end with their server")
+            raise ConnectionError("a stopped server closes its idle connections")
         if request.path.startswith("/missing/"):
             return Answer(404)
         if request.path.startswith("/small/") and len(request.body) > SMALL:
             return Answer(413)
-        return self.take(request)
+        return self.ingest(request)
 
     @abstractmethod
-    def take(self, request: Request) -> Answer:
-        """As the service does."""
+    def ingest(self, request: Request) -> Answer:
+        """Responds as the service does."""
 
     def at(self, address: tuple[str, int], path: str) -> dict[str, Any]:
-        """Settings of a service there."""
+        """Returns the settings for a path."""
         return {"endpoint": f"http://{address[0]}:{address[1]}{path}", "batch": {"wait": "200ms"}}
 
     def settings(self, address: tuple[str, int]) -> dict[str, Any]:
@@ -56,9 +65,15 @@ class Analytics(Target):
 
     def arrived(self) -> dict[str, list[bytes]]:
         found: dict[str, list[bytes]] = {}
-        for (event, *_), properties in list(self.events.items()):
+        for (event, *_), (properties, _) in list(self.events.items()):
             found.setdefault(event, []).append(payload(properties))
         return found
+
+    def stored(self) -> dict[str, Stored]:
+        return {
+            event: Stored(payload(properties), {name: properties.get(name, "") for name in ATTRIBUTES}, time)
+            for (event, *_), (properties, time) in list(self.events.items())
+        }
 
     def same(self, sent: bytes, found: bytes) -> bool:
         try:
@@ -93,13 +108,14 @@ class Analytics(Target):
 
 class Server(Analytics):
     kind = "segment"
+    batches_one_key = True
 
     def __init__(self, folder: Path, cache: Path) -> None:
         self.sdk = Client("any", send=False)
         super().__init__(folder, cache)
 
-    def take(self, request: Request) -> Answer:
-        """Segment answers 200 to unknown keys too. RudderStack, which speaks the same, says what is wrong."""
+    def ingest(self, request: Request) -> Answer:
+        """Rejects an unknown key, as RudderStack does. Segment itself responds with 200."""
         if request.path.removeprefix("/small") != "/v1/batch":
             return Answer(404)
         if self.throttles:
@@ -113,11 +129,11 @@ class Server(Analytics):
             if wrong := self.differs(call):
                 return Answer(400, wrong.encode())
         for call in calls:
-            self.events[(call["messageId"],)] = call["properties"]
+            self.events[(call["messageId"],)] = (call["properties"], datetime.fromisoformat(call["timestamp"]))
         return Answer(200, b'{"success":true}')
 
     def differs(self, call: dict[str, Any]) -> str:
-        """How a call is not what the SDK makes of the same event; empty: in nothing."""
+        """Returns the fields in which a call differs from the SDK's call for the same event."""
         _, made = self.sdk.track(
             user_id=call.get("userId"),
             anonymous_id=call.get("anonymousId"),
@@ -147,13 +163,18 @@ class Server(Analytics):
 
 
 def basic(user: str, password: str) -> str:
-    """The header that proves it."""
+    """Returns the value of an `authorization` header."""
     return "Basic " + base64.b64encode(f"{user}:{password}".encode()).decode()
 
 
+def from_millis(millis: int) -> datetime:
+    """Converts milliseconds since 1970 to a time."""
+    return datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=millis)
+
+
 def payload(properties: dict[str, Any]) -> bytes:
-    """What was published, without the event's attributes."""
-    match {name: value for name, value in properties.items() if name != "user_id"}:
+    """Rebuilds the payload from the properties."""
+    match {name: value for name, value in properties.items() if name not in ATTRIBUTES}:
         case {"payload": str(text), **others} if not others:
             return text.encode()
         case {"payload_base64": str(text), **others} if not others:
