@@ -1,4 +1,4 @@
-//! The family of destinations that take an event as an HTTP request at a URL of their own.
+//! The destination types that send events as HTTP requests to a customer's own URL.
 
 use pushrail_model::outcome::Cause;
 
@@ -11,10 +11,10 @@ pub mod webhook;
 mod headers;
 mod signatures;
 
-/// A receiver that wants no more events says so.
+/// A receiver unsubscribes by responding with 410.
 const GONE: &[Rule] = &[Rule {
     on: On::Status(410, 410),
     class: Class::Permanent(Cause::Missing),
-    why: "the receiver says that it is gone for good and wants no more events",
+    why: "the endpoint is permanently gone and wants no more events",
     effects: Effects::Disables,
 }];

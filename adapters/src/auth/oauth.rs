@@ -23,10 +23,10 @@ use crate::settings::form::Form;
 use crate::settings::values::Given;
 use crate::spec::{Field, Presence};
 
-/// Bytes of the answer that brings a token.
-const ANSWER_BYTES: usize = 16 * 1024;
-/// How long a token serves of which its provider does not say it.
-const LIFE_UNSAID: Duration = Duration::from_secs(3600);
+/// The most that is read of a token response.
+const RESPONSE_BYTES_MAX: usize = 16 * 1024;
+/// The lifetime of a token whose response has no valid `expires_in`.
+const LIFE_DEFAULT: Duration = Duration::from_secs(3600);
 const LIFE_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
 
 /// The settings of a client.
@@ -34,22 +34,22 @@ pub(crate) const TOKEN_URL: Field = Field {
     name: "token_url",
     form: Form::Url,
     presence: Presence::Default(""),
-    docs: "Who gives tokens for the credential's `client_id` and `client_secret` (OAuth 2.0 client credentials). Each request then \
-           has one in `authorization`.",
+    docs: "The token endpoint for the OAuth 2.0 client credentials grant. If set, each request has a bearer token in \
+           `authorization`.",
     example: "https://login.example.com/oauth2/token",
 };
 pub(crate) const SCOPE: Field = Field {
     name: "scope",
     form: Form::Text(Form::PHRASE),
     presence: Presence::Default(""),
-    docs: "What the token is to allow: names with spaces between.",
+    docs: "The scopes to request for the token, separated by spaces.",
     example: "events.write",
 };
 pub(crate) const AUDIENCE: Field = Field {
     name: "audience",
     form: Form::Text(Form::PHRASE),
     presence: Presence::Default(""),
-    docs: "Whom the token is for, where its provider wants to hear it.",
+    docs: "The audience to request for the token, if the provider needs one.",
     example: "https://api.example.com",
 };
 /// The credential of a client.
@@ -57,14 +57,14 @@ pub(crate) const CLIENT_ID: Field = Field {
     name: "client_id",
     form: Form::Text(Form::PHRASE),
     presence: Presence::Default(""),
-    docs: "Asks for tokens at `token_url`.",
+    docs: "The OAuth client's id. Required with `token_url`.",
     example: "pushrail",
 };
 pub(crate) const CLIENT_SECRET: Field = Field {
     name: "client_secret",
     form: Form::Secret(Form::PHRASE),
     presence: Presence::Default(""),
-    docs: "The client's secret.",
+    docs: "The OAuth client's secret. Required with `token_url`.",
     example: "kq2Vr8sWbN",
 };
 
@@ -83,7 +83,7 @@ struct Refusal {
     error_description: String,
 }
 
-/// Asks a provider for a token: as the header that it is sent in, and how long it lives.
+/// Requests a token, and returns its `authorization` header and its lifetime.
 pub(crate) async fn token(
     connections: &Connections,
     url: &Url,
@@ -105,7 +105,7 @@ pub(crate) async fn token(
         headers,
         body: Bytes::from(form),
     };
-    let answer = connections.exchange(request, ANSWER_BYTES).await?;
+    let answer = connections.exchange(request, RESPONSE_BYTES_MAX).await?;
     match serde_json::from_slice::<Token>(&answer.excerpt) {
         Ok(token) if answer.status.is_success() => {
             Ok((bearer(&token.access_token)?, life(&token.expires_in)))
@@ -119,7 +119,7 @@ pub(crate) async fn token(
     }
 }
 
-/// A token as it is sent.
+/// Builds the `authorization` header for a token.
 pub(crate) fn bearer(token: &str) -> Result<HeaderValue, Failed> {
     secret(format!("Bearer {token}"))
 }
@@ -127,34 +127,36 @@ pub(crate) fn bearer(token: &str) -> Result<HeaderValue, Failed> {
 fn secret(text: String) -> Result<HeaderValue, Failed> {
     let mut value = HeaderValue::try_from(text).map_err(|_| Failed {
         fault: Fault::Unsendable,
-        detail: "the token is not a header's value".to_owned(),
+        detail: "the token is not a valid header value".to_owned(),
     })?;
     value.set_sensitive(true);
     Ok(value)
 }
 
-/// Seconds, which some providers write as a text.
-fn life(said: &Value) -> Duration {
-    let seconds = said.as_f64().or_else(|| said.as_str()?.trim().parse().ok());
+/// Parses `expires_in`, which some providers send as a string.
+fn life(expires_in: &Value) -> Duration {
+    let seconds = expires_in
+        .as_f64()
+        .or_else(|| expires_in.as_str()?.trim().parse().ok());
     let life = seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
-    life.unwrap_or(LIFE_UNSAID).min(LIFE_MAX)
+    life.unwrap_or(LIFE_DEFAULT).min(LIFE_MAX)
 }
 
-/// A client, and its present token.
+/// An OAuth client and its current token.
 pub(crate) struct Client {
     url: Url,
     id: String,
     secret: String,
-    /// What it asks for.
+    /// The body of a token request.
     form: String,
-    /// The provider wants id and secret in the form: not all know the header that the specification has for them.
-    proves_in_form: AtomicBool,
+    /// Whether the id and secret go in the body, because the provider does not support HTTP Basic authentication.
+    logs_in_by_form: AtomicBool,
     connections: Connections,
     tokens: Tokens<HeaderValue>,
 }
 
 impl Client {
-    /// As settings and credential say; `None`: they name nobody who gives tokens.
+    /// Creates the client, or returns `None` if the settings have no `token_url`.
     pub(crate) fn of(given: &Given, net: &Net) -> Result<Option<Self>, Vec<Invalid>> {
         let (settings, credential) = (&given.settings, &given.credential);
         let Some(url) = settings.url(TOKEN_URL.name) else {
@@ -182,42 +184,44 @@ impl Client {
             id: credential.text(CLIENT_ID.name).to_owned(),
             secret: credential.text(CLIENT_SECRET.name).to_owned(),
             form: form.finish(),
-            proves_in_form: AtomicBool::new(false),
+            logs_in_by_form: AtomicBool::new(false),
             connections: net.connections(),
             tokens: Tokens::default(),
         }))
     }
 
-    /// The request with a token, where there is a client.
+    /// Adds a token to the request if there is a client.
     pub(crate) async fn authorized(this: Option<&Self>, mut request: Request) -> Result<Request, Failed> {
         if let Some(client) = this {
-            let token = client.tokens.get(client.ask()).await?;
+            let token = client.tokens.get(client.fetch()).await?;
             request.headers.insert(AUTHORIZATION, token);
         }
         Ok(request)
     }
 
-    /// Whether a request whose token was refused can have another one.
+    /// Whether a request whose token was rejected can get a new token.
     pub(crate) fn replaces(&self, refused: &Request) -> bool {
         self.tokens.replaces(refused.headers.get(AUTHORIZATION))
     }
 
-    async fn ask(&self) -> Result<(HeaderValue, Duration), Failed> {
-        let in_form = self.proves_in_form.load(Ordering::Relaxed);
-        let refused = match self.ask_with(in_form).await {
+    async fn fetch(&self) -> Result<(HeaderValue, Duration), Failed> {
+        let in_form = self.logs_in_by_form.load(Ordering::Relaxed);
+        let refused = match self.fetch_with(in_form).await {
             Err(failed) if tokens::is_refusal(&failed) => failed,
-            answered => return answered,
+            result => return result,
         };
-        match self.ask_with(!in_form).await {
+        match self.fetch_with(!in_form).await {
             Ok(token) => {
-                self.proves_in_form.store(!in_form, Ordering::Relaxed);
+                self.logs_in_by_form.store(!in_form, Ordering::Relaxed);
                 Ok(token)
             }
-            Err(_) => Err(refused),
+            Err(failed) if tokens::is_refusal(&failed) => Err(refused),
+            // This may be the only method that the provider accepts, so the credential could still be valid.
+            Err(failed) => Err(failed),
         }
     }
 
-    async fn ask_with(&self, in_form: bool) -> Result<(HeaderValue, Duration), Failed> {
+    async fn fetch_with(&self, in_form: bool) -> Result<(HeaderValue, Duration), Failed> {
         let (proof, form) = match in_form {
             true => {
                 let proof = Serializer::new(String::new())
@@ -232,9 +236,9 @@ impl Client {
                 (Some(secret(format!("Basic {pair}"))?), self.form.clone())
             }
         };
-        let asked = token(&self.connections, &self.url, proof, form).await;
-        // Some repeat what they were asked.
-        asked.map_err(|failed| Failed {
+        let result = token(&self.connections, &self.url, proof, form).await;
+        // Some providers repeat the request in their error.
+        result.map_err(|failed| Failed {
             detail: failed.detail.replace(&self.secret, "***"),
             ..failed
         })
@@ -248,8 +252,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_life_is_read_as_providers_write_it() {
-        for (said, seconds) in [
+    fn a_lifetime_is_parsed_as_providers_write_it() {
+        for (given, seconds) in [
             (json!(60), 60),
             (json!(60.0), 60),
             (json!("3599"), 3599),
@@ -259,7 +263,7 @@ mod tests {
             (json!("soon"), 3600),
             (json!(31_536_000), 604_800),
         ] {
-            assert_eq!(life(&said), Duration::from_secs(seconds), "{said}");
+            assert_eq!(life(&given), Duration::from_secs(seconds), "{given}");
         }
     }
 }

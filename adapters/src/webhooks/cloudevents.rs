@@ -1,4 +1,4 @@
-//! `cloudevents`: events as CloudEvents 1.0 over HTTP, in each of the three forms that its binding knows.
+//! `cloudevents`: posts events as CloudEvents 1.0, in any of the three content modes of its HTTP binding.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -37,18 +37,20 @@ use crate::webhooks::webhook::HEADERS;
 
 #[cfg(test)]
 mod tests;
+mod uri;
 
 const BATCH: Batch = Batch {
     events_max: 100,
     bytes_max: 1024 * 1024,
     wait: Duration::from_secs(1),
     by_type: false,
+    // The array is in order, and one status applies to all of it.
     keeps_order: true,
 };
-/// Letters of an extension's name.
+/// The most characters that the specification recommends for an extension's name.
 const NAME_MAX: usize = 20;
-/// Names that the specification gives a meaning.
-const KNOWN: &[&str] = &[
+/// The names that the specification reserves.
+const RESERVED: &[&str] = &[
     "data",
     "data_base64",
     "datacontenttype",
@@ -61,41 +63,41 @@ const KNOWN: &[&str] = &[
     "type",
 ];
 
-/// The type.
+/// The `cloudevents` destination type.
 pub struct CloudEvents;
 
 static SPEC: Spec = Spec {
     kind: "cloudevents",
     family: Family::Webhooks,
-    summary: "Events as CloudEvents 1.0 over HTTP: structured, binary, or many in one request.",
+    summary: "Posts events as CloudEvents 1.0 over HTTP, in structured, binary or batch mode.",
     settings: &[
         Field {
             name: "url",
             form: Form::Url,
             presence: Presence::Required,
-            docs: "Where the events are posted.",
+            docs: "The URL to which events are posted.",
             example: "https://broker.example.com/acme/default",
         },
         Field {
             name: "mode",
             form: Form::Choice(&["structured", "binary", "batch"]),
             presence: Presence::Default("structured"),
-            docs: "One JSON object with the payload in `data`; the payload as the body and all else in headers; or an array of \
-                   such objects.",
+            docs: "`structured` sends a JSON object with the payload in `data`. `binary` sends the payload as the body and the \
+                   attributes as headers. `batch` sends an array of structured events.",
             example: "binary",
         },
         Field {
             name: "source",
             form: template::NAME,
             presence: Presence::Default("/pushrail/{tenant}"),
-            docs: "The events' `source`, where they have no attribute of that name.",
+            docs: "The `source` of events that have no attribute of that name.",
             example: "https://shop.example.com/{tenant}",
         },
         Field {
             name: "type",
             form: template::NAME,
             presence: Presence::Default("{type}"),
-            docs: "The events' `type`. The specification recommends to begin it with a name of one's own.",
+            docs: "The `type` of the events. The specification recommends a reverse domain name as a prefix.",
             example: "com.example.{type}",
         },
         Field {
@@ -105,7 +107,7 @@ static SPEC: Spec = Spec {
                 check: |members| headers::read(members, Visibility::Public).map(drop),
             }),
             presence: Presence::Default("{}"),
-            docs: "Sent with every request. Those that prove something belong into the credential.",
+            docs: "Headers for every request. Put secret headers in the credential.",
             example: r#"{"x-tenant":"acme"}"#,
         },
         oauth::TOKEN_URL,
@@ -123,7 +125,7 @@ static SPEC: Spec = Spec {
                 check: |members| headers::read(members, Visibility::Secret).map(drop),
             }),
             presence: Presence::Default("{}"),
-            docs: "Sent with every request, and shown to nobody.",
+            docs: "Secret headers for every request. They override headers of the same name in the settings.",
             example: r#"{"authorization":"Bearer 3f0a"}"#,
         },
         Field {
@@ -136,7 +138,7 @@ static SPEC: Spec = Spec {
                 },
             }),
             presence: Presence::Default(""),
-            docs: "Signs requests as a webhook's does, where it is given.",
+            docs: "If set, requests are signed like those of a webhook.",
             example: "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw",
         },
         oauth::CLIENT_ID,
@@ -144,14 +146,14 @@ static SPEC: Spec = Spec {
     ],
     batch: BATCH,
     rate: 0,
-    repeat: "`id` is the event's id, the same over all attempts and replays, beside the same `source`",
+    repeat: "`id` is the event's id, which stays the same in retries and replays",
     own_rules: &[tokens::RULES, GONE, RULES],
 };
 
 const RULES: &[Rule] = &[rule(
     On::Status(415, 415),
     Class::Permanent(Cause::Missing),
-    "the receiver does not take CloudEvents in this `mode`",
+    "the receiver does not accept CloudEvents in this `mode`",
 )];
 
 impl Adapter for CloudEvents {
@@ -202,7 +204,7 @@ enum Mode {
     Batch,
 }
 
-/// A receiver, configured.
+/// A configured receiver.
 struct Configured {
     url: Url,
     mode: Mode,
@@ -214,7 +216,7 @@ struct Configured {
     batch: Batch,
 }
 
-/// An event in JSON.
+/// An event in the JSON format.
 #[derive(Serialize)]
 struct Event<'a> {
     #[serde(flatten)]
@@ -234,31 +236,34 @@ enum Data<'a> {
 }
 
 impl Configured {
-    /// What the specification calls context attributes, with the event's own as extensions.
+    /// Builds the context attributes. The event's own attributes become extensions.
     fn context(&self, dispatch: &Dispatch<'_>) -> Result<BTreeMap<String, String>, Fault> {
         let attributes = &dispatch.details.attributes;
-        // Order: `userid` itself comes after `user_id`, which is written the same.
+        // Order: `userid` comes after `user_id`, which maps to the same name, so that the exact name wins.
         let (exact, others): (Vec<_>, Vec<_>) =
             attributes.iter().partition(|(name, _)| **name == extension(name));
         let extensions = others.into_iter().chain(exact);
         let mut context: BTreeMap<String, String> = extensions
             .map(|(name, value)| (extension(name), value.clone()))
-            .filter(|(name, _)| (1..=NAME_MAX).contains(&name.len()) && !KNOWN.contains(&name.as_str()))
+            .filter(|(name, _)| (1..=NAME_MAX).contains(&name.len()) && !RESERVED.contains(&name.as_str()))
             .collect();
         let own = |name: &str| attributes.get(name).filter(|value| !value.is_empty()).cloned();
         let mut set = |name: &str, value: String| context.insert(name.to_owned(), value);
         set("specversion", "1.0".to_owned());
         set("id", dispatch.event_id.clone());
-        set(
-            "source",
-            own("source").unwrap_or_else(|| template::fill(&self.source, dispatch)),
-        );
+        let source = own("source").unwrap_or_else(|| template::fill(&self.source, dispatch));
+        set("source", uri::reference(&source));
         set("type", template::fill(&self.event_type, dispatch));
         set("time", envelope::moment(dispatch.time())?.to_string());
-        for name in ["subject", "dataschema"] {
-            if let Some(value) = own(name) {
-                set(name, value);
-            }
+        if let Some(subject) = own("subject") {
+            set("subject", subject);
+        }
+        if let Some(schema) = own("dataschema") {
+            // `dataschema` must be an absolute URI, and a receiver may reject the event otherwise.
+            match uri::scheme(&schema) {
+                Some(_) => set("dataschema", uri::reference(&schema)),
+                None => set("dataschemaref", schema),
+            };
         }
         if !dispatch.details.ordering_key.is_empty() {
             set("partitionkey", dispatch.details.ordering_key.clone());
@@ -271,12 +276,13 @@ impl Configured {
         if !dispatch.content_type.is_empty() {
             context.insert("datacontenttype".to_owned(), dispatch.content_type.to_owned());
         }
-        let media = dispatch.content_type.split(';').next().unwrap_or_default().trim();
+        let media = dispatch.content_type.split(';').next().unwrap_or_default();
+        let media = media.trim().to_ascii_lowercase();
         let is_json = media.ends_with("/json") || media.ends_with("+json");
         let data = match (std::str::from_utf8(&dispatch.body), is_json) {
             (Ok(text), true) => match serde_json::from_str(text) {
                 Ok(json) => Data::Json(json),
-                // What says that it is JSON and is not would be read as a text.
+                // In `data`, invalid JSON would be mistaken for a JSON string.
                 Err(_) => Data::Bytes(STANDARD.encode(text)),
             },
             (Ok(text), false) => Data::Text(text),
@@ -286,10 +292,10 @@ impl Configured {
     }
 }
 
-/// An attribute's name as the specification has them: small letters and digits.
+/// Converts an attribute's name to the lower-case letters and digits that the specification allows.
 fn extension(name: &str) -> String {
-    let known = name.chars().filter(char::is_ascii_alphanumeric);
-    known.map(|letter| letter.to_ascii_lowercase()).collect()
+    let allowed = name.chars().filter(char::is_ascii_alphanumeric);
+    allowed.map(|next| next.to_ascii_lowercase()).collect()
 }
 
 impl HttpKind for Configured {

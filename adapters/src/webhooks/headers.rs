@@ -1,5 +1,4 @@
-//! Headers that a caller adds to every request of a destination: which names and values are taken, and what is said
-//! of the others.
+//! Validates the custom headers that a destination adds to its requests.
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
@@ -7,49 +6,49 @@ use serde_json::{Map, Value};
 
 use crate::settings::Invalid;
 
-/// Headers of one list.
+/// The most headers in one list.
 pub(crate) const HEADERS_MAX: usize = 32;
-/// Bytes of a name.
+/// The longest name.
 pub(crate) const NAME_BYTES_MAX: usize = 128;
-/// Bytes of a value: tokens of identity providers are long.
+/// The longest value. Tokens from identity providers are long.
 pub(crate) const VALUE_BYTES_MAX: usize = 4096;
-/// Bytes of all names and values: with ours, what receivers' servers commonly take (8 KiB).
+/// All names and values together. With Pushrail's own headers, this fits the common server limit of 8 KiB.
 pub(crate) const TOTAL_BYTES_MAX: usize = 6 * 1024;
 
-/// Names that Pushrail sets itself, or the connection does.
+/// The names that Pushrail or the HTTP client sets.
 const RESERVED: &[(&str, &str)] = &[
-    ("accept-encoding", "the answer is read by Pushrail"),
+    ("accept-encoding", "Pushrail reads the response"),
     ("connection", CONNECTION),
-    ("content-encoding", "the payload goes out byte for byte"),
+    ("content-encoding", "the payload is sent byte for byte"),
     ("content-length", CONNECTION),
-    ("content-type", "the event's own is sent"),
+    ("content-type", "the event's content type is sent"),
     ("expect", CONNECTION),
-    ("host", "the URL's is sent"),
+    ("host", "the URL's host is sent"),
     ("keep-alive", CONNECTION),
     ("te", CONNECTION),
     ("trailer", CONNECTION),
     ("transfer-encoding", CONNECTION),
     ("upgrade", CONNECTION),
-    ("user-agent", "it says which Pushrail sends"),
+    ("user-agent", "it identifies Pushrail's version"),
 ];
-const CONNECTION: &str = "the connection sets it";
+const CONNECTION: &str = "the HTTP client sets it";
 const RESERVED_PREFIXES: &[(&str, &str)] = &[
-    ("webhook-", "the signature's own begin so"),
+    ("webhook-", "the signature headers use this prefix"),
     ("proxy-", "only a proxy reads it"),
 ];
-/// Names whose values prove something: they must not stand where everybody who sees the destination reads them.
+/// The headers that carry credentials. They are not allowed in the settings, which are readable.
 const SECRET: &[&str] = &["authorization", "cookie"];
 
-/// Where a list of headers stands.
+/// Who can read a list of headers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Visibility {
-    /// In the settings: to everybody who may see the destination.
+    /// The list is in the settings, so anyone who can view the destination can read it.
     Public,
-    /// In the credential: to nobody.
+    /// The list is in the credential, which is never shown.
     Secret,
 }
 
-/// Reads a list; each complaint names its header.
+/// Parses a list. Each error names its header.
 pub(crate) fn read(members: &Map<String, Value>, visibility: Visibility) -> Result<HeaderMap, Vec<Invalid>> {
     let mut headers = HeaderMap::new();
     let mut wrong = Vec::new();
@@ -91,46 +90,50 @@ fn header(
 ) -> Result<(HeaderName, HeaderValue), String> {
     if given.is_empty() || given.len() > NAME_BYTES_MAX {
         return Err(format!(
-            "a header's name has 1 to {NAME_BYTES_MAX} bytes, not {}",
+            "a header name must have 1 to {NAME_BYTES_MAX} bytes, not {}",
             given.len()
         ));
     }
     let name = HeaderName::from_bytes(given.as_bytes())
-        .map_err(|_| "a header's name is letters, digits and any of !#$%&'*+-.^_`|~".to_owned())?;
+        .map_err(|_| "a header name may contain only letters, digits and !#$%&'*+-.^_`|~".to_owned())?;
     let reserved = RESERVED.iter().find(|(known, _)| name.as_str() == *known);
     let by_prefix = RESERVED_PREFIXES
         .iter()
         .find(|(prefix, _)| name.as_str().starts_with(prefix));
     if let Some((_, why)) = reserved.or(by_prefix) {
-        return Err(format!("this header is not yours to set: {why}"));
+        return Err(format!("this header is reserved: {why}"));
     }
     if visibility == Visibility::Public && SECRET.contains(&name.as_str()) {
         return Err(
-            "everybody who may see the destination would read it; set it in credential.headers".to_owned(),
+            "anyone who can view the destination could read this header; set it in credential.headers"
+                .to_owned(),
         );
     }
     if before.contains_key(&name) {
-        return Err("given twice: names differ not by upper and lower case".to_owned());
+        return Err("given twice; header names are case-insensitive".to_owned());
     }
     let Value::String(text) = value else {
-        return Err("a header's value must be a text".to_owned());
+        return Err("a header value must be a string".to_owned());
     };
     if text.len() > VALUE_BYTES_MAX {
         return Err(format!(
-            "a header's value has at most {VALUE_BYTES_MAX} bytes, not {}",
+            "a header value may have at most {VALUE_BYTES_MAX} bytes, not {}",
             text.len()
         ));
     }
     let visible = text.bytes().all(|byte| (b' '..=b'~').contains(&byte));
     if !visible || text.trim() != text {
-        return Err("a header's value is visible ASCII and spaces, none of them at its ends".to_owned());
+        return Err(
+            "a header value may contain only visible ASCII and spaces, and may not start or end with a space"
+                .to_owned(),
+        );
     }
-    let mut value = HeaderValue::from_str(text).map_err(|_| "not a header's value".to_owned())?;
+    let mut value = HeaderValue::from_str(text).map_err(|_| "not a valid header value".to_owned())?;
     value.set_sensitive(visibility == Visibility::Secret);
     Ok((name, value))
 }
 
-/// A text as a header's value: what is no visible ASCII is percent-encoded, and so is the percent sign, as CloudEvents does.
+/// Percent-encodes a header value as CloudEvents does: double quotes, percent signs, and all but visible ASCII.
 pub(crate) fn encoded(text: &str) -> String {
     const OTHERS: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'%');
     utf8_percent_encode(text, OTHERS).to_string()
@@ -147,13 +150,13 @@ mod tests {
             .collect()
     }
 
-    fn refused(pairs: &[(&str, &str)], visibility: Visibility) -> Vec<(String, String)> {
+    fn rejected(pairs: &[(&str, &str)], visibility: Visibility) -> Vec<(String, String)> {
         let wrong = read(&list(pairs), visibility).unwrap_err();
         wrong.into_iter().map(|one| (one.field, one.why)).collect()
     }
 
     #[test]
-    fn a_header_of_ones_own_is_taken_as_it_is() {
+    fn a_custom_header_is_accepted_unchanged() {
         let headers = read(
             &list(&[
                 ("X-Tenant", "acme"),
@@ -170,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_reserved_is_refused_by_name_in_every_case() {
+    fn a_reserved_name_is_rejected_in_any_case() {
         for name in [
             "Host",
             "HOST",
@@ -194,20 +197,20 @@ mod tests {
             "proxy-connection",
         ] {
             for visibility in [Visibility::Public, Visibility::Secret] {
-                let refused = refused(&[(name, "x")], visibility);
+                let rejected = rejected(&[(name, "x")], visibility);
 
-                assert_eq!(refused.len(), 1);
-                assert_eq!(refused[0].0, format!(".{name}"));
-                assert!(refused[0].1.contains("not yours to set"), "{refused:?}");
+                assert_eq!(rejected.len(), 1);
+                assert_eq!(rejected[0].0, format!(".{name}"));
+                assert!(rejected[0].1.contains("is reserved"), "{rejected:?}");
             }
         }
     }
 
     #[test]
-    fn what_proves_something_belongs_into_the_credential() {
+    fn secret_headers_are_allowed_only_in_the_credential() {
         for name in ["Authorization", "cookie"] {
             assert!(
-                refused(&[(name, "Bearer x")], Visibility::Public)[0]
+                rejected(&[(name, "Bearer x")], Visibility::Public)[0]
                     .1
                     .contains("credential.headers")
             );
@@ -216,9 +219,9 @@ mod tests {
     }
 
     #[test]
-    fn names_and_values_that_no_request_can_carry_are_refused() {
+    fn names_and_values_that_no_request_can_carry_are_rejected() {
         for name in ["", "x y", "x:y", "x\r\ny", "ä", &"x".repeat(129)] {
-            assert_eq!(refused(&[(name, "x")], Visibility::Public).len(), 1, "{name:?}");
+            assert_eq!(rejected(&[(name, "x")], Visibility::Public).len(), 1, "{name:?}");
         }
         for value in [
             " x",
@@ -231,20 +234,20 @@ mod tests {
             "ä",
             &"x".repeat(4097),
         ] {
-            let refused = refused(&[("x-one", value)], Visibility::Public);
-            assert_eq!(refused.len(), 1, "{value:?}");
-            assert_eq!(refused[0].0, ".x-one");
-            assert!(!refused[0].1.contains("evil"), "a value is never repeated");
+            let rejected = rejected(&[("x-one", value)], Visibility::Public);
+            assert_eq!(rejected.len(), 1, "{value:?}");
+            assert_eq!(rejected[0].0, ".x-one");
+            assert!(!rejected[0].1.contains("evil"), "a value is never repeated");
         }
         let mut numbers = Map::new();
         numbers.insert("x-one".to_owned(), Value::from(7));
         assert!(
             read(&numbers, Visibility::Public).unwrap_err()[0]
                 .why
-                .contains("text")
+                .contains("string")
         );
         assert!(
-            refused(&[("X-One", "a"), ("x-one", "b")], Visibility::Public)[0]
+            rejected(&[("X-One", "a"), ("x-one", "b")], Visibility::Public)[0]
                 .1
                 .contains("twice")
         );
@@ -257,9 +260,9 @@ mod tests {
         let long = "x".repeat(4000);
 
         assert!(read(&list(&many[..32]), Visibility::Public).is_ok());
-        assert!(refused(&many, Visibility::Public)[0].1.contains("32"));
+        assert!(rejected(&many, Visibility::Public)[0].1.contains("32"));
         assert!(
-            refused(&[("x-a", &long), ("x-b", &long)], Visibility::Public)[0]
+            rejected(&[("x-a", &long), ("x-b", &long)], Visibility::Public)[0]
                 .1
                 .contains("6144")
         );

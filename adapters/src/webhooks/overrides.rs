@@ -1,5 +1,5 @@
-//! What a transform changes of a webhook's request. It is checked as the destination's own settings are, and the guard
-//! judges the address when it is dialled.
+//! The changes that a transform makes to a webhook's request. They are validated like the destination's settings, and
+//! the address guard checks the URL's host on connection.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use url::Url;
 use crate::http::endpoint;
 use crate::webhooks::headers::{self, Visibility};
 
-/// URL, method and headers of one request; what is absent stays as the destination has it.
+/// The URL, method and headers of one request. The destination's settings apply to those that are absent.
 #[derive(Clone, Debug)]
 pub struct Overrides {
     pub(super) url: Option<Url>,
@@ -19,7 +19,7 @@ pub struct Overrides {
 }
 
 impl Overrides {
-    /// Checks them; an empty URL or method stays as it is. An error names the field.
+    /// Validates the changes. An empty URL or method means no change, and an error names the field.
     pub fn parse(url: &str, method: &str, given: &BTreeMap<String, String>) -> Result<Self, String> {
         let url = (!url.is_empty()).then(|| endpoint::parse(url));
         let method = match method.to_ascii_uppercase().as_str() {
@@ -38,7 +38,7 @@ impl Overrides {
                 .map(|first| format!("headers{}: {}", first.field, first.why));
             first.unwrap_or_default()
         })?;
-        // They are on record with the attempt.
+        // They are recorded with the attempt.
         headers.values_mut().for_each(|value| value.set_sensitive(false));
         Ok(Self {
             url: url.transpose().map_err(|why| format!("url: {why}"))?,
@@ -47,7 +47,7 @@ impl Overrides {
         })
     }
 
-    /// Whether the request goes elsewhere than the destination says.
+    /// Whether the transform changed the URL.
     pub fn has_url(&self) -> bool {
         self.url.is_some()
     }

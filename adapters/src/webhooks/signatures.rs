@@ -1,5 +1,5 @@
-//! The headers that sign a request: the three of Standard Webhooks, under the names that its receiver knows, and those by which
-//! receivers verify another sender that signs the payload alone.
+//! Adds the signature headers to a request: the three of Standard Webhooks, and optional ones that imitate senders
+//! which sign only the payload.
 
 use std::fmt::Write as _;
 
@@ -16,16 +16,16 @@ use crate::settings::values::Given;
 use crate::spec::{Field, Presence};
 use crate::webhooks::headers::{self, Visibility};
 
-/// What the three begin with.
+/// The default prefix of the three headers.
 const PREFIX: &str = "webhook-";
-/// Letters of another beginning.
+/// The most characters in a custom prefix.
 const PREFIX_MAX: usize = 64;
 
-/// Other names for the three headers.
+/// The setting that renames the three headers.
 pub(super) const HEADER_PREFIX: Field = Field {
     name: "header_prefix",
     form: Form::Text(Text {
-        words: "up to 64 letters, digits and hyphens, the last one a hyphen",
+        words: "up to 64 letters, digits and hyphens, ending with a hyphen",
         check: |text| {
             let known = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
             let fits = text.len() <= PREFIX_MAX && text.ends_with('-') && text.bytes().all(known);
@@ -35,33 +35,33 @@ pub(super) const HEADER_PREFIX: Field = Field {
         },
     }),
     presence: Presence::Default(PREFIX),
-    docs: "What the names of the three headers begin with that identify and sign a request, for a receiver that looks for \
-           `svix-signature` and the like.",
+    docs: "The prefix of the `id`, `timestamp` and `signature` headers. Change it for a receiver that expects other names, \
+           such as `svix-signature`.",
     example: "svix-",
 };
-/// Signatures as other senders make them.
+/// The setting for signatures in other senders' formats.
 pub(super) const SIGNATURE_HEADERS: Field = Field {
     name: "signature_headers",
     form: Form::Map(Members {
-        words: "an object of at most 32 header names, each with a text that has `{hex}` or `{base64}` in it",
+        words: "an object that maps up to 32 header names to templates containing `{hex}` or `{base64}`",
         check: |members| others(members).map(drop),
     }),
     presence: Presence::Default("{}"),
-    docs: "More signatures, for a receiver that verifies another sender: the HMAC-SHA256 of the payload alone stands in place of \
-           `{hex}` or `{base64}`. While a secret is being rotated, the new one makes them.",
+    docs: "Additional signatures for a receiver that was built for another sender. `{hex}` or `{base64}` is replaced with the \
+           HMAC-SHA256 of the payload alone. During a rotation they use the new secret.",
     example: r#"{"x-hookdeck-signature":"{base64}"}"#,
 };
 
 /// Signs the requests of one destination.
 pub(super) struct Signatures {
-    /// Every one signs, the present one first: a receiver takes a request that any of its secrets verifies.
+    /// Each secret signs, the current one first. A receiver accepts a request if any signature is valid.
     secrets: Vec<Secret>,
     names: [HeaderName; 3],
     others: HeaderMap,
 }
 
 impl Signatures {
-    /// As settings and credentials say; a type without these settings signs as the specification says.
+    /// Reads the settings and credentials. A type without these settings signs as the specification describes.
     pub(super) fn of(given: &Given) -> Result<Self, Vec<Invalid>> {
         let credentials = std::iter::once(&given.credential).chain(&given.previous);
         let texts = credentials.map(|credential| credential.text("secret"));
@@ -73,7 +73,12 @@ impl Signatures {
         };
         let name = |end: &str| {
             let name = HeaderName::try_from(format!("{prefix}{end}"));
-            name.map_err(|_| vec![Invalid::new("settings.header_prefix", "makes no header's name")])
+            name.map_err(|_| {
+                vec![Invalid::new(
+                    "settings.header_prefix",
+                    "does not form a valid header name",
+                )]
+            })
         };
         Ok(Self {
             secrets: secrets.map_err(|why| vec![Invalid::new("credential.secret", why)])?,
@@ -82,7 +87,7 @@ impl Signatures {
         })
     }
 
-    /// With these secrets, as the specification says.
+    /// Signs with these secrets and the default settings.
     #[cfg(test)]
     pub(super) fn by(secrets: Vec<Secret>) -> Self {
         Self {
@@ -91,7 +96,7 @@ impl Signatures {
         }
     }
 
-    /// Adds them; `timestamp` is in seconds since 1970. Without a secret there are none.
+    /// Adds the headers, unless there is no secret. `timestamp` is in seconds since 1970.
     pub(super) fn sign(
         &self,
         headers: &mut HeaderMap,
@@ -99,13 +104,13 @@ impl Signatures {
         timestamp: u64,
         body: &[u8],
     ) -> Result<(), Fault> {
-        let Some(present) = self.secrets.first() else {
+        let Some(current) = self.secrets.first() else {
             return Ok(());
         };
         let header = |text: &str| HeaderValue::from_str(text).map_err(|_| Fault::Unsendable);
         for (name, form) in &self.others {
             let form = form.to_str().map_err(|_| Fault::Unsendable)?;
-            headers.insert(name, header(&filled(form, &present.mac(&[body])))?);
+            headers.insert(name, header(&filled(form, &current.mac(&[body])))?);
         }
         let signatures = self.secrets.iter().map(|secret| secret.sign(id, timestamp, body));
         let signatures = signatures.collect::<Vec<_>>().join(" ");
@@ -124,7 +129,7 @@ fn others(members: &Map<String, Value>) -> Result<HeaderMap, Vec<Invalid>> {
         !form.contains("{hex}") && !form.contains("{base64}")
     };
     let wrong = headers.iter().filter(|(_, value)| has_none(value));
-    let wrong = wrong.map(|(name, _)| Invalid::new(format!(".{name}"), "must have {hex} or {base64} in it"));
+    let wrong = wrong.map(|(name, _)| Invalid::new(format!(".{name}"), "must contain {hex} or {base64}"));
     let wrong: Vec<_> = wrong.collect();
     if wrong.is_empty() { Ok(headers) } else { Err(wrong) }
 }
@@ -132,7 +137,7 @@ fn others(members: &Map<String, Value>) -> Result<HeaderMap, Vec<Invalid>> {
 fn filled(form: &str, mac: &[u8]) -> String {
     let mut hex = String::new();
     for byte in mac {
-        // A string takes everything.
+        // Writing to a string cannot fail.
         write!(hex, "{byte:02x}").unwrap_or_default();
     }
     form.replace("{hex}", &hex)
@@ -188,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn what_signs_nothing_is_refused_by_name() {
+    fn an_invalid_signature_setting_is_rejected_by_name() {
         for (settings, field) in [
             (
                 r#"{"signature_headers":{"x-a":"hex"}}"#,

@@ -1,4 +1,4 @@
-//! `webhook`: the event's payload, byte for byte, as a signed POST, as the Standard Webhooks specification says.
+//! `webhook`: sends an event's payload byte for byte, signed as the Standard Webhooks specification describes.
 
 use std::sync::Arc;
 
@@ -23,29 +23,29 @@ use crate::webhooks::GONE;
 use crate::webhooks::headers::{self, Visibility};
 use crate::webhooks::signatures::{self, Signatures};
 
-pub(super) const HEADERS: &str = "an object of at most 32 header names and texts, 6 KiB together";
+pub(super) const HEADERS: &str = "an object of up to 32 header names and values, 6 KiB in total";
 
-/// The kind.
+/// The `webhook` destination type.
 pub struct Webhook;
 
 static SPEC: Spec = Spec {
     kind: "webhook",
     family: Family::Webhooks,
-    summary: "The payload as a signed HTTP POST, as the Standard Webhooks specification says.",
+    summary: "Sends each payload in an HTTP request with a Standard Webhooks signature.",
     settings: &[
         Field {
             name: "url",
             form: Form::Url,
             presence: Presence::Required,
-            docs: "Where the events are posted. Only public addresses are dialled, unless the cluster's configuration \
-               allows others.",
+            docs: "The URL to which events are sent. It must have a public address, unless the cluster's configuration \
+                   allows others.",
             example: "https://example.com/hooks/pushrail",
         },
         Field {
             name: "method",
             form: Form::Choice(&["POST", "PUT", "PATCH"]),
             presence: Presence::Default("POST"),
-            docs: "Of the requests.",
+            docs: "The HTTP method of the requests.",
             example: "PUT",
         },
         Field {
@@ -55,19 +55,19 @@ static SPEC: Spec = Spec {
                 check: |members| headers::read(members, Visibility::Public).map(drop),
             }),
             presence: Presence::Default("{}"),
-            docs: "Sent with every request. Names that Pushrail or the connection sets are refused; those that prove \
-               something (authorization, cookie) belong into the credential.",
+            docs: "Headers for every request. Names that Pushrail sets are rejected. Put `authorization` and `cookie` in the \
+                   credential.",
             example: r#"{"x-tenant":"acme"}"#,
         },
         Field {
             name: "attribute_headers",
             form: Form::Map(Members {
-                words: "an object of at most 32 header names, each with the name of an attribute",
+                words: "an object that maps up to 32 header names to attribute names",
                 check: |members| headers::read(members, Visibility::Public).map(drop),
             }),
             presence: Presence::Default("{}"),
-            docs: "Sends attributes of the event as headers; one that it lacks is left out. Letters beyond ASCII are \
-                   percent-encoded.",
+            docs: "Sends the event's attributes as headers. A missing attribute is omitted. Spaces, double quotes, percent signs \
+                   and non-ASCII characters are percent-encoded.",
             example: r#"{"x-order-id":"order_id"}"#,
         },
         signatures::HEADER_PREFIX,
@@ -91,8 +91,8 @@ static SPEC: Spec = Spec {
             name: "secret",
             form: Form::Secret(Secret::FORM),
             presence: Presence::Made,
-            docs: "Signs every request; the receiver verifies with the same secret. During a rotation both sign. A secret that the \
-                   receiver has from another sender can stay: one of Svix as it is, and a plain text after `plain:`.",
+            docs: "The signing secret, which the receiver also uses to verify. During a rotation both secrets sign. To keep another \
+                   sender's secret, give one from Svix unchanged, or a plain string after `plain:`.",
             example: "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw",
         },
         Field {
@@ -102,7 +102,7 @@ static SPEC: Spec = Spec {
                 check: |members| headers::read(members, Visibility::Secret).map(drop),
             }),
             presence: Presence::Default("{}"),
-            docs: "Sent with every request like those of the settings, before which they stand; shown to nobody.",
+            docs: "Secret headers for every request. They override headers of the same name in the settings.",
             example: r#"{"authorization":"Bearer 3f0a"}"#,
         },
         oauth::CLIENT_ID,
@@ -110,7 +110,7 @@ static SPEC: Spec = Spec {
     ],
     batch: Batch::SINGLE,
     rate: 0,
-    repeat: "the header webhook-id is the event's id, the same over all attempts and replays",
+    repeat: "the header webhook-id is the event's id, which stays the same in retries and replays",
     own_rules: &[tokens::RULES, GONE],
 };
 
@@ -120,14 +120,14 @@ impl Adapter for Webhook {
     }
 
     fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {
-        // Of what else the credentials before held, nothing is sent: it was for the requests of its own time.
+        // Previous credentials contribute only their signing secrets.
         let signatures = Signatures::of(given)?;
         let mut headers = headers::read(&given.settings.map("headers"), Visibility::Public)?;
         headers.extend(headers::read(
             &given.credential.map("headers"),
             Visibility::Secret,
         )?);
-        // Some receivers turn away whoever does not say what answers it takes.
+        // Some receivers reject a request without `accept`.
         headers.entry(ACCEPT).or_insert(HeaderValue::from_static("*/*"));
         let url = given.settings.url("url");
         let url = url.ok_or_else(|| vec![Invalid::new("settings.url", "required")])?;
@@ -156,16 +156,16 @@ impl Adapter for Webhook {
     }
 }
 
-/// A webhook, configured.
+/// A configured webhook.
 struct Configured {
     url: Url,
     method: Method,
     signatures: Signatures,
-    /// Has tokens for every request.
+    /// Provides OAuth tokens, if `token_url` is set.
     client: Option<Client>,
-    // The caller's own, which are sent with every request.
+    /// The custom headers for every request.
     headers: HeaderMap,
-    /// Headers, each with the attribute that it gets.
+    /// Header names, each with the name of the attribute that it carries.
     attributes: HeaderMap,
 }
 
@@ -177,7 +177,7 @@ impl HttpKind for Configured {
         let timestamp = dispatch.now.0 / 1_000_000;
         let header = |text: &str| HeaderValue::from_str(text).map_err(|_| Fault::Unsendable);
 
-        // Order: ours are put in last; none of the caller's has one of their names, and none can take their place.
+        // Order: Pushrail's own headers are inserted last, so that no custom header can replace them.
         let mut headers = self.headers.clone();
         for (name, attribute) in &self.attributes {
             let value = dispatch
@@ -206,7 +206,7 @@ impl HttpKind for Configured {
         })
     }
 
-    /// A HEAD: it proves address, connection and that something answers, and is no event to anybody.
+    /// A `HEAD` request checks the address and the connection without sending an event.
     fn probe(&self) -> Request {
         let mut headers = self.headers.clone();
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));

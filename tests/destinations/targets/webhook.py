@@ -1,4 +1,4 @@
-"""Webhooks: a receiver of ours; what it got is verified as the Standard Webhooks specification says."""
+"""Webhooks: our own receiver, which verifies signatures as the Standard Webhooks specification describes."""
 
 import base64
 import hashlib
@@ -7,14 +7,18 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
+from urllib.parse import unquote
 
 from receiver import Answer, Receiver, Request
-from target import Target
+from target import Stored, Target
+
+ATTRIBUTE_HEADERS = {"x-user": "user_id", "x-note": "note", "x-region": "region"}
 
 
 class Server(Target):
     kind = "webhook"
     folds_repeats = False
+    reads_in_order = True
 
     def __init__(self, folder: Path, cache: Path) -> None:
         self.key = b"k" * 32
@@ -53,6 +57,24 @@ class Server(Target):
             if request.method == "POST":
                 found.setdefault(request.headers["webhook-id"], []).append(request.body)
         return found
+
+    def every_part(self, address: tuple[str, int]) -> dict[str, Any]:
+        return {**self.settings(address), "attribute_headers": ATTRIBUTE_HEADERS}
+
+    def stored(self) -> dict[str, Stored]:
+        return {
+            headers["webhook-id"]: Stored(
+                body, {name: unquote(headers.get(header, "")) for header, name in ATTRIBUTE_HEADERS.items()}, None
+            )
+            for method, _, headers, body in list(self.receiver.requests)
+            if method == "POST"
+        }
+
+    def same_values(self, sent: bytes, found: bytes) -> bool:
+        return sent == found
+
+    def one_by_one(self, address: tuple[str, int]) -> dict[str, Any]:
+        return self.settings(address)
 
     def wrong_credential(self) -> dict[str, Any]:
         return {"secret": "whsec_" + base64.b64encode(b"x" * 32).decode()}

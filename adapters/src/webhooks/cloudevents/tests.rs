@@ -1,4 +1,4 @@
-//! The three forms.
+//! Tests the three content modes and the mapping of attributes.
 
 use pushrail_model::event::Details;
 
@@ -22,7 +22,7 @@ fn configured(mode: Mode) -> Configured {
 }
 
 #[test]
-fn each_form_is_the_request_of_the_golden_file() {
+fn each_mode_is_the_request_of_the_golden_file() {
     let batch = [
         dispatch("evt_1", br#"{"number": 12345678901234567890.10}"#),
         dispatch("evt_2", "no json, ä".as_bytes()),
@@ -75,4 +75,30 @@ fn attributes_have_the_names_that_the_specification_allows() {
     ];
     assert_eq!(names, expected);
     assert_eq!(context["userid"], "bob");
+}
+
+#[test]
+fn only_an_absolute_uri_is_sent_as_the_dataschema() {
+    for (given, name, expected) in [
+        (
+            "https://example.com/my order",
+            "dataschema",
+            "https://example.com/my%20order",
+        ),
+        ("my order", "dataschemaref", "my order"),
+    ] {
+        let details = Details {
+            attributes: [("dataschema".to_owned(), given.to_owned())].into(),
+            ..Details::default()
+        };
+        let event = Dispatch {
+            details: &details,
+            ..dispatch("evt_1", b"{}")
+        };
+
+        let mut context = configured(Mode::Structured).context(&event).unwrap();
+
+        context.retain(|name, _| name.starts_with("dataschema"));
+        assert_eq!(context, [(name.to_owned(), expected.to_owned())].into());
+    }
 }

@@ -32,7 +32,7 @@ fn requests_are_those_of_the_golden_file() {
     assert_eq!(kept, made, "look at the difference, then UPDATE=1");
 }
 
-/// The caller's own: `headers` in the settings, `hidden` in the credential.
+/// Reads the custom headers: `headers` are those of the settings, and `hidden` those of the credential.
 fn given_headers(given: &str) -> HeaderMap {
     let mut all = HeaderMap::new();
     for (name, shown) in [("headers ", Visibility::Public), ("hidden ", Visibility::Secret)] {
@@ -96,7 +96,7 @@ fn request_of(given: &str) -> String {
 }
 
 #[test]
-fn a_webhook_takes_one_event_at_a_time() {
+fn a_webhook_sends_one_event_at_a_time() {
     let configured = Configured {
         url: endpoint::parse("https://example.com").unwrap(),
         method: Method::POST,

@@ -1,0 +1,125 @@
+//! Turns any string into a URI reference of RFC 3986, which CloudEvents requires for `source` and `dataschema`.
+//!
+//! Invariant: a valid reference is not changed, because receivers recognize a repeat by `source` and `id`.
+
+use std::net::Ipv6Addr;
+
+use percent_encoding::percent_encode_byte;
+
+/// Percent-encodes each character that is not allowed at its position.
+pub(super) fn reference(text: &str) -> String {
+    let (text, fragment) = split(text, '#');
+    let (text, query) = split(text, '?');
+    let (mut uri, rest) = match scheme(text) {
+        Some((scheme, rest)) => (format!("{scheme}:"), rest),
+        None => (String::new(), text),
+    };
+    let (first, path) = match rest.strip_prefix("//") {
+        Some(rest) => {
+            let (given, path) = split(rest, '/');
+            (format!("//{}", authority(given)), path)
+        }
+        None => {
+            let (segment, path) = split(rest, '/');
+            // Without a scheme, a colon in the first segment would be read as the end of one.
+            (encoded(segment, if uri.is_empty() { "@" } else { ":@" }), path)
+        }
+    };
+    uri.push_str(&first);
+    for (mark, part) in [('/', path), ('?', query), ('#', fragment)] {
+        if let Some(part) = part {
+            uri.push(mark);
+            uri.push_str(&encoded(part, ":@/?"));
+        }
+    }
+    uri
+}
+
+/// Returns the scheme and the rest, if the text starts with a scheme.
+pub(super) fn scheme(text: &str) -> Option<(&str, &str)> {
+    let is_allowed = |next: char| next.is_ascii_alphanumeric() || "+-.".contains(next);
+    text.split_once(':').filter(|(scheme, _)| {
+        scheme.starts_with(|first: char| first.is_ascii_alphabetic()) && scheme.chars().all(is_allowed)
+    })
+}
+
+fn authority(text: &str) -> String {
+    let (user, server) = match text.rsplit_once('@') {
+        Some((user, server)) => (encoded(user, ":") + "@", server),
+        None => (String::new(), text),
+    };
+    let (host, port) = match server.rsplit_once(':') {
+        Some((host, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => (host, format!(":{port}")),
+        Some(_) | None => (server, String::new()),
+    };
+    let address = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
+    match address.is_some_and(|address| address.parse::<Ipv6Addr>().is_ok()) {
+        true => format!("{user}{host}{port}"),
+        false => format!("{user}{}{port}", encoded(host, "")),
+    }
+}
+
+fn split(text: &str, mark: char) -> (&str, Option<&str>) {
+    text.split_once(mark)
+        .map_or((text, None), |(before, after)| (before, Some(after)))
+}
+
+/// Keeps valid escapes, the characters that every part allows, and those in `allowed`.
+fn encoded(part: &str, allowed: &str) -> String {
+    let bytes = part.as_bytes();
+    let mut encoded = String::new();
+    for (index, &byte) in bytes.iter().enumerate() {
+        let digits = bytes.get(index + 1..index + 3);
+        let is_escape = byte == b'%' && digits.is_some_and(|digits| digits.iter().all(u8::is_ascii_hexdigit));
+        let is_common = byte.is_ascii_alphanumeric() || b"-._~!$&'()*+,;=".contains(&byte);
+        match is_escape || is_common || allowed.as_bytes().contains(&byte) {
+            true => encoded.push(byte.into()),
+            false => encoded.push_str(percent_encode_byte(byte)),
+        }
+    }
+    encoded
+}
+
+#[cfg(test)]
+mod tests {
+    use pushrail_fuzzer::Fuzzer;
+
+    use super::*;
+
+    const VALID: [&str; 7] = [
+        "/pushrail/acme",
+        "https://me:x@[2001:db8::1]:8443/a%20b/c:d?e=/f?#g",
+        "//[::1]",
+        "urn:uuid:6e8bc430-9c3a-11d9-9669-0800200c9a66",
+        "mailto:cncf-wg-serverless@lists.cncf.io",
+        "1-555-123-4567",
+        "file:///a//b",
+    ];
+
+    #[test]
+    fn a_valid_reference_is_not_changed() {
+        assert_eq!(VALID.map(reference), VALID);
+    }
+
+    #[test]
+    fn only_the_invalid_characters_are_encoded() {
+        for (text, expected) in [
+            ("my shop/größe 100%", "my%20shop/gr%C3%B6%C3%9Fe%20100%25"),
+            ("10.0.0.1:80/a:b", "10.0.0.1%3A80/a:b"),
+            ("/a[0]?{b}#c#d", "/a%5B0%5D?%7Bb%7D#c%23d"),
+            ("http://a@b@[c]:d/%4", "http://a%40b@%5Bc%5D%3Ad/%254"),
+        ] {
+            assert_eq!(reference(text), expected);
+        }
+    }
+
+    #[test]
+    fn fuzz_the_result_is_visible_ascii_and_needs_no_more_encoding() {
+        // Encoding triples a byte, and the test encodes twice.
+        Fuzzer::new(VALID).memory(64 * 1024, 32).run_text(|text| {
+            let uri = reference(text);
+            assert!(uri.bytes().all(|byte| byte.is_ascii_graphic()));
+            assert_eq!(reference(&uri), uri);
+        });
+    }
+}
