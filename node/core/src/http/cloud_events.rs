@@ -106,7 +106,8 @@ pub(super) fn of_object(mut object: CloudEvent) -> Result<NewEvent, Problem> {
 }
 
 fn is_json(content_type: &str) -> bool {
-    let media = content_type.split(';').next().unwrap_or_default().trim();
+    let media = content_type.split(';').next().unwrap_or_default();
+    let media = media.trim().to_ascii_lowercase();
     media.ends_with("/json") || media.ends_with("+json")
 }
 
@@ -184,6 +185,7 @@ mod tests {
                 "image/png",
             ),
             (r#""data": null"#, "", JSON),
+            (r#""datacontenttype":"Application/JSON","data":"hi""#, r#""hi""#, "Application/JSON"),
         ] {
             let body = format!(
                 r#"{{"specversion":"1.0","id":"7","source":"/shop","type":"order.paid","n":1,{fields}}}"#
