@@ -13,7 +13,9 @@ use crate::limits::JSON_VALUES_MAX;
 
 /// Parses a document of fewer than 128 levels and at most [`JSON_VALUES_MAX`] values.
 pub fn parse(json: impl AsRef<[u8]>) -> Result<Value, Error> {
-    parse_at_most(json.as_ref(), JSON_VALUES_MAX)
+    let mut deserializer = serde_json::Deserializer::from_slice(json.as_ref());
+    let value = deserialize(&mut deserializer)?;
+    deserializer.end().map(|()| value)
 }
 
 /// Parses a document like [`parse`], and requires an object.
@@ -22,11 +24,6 @@ pub fn parse_object(json: impl AsRef<[u8]>) -> Result<Map<String, Value>, Error>
         return Err(Error::custom("expected an object"));
     };
     Ok(object)
-}
-
-/// Parses a payload of fewer than 128 levels. Only its size limits the number of values.
-pub fn parse_payload(json: &[u8]) -> Result<Value, Error> {
-    parse_at_most(json, usize::MAX)
 }
 
 /// Deserializes a field of type `Value` with the limits of [`parse`], for `#[serde(deserialize_with)]`.
@@ -40,12 +37,6 @@ pub fn length(json: &[u8]) -> usize {
     // The caller reports a syntax error when it parses the document.
     drop(serde_json::Deserializer::from_slice(json).deserialize_any(Counter(&mut length)));
     length
-}
-
-fn parse_at_most(json: &[u8], values_max: usize) -> Result<Value, Error> {
-    let mut deserializer = serde_json::Deserializer::from_slice(json);
-    let value = Builder(&Cell::new(values_max)).deserialize(&mut deserializer)?;
-    deserializer.end().map(|()| value)
 }
 
 /// Builds a value, and holds how many more values are allowed.
@@ -148,13 +139,12 @@ mod tests {
     }
 
     #[test]
-    fn only_a_payload_may_have_more_values_than_the_limit() {
+    fn the_number_of_values_is_limited() {
         let array = |values: usize| format!("[0{}]", ",0".repeat(values - 2));
 
         assert!(parse(array(JSON_VALUES_MAX)).is_ok());
         let error = parse(array(JSON_VALUES_MAX + 1)).unwrap_err().to_string();
         assert!(error.starts_with("more than 50000 values"), "{error}");
-        assert!(parse_payload(array(JSON_VALUES_MAX + 1).as_bytes()).is_ok());
     }
 
     #[test]
