@@ -7,6 +7,7 @@ use serde_json::{Map, Value};
 use url::Url;
 
 use crate::auth::oauth::{CLIENT_SECRET, TOKEN_URL};
+use crate::http::endpoint;
 use crate::net::trust::CA_CERTIFICATE;
 use crate::registry;
 use crate::settings::form::Form;
@@ -35,7 +36,7 @@ impl Redirect {
             let (old, new) = (text(field, old.object()), text(field, new.object()));
             // A handler can compute a host from any part of the URL.
             let is_input = has_handler && field.name == "url";
-            old != new && (is_input || !is_harmless(field, &old, &new))
+            old != new && (is_input || !is_harmless(spec, field, &old, &new))
         };
         let fields = spec
             .settings
@@ -76,19 +77,28 @@ fn text(field: &Field, object: &Map<String, Value>) -> String {
 }
 
 /// Returns whether a changed value still names the same server, and protects the connection at least as well.
-fn is_harmless(field: &Field, old: &str, new: &str) -> bool {
+fn is_harmless(spec: &Spec, field: &Field, old: &str, new: &str) -> bool {
     let urls = Url::parse(old).ok().zip(Url::parse(new).ok());
     match (field.name, field.form, urls) {
         (name, ..) if name == TOKEN_URL.name || name == CA_CERTIFICATE.name => new.is_empty(),
         ("tls", Form::Flag, _) => new == "true",
         (_, Form::Url, Some((old, new))) => old.origin() == new.origin(),
-        (_, Form::Server { port, .. }, Some((old, new))) => {
-            (old.scheme(), old.host()) == (new.scheme(), new.host())
-                && old.port().unwrap_or(port) == new.port().unwrap_or(port)
-                && (old.query() == new.query() || only_tightens_tls(&old, &new))
+        (_, Form::Server { port, .. }, Some((old, new))) => is_same_server(&old, &new, port),
+        (_, Form::Servers { schemes, port }, _) if spec.family == Family::Databases => {
+            let [old, new] = [old, new].map(|text| endpoint::servers(text, schemes, port).ok());
+            old.zip(new).is_some_and(|(old, new)| {
+                new.iter()
+                    .all(|new| old.iter().any(|old| is_same_server(old, new, port)))
+            })
         }
         _ => false,
     }
+}
+
+fn is_same_server(old: &Url, new: &Url, port: u16) -> bool {
+    (old.scheme(), old.host()) == (new.scheme(), new.host())
+        && old.port().unwrap_or(port) == new.port().unwrap_or(port)
+        && (old.query() == new.query() || only_tightens_tls(old, new))
 }
 
 /// Returns whether the new URL has the strictest TLS mode, and otherwise the same options.
@@ -142,6 +152,15 @@ mod tests {
             ("s3", "endpoint", "https://a", "", true),
             ("kafka", "tls", "false", "true", false),
             ("postgres", "url", "postgres://a/x", "postgres://a:5432/y", false),
+            ("postgres", "url", "postgres://a,b/x", "postgres://b/x", false),
+            ("postgres", "url", "postgres://a/x", "postgres://a,b/x", true),
+            (
+                "postgres",
+                "url",
+                "postgres://a,postgres://b",
+                "postgres://a,postgres://c",
+                true,
+            ),
             (
                 "postgres",
                 "url",
