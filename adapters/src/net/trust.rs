@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{WebPkiServerVerifier, verify_server_name};
+use rustls::client::{WebPkiServerVerifier, verify_server_cert_signed_by_trust_anchor, verify_server_name};
 use rustls::crypto::{
     CryptoProvider, WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature,
 };
@@ -16,7 +16,7 @@ use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, RootC
 use crate::settings::form::{Form, Text};
 use crate::spec::{Field, Presence};
 
-/// For servers whose authority only their owner knows.
+/// The setting for servers with a private certificate authority.
 pub(crate) const CA_CERTIFICATE: Field = Field {
     name: "ca_certificate",
     form: Form::Text(Text {
@@ -29,7 +29,7 @@ pub(crate) const CA_CERTIFICATE: Field = Field {
     example: "-----BEGIN CERTIFICATE-----",
 };
 
-/// The certificates of a text, in DER; nothing has none.
+/// Converts PEM certificates to DER. An empty string has none.
 pub(crate) fn certificates(pem: &str) -> Result<Vec<Vec<u8>>, String> {
     let found = CertificateDer::pem_slice_iter(pem.as_bytes()).map(|one| one.map(|one| one.to_vec()));
     let found = found.collect::<Result<Vec<_>, _>>().unwrap_or_default();
@@ -41,10 +41,24 @@ pub(crate) fn certificates(pem: &str) -> Result<Vec<Vec<u8>>, String> {
     }
 }
 
-/// TLS with one crypto provider. It trusts the authorities that browsers trust, and these certificates (DER).
+/// Returns a TLS configuration that trusts the authorities that browsers trust, and these certificates (DER).
 pub(crate) fn tls(extra: Vec<Vec<u8>>) -> Result<ClientConfig, Error> {
+    with_names(extra, Names::Checked)
+}
+
+/// Like [`tls`], but a certificate that is trusted because of `extra` can have any name. One from a public authority
+/// still needs the server's name, because anyone can get one for another name.
+#[cfg_attr(
+    not(feature = "databases"),
+    allow(dead_code, reason = "only `postgres` uses it")
+)]
+pub(crate) fn any_name(extra: Vec<Vec<u8>>) -> Result<ClientConfig, Error> {
+    with_names(extra, Names::AnyIfPrivate)
+}
+
+fn with_names(extra: Vec<Vec<u8>>, names: Names) -> Result<ClientConfig, Error> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let verifier = Verifier::new(extra, &provider)?;
+    let verifier = Verifier::new(extra, names, &provider)?;
     Ok(ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()?
         .dangerous()
@@ -52,12 +66,19 @@ pub(crate) fn tls(extra: Vec<Vec<u8>>) -> Result<ClientConfig, Error> {
         .with_no_client_auth())
 }
 
-/// The same, but whoever answers is believed: some databases are set up so, with a certificate that nobody has signed.
+/// Changes a configuration so that it encrypts the connection but does not verify the certificate.
 pub(crate) fn unchecked(mut tls: ClientConfig) -> ClientConfig {
     let algorithms = rustls::crypto::ring::default_provider().signature_verification_algorithms;
     tls.dangerous()
         .set_certificate_verifier(Arc::new(Anybody(algorithms)));
     tls
+}
+
+/// Which certificates must have the server's name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Names {
+    Checked,
+    AnyIfPrivate,
 }
 
 #[derive(Debug)]
@@ -98,27 +119,35 @@ impl ServerCertVerifier for Anybody {
     }
 }
 
-/// Checks what a receiver shows. Invariant: a certificate is accepted only within its dates and for its names.
+/// Verifies a server's certificate. Invariant: a certificate is accepted only within its dates.
 #[derive(Debug)]
 struct Verifier {
     by_authority: Arc<WebPkiServerVerifier>,
     listed: Vec<CertificateDer<'static>>,
+    /// The listed certificates as authorities.
+    private: RootCertStore,
+    names: Names,
+    algorithms: WebPkiSupportedAlgorithms,
 }
 
 impl Verifier {
-    fn new(extra: Vec<Vec<u8>>, provider: &Arc<CryptoProvider>) -> Result<Self, Error> {
+    fn new(extra: Vec<Vec<u8>>, names: Names, provider: &Arc<CryptoProvider>) -> Result<Self, Error> {
         let listed: Vec<CertificateDer<'static>> = extra.into_iter().map(CertificateDer::from).collect();
-        let mut roots = RootCertStore {
-            roots: webpki_roots::TLS_SERVER_ROOTS.to_vec(),
-        };
+        let mut private = RootCertStore::empty();
         for certificate in &listed {
-            roots.add(certificate.clone())?;
+            private.add(certificate.clone())?;
         }
+        let roots = RootCertStore {
+            roots: [webpki_roots::TLS_SERVER_ROOTS, &private.roots].concat(),
+        };
         let by_authority =
             WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::clone(provider)).build();
         Ok(Self {
             by_authority: by_authority.map_err(|error| Error::General(error.to_string()))?,
             listed,
+            private,
+            names,
+            algorithms: provider.signature_verification_algorithms,
         })
     }
 }
@@ -142,8 +171,23 @@ impl ServerCertVerifier for Verifier {
                 CertificateError::UnknownIssuer
                 | CertificateError::Other(_)
                 | CertificateError::NotValidForNameContext { .. },
-            )) if self.listed.contains(end_entity) => {
-                check_name(end_entity, server_name).map(|()| ServerCertVerified::assertion())
+            )) if self.listed.contains(end_entity) => match self.names {
+                Names::Checked => {
+                    check_name(end_entity, server_name).map(|()| ServerCertVerified::assertion())
+                }
+                Names::AnyIfPrivate => Ok(ServerCertVerified::assertion()),
+            },
+            Err(error) if self.names == Names::AnyIfPrivate => {
+                let (parsed, algorithms) = (ParsedCertificate::try_from(end_entity)?, self.algorithms.all);
+                verify_server_cert_signed_by_trust_anchor(
+                    &parsed,
+                    &self.private,
+                    intermediates,
+                    now,
+                    algorithms,
+                )
+                .map(|()| ServerCertVerified::assertion())
+                .map_err(|_| error)
             }
             verified => verified,
         }
@@ -174,7 +218,7 @@ impl ServerCertVerifier for Verifier {
     }
 }
 
-/// Without `subjectAltName` the common name counts, as with curl: `openssl req -x509` makes no other.
+/// Without `subjectAltName` the common name applies, as with curl, because `openssl req -x509` sets only that.
 fn check_name(certificate: &CertificateDer<'_>, server: &ServerName<'_>) -> Result<(), Error> {
     match verify_server_name(&ParsedCertificate::try_from(certificate)?, server) {
         Err(Error::InvalidCertificate(CertificateError::NotValidForNameContext { presented, .. }))
@@ -213,7 +257,7 @@ mod tests {
 
     fn verifier(listed: &[u8]) -> Verifier {
         let provider = Arc::new(rustls::crypto::ring::default_provider());
-        Verifier::new(vec![listed.to_vec()], &provider).unwrap()
+        Verifier::new(vec![listed.to_vec()], Names::Checked, &provider).unwrap()
     }
 
     fn check(verifier: &Verifier, shown: &[u8], name: &str, year: u64) -> Result<(), String> {
@@ -239,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn a_listed_certificate_counts_within_its_dates_and_for_its_names_alone() {
+    fn a_listed_certificate_is_valid_within_its_dates_and_by_default_only_for_its_names() {
         let other = include_bytes!("../../tests/conformance/data/hooks.example.crt.der");
         // As `openssl req -x509` makes it with and without names, and one whose authority nobody knows.
         let certificates: [&[u8]; 3] = [
@@ -260,6 +304,14 @@ mod tests {
                 assert!(refused.contains(said), "{refused}");
             }
             assert!(check(&verifier(other), own, "hooks.example", 2030).is_err());
+
+            let any_name = |listed| Verifier {
+                names: Names::AnyIfPrivate,
+                ..verifier(listed)
+            };
+            assert_eq!(check(&any_name(own), own, "other.example", 2030), Ok(()));
+            assert!(check(&any_name(own), own, "other.example", 2130).is_err());
+            assert!(check(&any_name(other), own, "other.example", 2030).is_err());
         }
     }
 }
