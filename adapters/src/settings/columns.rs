@@ -16,13 +16,13 @@ use crate::settings::form::{Form, Members};
 use crate::spec::{Field, Presence};
 
 const COLUMNS_MAX: usize = 32;
-/// The columns of the tables that the pages show.
+/// The columns of the tables on the types' pages.
 pub(crate) const USUAL: &str =
     r#"{"event_id":"id","event_type":"type","accepted_at":"accepted","payload":"payload"}"#;
-/// Before the name of an attribute.
+/// The prefix of an attribute's name.
 const ATTRIBUTE: &str = "attribute.";
 
-/// What a column gets.
+/// The part of an event that a column stores.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Part {
     Id,
@@ -49,19 +49,20 @@ const PARTS: [(&str, Part); 9] = [
     ("attributes", Part::Attributes),
 ];
 
-/// A table's columns and what each gets.
+/// A table's columns, each with the part that it stores.
 pub(crate) type Columns = BTreeMap<String, Part>;
 
-/// The setting.
+/// The `columns` setting.
 pub(crate) const FIELD: Field = Field {
     name: "columns",
     form: Form::Map(Members {
-        words: "an object of at most 32 columns and what each gets: `id`, `type`, `time`, `accepted`, `tenant`, `payload`, \
-                `content_type`, `ordering_key`, `attributes`, or `attribute.` and the name of one",
+        words: "an object of at most 32 columns, each with the part of the event that it stores: `id`, `type`, \
+                `time`, `accepted`, `tenant`, `payload`, `content_type`, `ordering_key`, `attributes`, \
+                or `attribute.` followed by an attribute's name",
         check: |members| read(members).map(drop),
     }),
     presence: Presence::Default(USUAL),
-    docs: "For a table that has other columns. One of them should get the event's `id`.",
+    docs: "Maps the table's columns to parts of the event. One column should store the event's `id`.",
     example: r#"{"id":"id","body":"payload","order":"attribute.order_id"}"#,
 };
 
@@ -100,7 +101,14 @@ fn part(text: &str) -> Option<Part> {
     }
 }
 
-/// What a column gets of an event; `None`: it has none. `moment` writes times as the table's server reads them.
+/// Returns the column that stores the event's id.
+#[cfg(feature = "databases")]
+pub(crate) fn id_column(columns: &Columns) -> Option<&str> {
+    let found = columns.iter().find(|(_, part)| **part == Part::Id);
+    found.map(|(column, _)| column.as_str())
+}
+
+/// Returns a part of an event as text, or `None` if the event lacks it. `moment` formats times for the table's server.
 pub(crate) fn value(
     part: &Part,
     dispatch: &Dispatch<'_>,
@@ -115,7 +123,7 @@ pub(crate) fn value(
         Part::Time => at(dispatch.time()),
         Part::Accepted => at(dispatch.created),
         Part::Tenant => text(dispatch.tenant),
-        // A column of text takes no other bytes.
+        // A text column accepts only UTF-8.
         Part::Payload => Ok(Some(
             std::str::from_utf8(&dispatch.body)
                 .map_or_else(|_| STANDARD.encode(&dispatch.body), str::to_owned),
