@@ -1,21 +1,22 @@
-//! Destinations that are databases: a row or a document for each event.
+//! Database destinations, which store a row or a document for each event.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use pushrail_model::limits;
 use pushrail_model::outcome::Observed;
 use pushrail_model::time::Span;
+use tokio::time::timeout;
 
 use crate::adapter::{Fault, Reply};
 use crate::net::Failed;
+use crate::send::GRACE;
 
 pub mod mongodb;
 pub mod mysql;
 pub mod postgres;
 
-/// What came of a statement, as it is reported. What a server says may repeat a piece of the event: it stands where answers
-/// stand.
+/// Converts a statement's result to a reply. A server's error message can quote the event, so it becomes the excerpt.
 fn reply(began: Instant, remote: String, outcome: Result<(), Failed>) -> Reply {
     let reply = match outcome {
         Ok(()) => Reply::default(),
@@ -27,7 +28,7 @@ fn reply(began: Instant, remote: String, outcome: Result<(), Failed>) -> Reply {
             let kept = detail.len().min(limits::EXCERPT_FAILED_BYTES_MAX);
             Reply {
                 observed: Observed {
-                    detail: format!("the server answered {code}"),
+                    detail: format!("the server returned error {code}"),
                     excerpt_cut: kept < detail.len(),
                     excerpt: Bytes::from(detail).slice(..kept),
                     ..Observed::default()
@@ -46,4 +47,33 @@ fn reply(began: Instant, remote: String, outcome: Result<(), Failed>) -> Reply {
         took: Span::from_duration(began.elapsed()),
         ..reply
     }
+}
+
+/// Runs the cancellation of a statement that exceeded `limit`, and returns the attempt's failure.
+///
+/// The attempt waits briefly, because the relay may close when it ends. A slower cancellation continues on its own.
+async fn cancelled(
+    server: &str,
+    limit: Duration,
+    cancellation: impl Future<Output = ()> + Send + 'static,
+) -> Failed {
+    timeout(GRACE / 2, tokio::spawn(timeout(limit, cancellation)))
+        .await
+        .ok();
+    Failed {
+        fault: Fault::Timeout,
+        detail: format!("no response from {server} within {limit:?}"),
+    }
+}
+
+fn login_timed_out(server: &str) -> Failed {
+    Failed {
+        fault: Fault::ConnectTimeout,
+        detail: format!("{server} did not complete the login in time"),
+    }
+}
+
+/// Returns a URL's host as a certificate names it: an IPv6 address has no brackets.
+fn tls_name(host: &str) -> &str {
+    host.trim_start_matches('[').trim_end_matches(']')
 }

@@ -1,4 +1,4 @@
-//! The kind `postgres` with a real server.
+//! Tests of the destination type `postgres` with a real server.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ const TABLE: &str = "CREATE TABLE events (event_id text PRIMARY KEY, event_type 
                      payload jsonb); GRANT INSERT ON events TO pushrail; GRANT SELECT (event_id) ON events TO pushrail";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn events_become_rows_each_once_also_where_the_server_was_away() {
+async fn each_event_becomes_one_row_even_across_a_server_restart() {
     let mut server = Postgres::start().await;
     server.ask(TABLE);
     let cluster = Cluster::three().await;
@@ -45,7 +45,7 @@ async fn events_become_rows_each_once_also_where_the_server_was_away() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_value_that_the_table_refuses_takes_no_other_row_with_it_and_the_record_says_how() {
+async fn a_rejected_value_fails_only_its_own_row_and_the_attempt_records_why() {
     let server = Postgres::start().await;
     server.ask(
         "CREATE SCHEMA audit; CREATE TABLE audit.amounts (id text PRIMARY KEY, amount int, \"order\" text, at timestamptz); \
@@ -88,14 +88,14 @@ async fn a_value_that_the_table_refuses_takes_no_other_row_with_it_and_the_recor
         (published[42].as_str(), v1::Cause::Rejected)
     );
     let attempts = attempts(&api).await;
-    assert_eq!(attempts.len(), 100, "nobody used up an attempt for another");
+    assert_eq!(attempts.len(), 100, "no event used an attempt because of another");
     let refused = attempts.iter().filter(|attempt| !attempt.refusals.is_empty());
     let refused: Vec<&v1::Refusal> = refused.map(|attempt| &attempt.refusals[0]).collect();
     assert_eq!((refused.len(), refused[0].events), (100, 100));
     let told = refused
         .iter()
         .filter(|refusal| refusal.excerpt.windows(9).any(|part| part == b"no number"));
-    assert_eq!(told.count(), 1, "what came back stands once");
+    assert_eq!(told.count(), 1, "the response is recorded once");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -118,11 +118,7 @@ async fn each_type_of_event_can_have_its_table() {
     let events = (0..300).map(|number| event("acme", types[number % 3], types[number % 3]));
     publish_events(&api, events.collect()).await;
 
-    assert_eq!(
-        settled(&api).await,
-        (200, 100),
-        "there is no table for what was lost"
-    );
+    assert_eq!(settled(&api).await, (200, 100), "order.lost has no table");
     let found = "SELECT count(*), min(body), max(body) FROM";
     assert_eq!(
         server.ask(&format!("{found} on_order_paid")),

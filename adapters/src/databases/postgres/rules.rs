@@ -1,115 +1,155 @@
-//! What PostgreSQL's error codes (SQLSTATE) mean for an attempt. Their first two letters are the class.
+//! Classifies PostgreSQL's error codes (SQLSTATE), whose first two characters are the class. The codes follow
+//! `errcodes.txt` of PostgreSQL 18, and the pooler's messages follow PgBouncer 1.18.
 
 use pushrail_model::outcome::Cause;
 
 use crate::rules::{Class, Effects, On, Rule, rule};
 
+pub(super) const READ_ONLY: &str = "25006";
+pub(super) const WRONG_PASSWORD: [&str; 2] = ["28P01", POOLER_LOGIN];
+const POOLER_LOGIN: &str = "08P01 (login rejected)";
+const POOLER_DATABASE: &str = "08P01 (unknown database)";
+const POOLER_FULL: &str = "08P01 (too many clients)";
+
+/// Returns the code that the rules match. PgBouncer gives all of its own errors 08P01, so their messages decide.
+pub(super) fn code<'a>(state: &'a str, message: &str) -> &'a str {
+    const MESSAGES: [(&str, &str); 7] = [
+        ("authentication failed", POOLER_LOGIN),
+        ("no such user", POOLER_LOGIN),
+        ("login rejected", POOLER_LOGIN),
+        ("no authentication method", POOLER_LOGIN),
+        ("SSL required", POOLER_LOGIN),
+        ("no such database", POOLER_DATABASE),
+        ("no more connections", POOLER_FULL),
+    ];
+    let known = MESSAGES
+        .iter()
+        .find(|(part, _)| state == "08P01" && message.contains(part));
+    known.map_or(state, |(_, code)| code)
+}
+
+const fn transient(on: On, why: &'static str) -> Rule {
+    rule(on, Class::Transient(Cause::Server), why)
+}
+
+const fn permanent(on: On, cause: Cause, why: &'static str) -> Rule {
+    rule(on, Class::Permanent(cause), why)
+}
+
+const fn exhausted(on: On, why: &'static str) -> Rule {
+    Rule {
+        on,
+        class: Class::Transient(Cause::Throttle),
+        why,
+        effects: Effects::Floors,
+    }
+}
+
 pub(super) const RULES: &[Rule] = &[
-    rule(
-        On::Code("25006"),
-        Class::Transient(Cause::Server),
-        "the server only reads for now: another one is taking over",
+    transient(
+        On::Code(READ_ONLY),
+        "the server is read-only, probably during a failover",
     ),
-    rule(
-        On::Code("40001"),
-        Class::Transient(Cause::Server),
-        "another transaction was in the way",
-    ),
-    rule(
-        On::Code("40P01"),
-        Class::Transient(Cause::Server),
-        "two transactions waited for each other",
-    ),
-    rule(
-        On::Code("55P03"),
-        Class::Transient(Cause::Server),
-        "the table is locked",
-    ),
+    transient(On::Code("55P03"), "the table is locked"),
     rule(
         On::Code("57014"),
         Class::Transient(Cause::Timeout),
-        "the statement took longer than the server allows",
+        "the statement was cancelled or exceeded the server's time limit",
     ),
-    rule(
+    permanent(
         On::Code("22001"),
-        Class::Permanent(Cause::TooLarge),
-        "a value is longer than its column takes",
+        Cause::TooLarge,
+        "a value is too long for its column",
     ),
-    rule(
-        On::Code("42P01"),
-        Class::Permanent(Cause::Missing),
-        "there is no such table",
-    ),
-    rule(
+    permanent(On::Code("42P01"), Cause::Missing, "the table does not exist"),
+    permanent(
         On::Code("42703"),
-        Class::Permanent(Cause::Missing),
+        Cause::Missing,
         "the table lacks a column that `columns` names",
     ),
-    rule(
+    permanent(
         On::Code("42P10"),
-        Class::Permanent(Cause::Missing),
-        "the column that gets the event's id is neither the table's key nor unique",
+        Cause::Missing,
+        "the column of the event's id is not part of a primary key or unique constraint",
     ),
-    rule(
+    permanent(
         On::Code("42501"),
-        Class::Permanent(Cause::Auth),
-        "this user may not insert into the table, or not read the column of the id",
+        Cause::Auth,
+        "the user may not insert into the table, or may not read the column of the id",
     ),
-    rule(
-        On::Code("3D000"),
-        Class::Permanent(Cause::Missing),
-        "there is no such database",
+    permanent(On::Code("3D000"), Cause::Missing, "the database does not exist"),
+    permanent(On::Code("3F000"), Cause::Missing, "the schema does not exist"),
+    permanent(
+        On::Code(POOLER_LOGIN),
+        Cause::Auth,
+        "the connection pooler rejected the login",
     ),
-    rule(
-        On::Code("3F000"),
-        Class::Permanent(Cause::Missing),
-        "there is no such schema",
+    permanent(
+        On::Code(POOLER_DATABASE),
+        Cause::Missing,
+        "the connection pooler does not know the database",
     ),
-    rule(
-        On::Codes("57P"),
-        Class::Transient(Cause::Server),
-        "the server is starting or stopping",
+    exhausted(
+        On::Code(POOLER_FULL),
+        "the connection pooler has no connections left",
     ),
     rule(
         On::Codes("08"),
         Class::Transient(Cause::Network),
-        "the server lost the connection",
+        "the server or its pooler lost the connection",
     ),
-    Rule {
-        on: On::Codes("53"),
-        class: Class::Transient(Cause::Throttle),
-        why: "the server has no connection, memory or disk left",
-        effects: Effects::Floors,
-    },
-    rule(
-        On::Codes("XX"),
-        Class::Transient(Cause::Server),
-        "the server failed inside",
+    transient(On::Codes("40"), "the insert conflicted with another transaction"),
+    exhausted(
+        On::Codes("53"),
+        "the server has no connections, memory or disk space left",
     ),
-    rule(
-        On::Codes("28"),
-        Class::Permanent(Cause::Auth),
-        "the server does not accept user or password, or not from here",
+    transient(
+        On::Codes("55"),
+        "the database or table is not available at the moment",
     ),
-    rule(
+    transient(
+        On::Codes("57"),
+        "the server is starting or stopping, or an operator ended the session",
+    ),
+    transient(
+        On::Codes("58"),
+        "the server had a system error, such as a failed write",
+    ),
+    permanent(
+        On::Codes("0A"),
+        Cause::Rejected,
+        "the server does not support this insert into this table",
+    ),
+    permanent(
         On::Codes("22"),
-        Class::Permanent(Cause::Rejected),
-        "a value does not fit its column",
+        Cause::Rejected,
+        "a value is not valid for its column",
     ),
-    rule(
+    permanent(
         On::Codes("23"),
-        Class::Permanent(Cause::Rejected),
-        "a row breaks a constraint of the table",
+        Cause::Rejected,
+        "a row violates a constraint of the table, or has no partition",
     ),
-    rule(
-        On::Codes("54"),
-        Class::Permanent(Cause::TooLarge),
-        "a row is larger than the server takes",
+    permanent(
+        On::Codes("28"),
+        Cause::Auth,
+        "the server rejected the user, the password or the client's address",
     ),
-    rule(
+    permanent(
         On::Codes("42"),
-        Class::Permanent(Cause::Missing),
-        "the table is not as the settings say",
+        Cause::Missing,
+        "the table does not match the settings",
     ),
-    rule(On::Done, Class::Delivered, "the rows are there"),
+    permanent(
+        On::Codes("44"),
+        Cause::Rejected,
+        "a row violates the check option of the view",
+    ),
+    permanent(
+        On::Codes("54"),
+        Cause::TooLarge,
+        "a row exceeds a limit of the server",
+    ),
+    permanent(On::Codes("P0"), Cause::Rejected, "a trigger rejected a row"),
+    rule(On::Done, Class::Delivered, "the rows are stored"),
 ];

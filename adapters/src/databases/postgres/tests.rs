@@ -1,4 +1,4 @@
-//! The statement of a batch, and its values.
+//! Tests of the statement and of the accepted URLs.
 
 use super::*;
 use crate::registry;
@@ -48,11 +48,12 @@ fn a_batch_is_the_statement_of_the_golden_file() {
 }
 
 #[test]
-fn a_server_is_named_as_psql_takes_it_and_a_wrong_mode_is_refused() {
+fn urls_of_psql_are_accepted_and_invalid_options_are_rejected() {
     for good in [
         "postgres://db.example.com/shop?sslmode=require&channel_binding=require",
         "postgresql://[2001:db8::1]:6432/shop",
         "postgres://db.example.com",
+        "postgres://a,b:5433,[::1]/shop?target_session_attrs=primary",
     ] {
         assert!(opened(good, "events").is_ok(), "{good}");
     }
@@ -61,6 +62,7 @@ fn a_server_is_named_as_psql_takes_it_and_a_wrong_mode_is_refused() {
         ("postgres:///shop", "postgres://host:5432"),
         ("postgres://me:secret@db.example.com/shop", "credential"),
         ("postgres://db.example.com/shop?sslmode=on", "sslmode"),
+        ("postgres://a,b/shop?target_session_attrs=standby", "read-write"),
         ("postgres://me:secret#/x@db.example.com/shop", "%2F"),
     ] {
         let invalid = opened(wrong, "events").err().unwrap();
@@ -103,4 +105,21 @@ fn user_and_password_of_a_copied_url_go_into_the_credential() {
         None,
         "a part would stay"
     );
+}
+
+#[test]
+fn only_a_list_of_hosts_needs_format_3() {
+    for (hosts, field) in [("a", None), ("a,b", Some("settings.url"))] {
+        let url = format!("postgres://{hosts}/shop?sslmode=verify-ca&target_session_attrs=read-write");
+        let spec = pushrail_model::destination::DestinationSpec {
+            kind: "postgres".to_owned(),
+            settings: serde_json::json!({ "url": url, "table": "events" })
+                .to_string()
+                .into(),
+            credential: bytes::Bytes::from_static(br#"{"user":"pushrail"}"#),
+            ..Default::default()
+        };
+
+        assert_eq!(registry::format_3_field(&spec), field);
+    }
 }

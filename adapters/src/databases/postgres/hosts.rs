@@ -1,0 +1,250 @@
+//! Connects to the first of a destination's hosts that accepts writes, and describes the driver's errors.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
+use pushrail_model::outcome::{FailureClass, Outcome};
+use tokio::net::TcpStream;
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio_postgres::config::SslMode;
+use tokio_postgres::tls::MakeTlsConnect;
+use tokio_postgres::{Client, Config, Error};
+use tokio_postgres_rustls::MakeRustlsConnect;
+use tokio_util::sync::{CancellationToken, DropGuard};
+use url::Url;
+
+use super::cancel::{AwaitClose, AwaitCloseTls};
+use super::table::Shapes;
+use super::{PORT, SPEC, rules};
+use crate::adapter::{Fault, Reply};
+use crate::databases;
+use crate::net::relay::calls::{RelayClient, loopback_failed};
+use crate::net::stream::Tls;
+use crate::net::{Failed, Net, innermost, trust};
+use crate::settings::Invalid;
+use crate::settings::values::Values;
+
+/// How long a host has to itself before the next one is tried as well.
+const HEAD_START: Duration = Duration::from_millis(500);
+/// How long a dropped connection has to close in an orderly way.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A destination's hosts, and how to log in to them.
+pub(super) struct Hosts {
+    addresses: Vec<(String, u16)>,
+    /// The index of the host to try first.
+    preferred: AtomicUsize,
+    config: Config,
+    tls: MakeRustlsConnect,
+    relay: RelayClient,
+}
+
+/// An open connection. Dropping it closes the socket, even during a statement.
+pub(super) struct Connection {
+    pub(super) client: Client,
+    pub(super) shapes: Shapes,
+    /// Host and port, as in the URL.
+    pub(super) server: String,
+    pub(super) remote: String,
+    host: usize,
+    _close_on_drop: DropGuard,
+}
+
+impl Hosts {
+    /// Reads the URLs of the hosts, which all have the database and options of `url`.
+    pub(super) fn new(url: &Url, all: &[Url], credential: &Values, net: &Net) -> Result<Self, Invalid> {
+        let invalid = |why: &str| Invalid::new("settings.url", why);
+        let option = |name: &str| {
+            let found = url.query_pairs().find(|(key, _)| key == name);
+            found.map(|(_, value)| value.into_owned())
+        };
+        let streams = net.streams();
+        let (mode, tls) = match option("sslmode").as_deref() {
+            None | Some("verify-full") => (SslMode::Require, streams.tls),
+            Some("verify-ca") => {
+                let tls = trust::any_name(streams.extra_roots);
+                (
+                    SslMode::Require,
+                    tls.map_err(|error| invalid(&error.to_string()))?,
+                )
+            }
+            Some("require") => (SslMode::Require, trust::unchecked(streams.tls)),
+            Some("prefer" | "allow") => (SslMode::Prefer, trust::unchecked(streams.tls)),
+            Some("disable") => (SslMode::Disable, streams.tls),
+            Some(_) => {
+                return Err(invalid(
+                    "`sslmode` must be verify-full, verify-ca, require, prefer, allow or disable",
+                ));
+            }
+        };
+        let attributes = option("target_session_attrs");
+        if all.len() > 1
+            && !matches!(
+                attributes.as_deref(),
+                None | Some("any" | "read-write" | "primary")
+            )
+        {
+            return Err(invalid(
+                "`target_session_attrs` must be read-write, primary or any, because Pushrail inserts rows",
+            ));
+        }
+        let mut config = Config::new();
+        config
+            .user(credential.text("user"))
+            .password(credential.text("password"))
+            .application_name("pushrail")
+            .ssl_mode(mode);
+        let database = url.path().trim_start_matches('/');
+        if !database.is_empty() {
+            config.dbname(percent_encoding::percent_decode_str(database).decode_utf8_lossy());
+        }
+        if let Some(options) = option("options") {
+            config.options(options);
+        }
+        let address = |url: &Url| {
+            (
+                url.host_str().unwrap_or_default().to_owned(),
+                url.port().unwrap_or(PORT),
+            )
+        };
+        Ok(Self {
+            addresses: all.iter().map(address).collect(),
+            preferred: AtomicUsize::new(0),
+            config,
+            tls: MakeRustlsConnect::new(tls),
+            relay: net.relay(),
+        })
+    }
+
+    /// Tries the hosts in turn without waiting for a silent one, and returns the first usable connection.
+    pub(super) async fn connect(&self, until: Instant) -> Result<Connection, Failed> {
+        let (count, first) = (self.addresses.len(), self.preferred.load(Ordering::Relaxed));
+        let share = (until - Instant::now()) / u32::try_from(count + 1).unwrap_or(u32::MAX);
+        let mut untried = (first..first + count).map(|index| index % count);
+        let mut connecting = FuturesUnordered::new();
+        let mut failures = Vec::new();
+        loop {
+            connecting.extend(untried.next().map(|host| self.connect_to(host, until)));
+            match timeout(HEAD_START.min(share), connecting.next()).await {
+                Ok(Some(Ok(connection))) => {
+                    self.preferred.store(connection.host, Ordering::Relaxed);
+                    return Ok(connection);
+                }
+                Ok(Some(Err(failed))) => failures.push(failed),
+                Ok(None) => return Err(combined(failures)),
+                Err(_) => {}
+            }
+        }
+    }
+
+    /// Cancels a connection's statement on the server, and closes the connection. Another host is tried first next time.
+    pub(super) async fn cancel(&self, connection: Connection, until: Instant) {
+        self.preferred.store(connection.host + 1, Ordering::Relaxed);
+        let Ok((stream, _)) = self.open(connection.host, until).await else {
+            return;
+        };
+        let token = connection.client.cancel_token();
+        let tls = AwaitCloseTls(self.tls(connection.host));
+        token.cancel_query_raw(AwaitClose(stream), tls).await.ok();
+    }
+
+    async fn connect_to(&self, host: usize, until: Instant) -> Result<Connection, Failed> {
+        let (name, port) = &self.addresses[host];
+        let server = format!("{name}:{port}");
+        let (stream, remote) = self.open(host, until).await?;
+        let login = async {
+            let connected = self.config.connect_raw(stream, self.tls(host)).await;
+            let (client, socket) = connected.map_err(|error| failed(&server, &error))?;
+            let closed = CancellationToken::new();
+            let connection = Connection {
+                client,
+                shapes: Shapes::default(),
+                server: server.clone(),
+                remote,
+                host,
+                _close_on_drop: closed.clone().drop_guard(),
+            };
+            // The driver would keep the socket open for as long as a response is outstanding.
+            tokio::spawn(async move {
+                tokio::select! {
+                    _ = socket => {}
+                    () = async { closed.cancelled().await; sleep(CLOSE_TIMEOUT).await } => {}
+                }
+            });
+            if self.addresses.len() > 1 {
+                connection.check_writable().await?;
+            }
+            Ok(connection)
+        };
+        let late = |_| Err(databases::login_timed_out(&server));
+        timeout_at(until, login).await.unwrap_or_else(late)
+    }
+
+    async fn open(&self, host: usize, until: Instant) -> Result<(TcpStream, String), Failed> {
+        let (name, port) = &self.addresses[host];
+        let endpoint = self.relay.connect(Tls::Off, name, *port, until).await?;
+        let stream = TcpStream::connect(endpoint.address()).await;
+        let stream = stream.map_err(loopback_failed)?;
+        stream.set_nodelay(true).ok();
+        Ok((stream, endpoint.remote))
+    }
+
+    fn tls(&self, host: usize) -> <MakeRustlsConnect as MakeTlsConnect<TcpStream>>::TlsConnect {
+        let name = databases::tls_name(&self.addresses[host].0);
+        let Ok(tls) = MakeTlsConnect::<TcpStream>::make_tls_connect(&mut self.tls.clone(), name);
+        tls
+    }
+}
+
+impl Connection {
+    async fn check_writable(&self) -> Result<(), Failed> {
+        let row = self
+            .client
+            .query_typed_one("SHOW transaction_read_only", &[])
+            .await;
+        match row.and_then(|row| row.try_get::<_, String>(0)) {
+            Ok(value) if value == "on" => Err(Failed {
+                fault: Fault::Code(rules::READ_ONLY.to_owned()),
+                detail: format!("{} is read-only", self.server),
+            }),
+            Ok(_) => Ok(()),
+            Err(error) => Err(failed(&self.server, &error)),
+        }
+    }
+}
+
+/// Describes an error of the driver.
+pub(super) fn failed(server: &str, error: &Error) -> Failed {
+    let message = innermost(error);
+    let fault = match error.as_db_error() {
+        Some(error) => Fault::Code(rules::code(error.code().code(), error.message()).to_owned()),
+        None if message.contains("certificate") || error.to_string().contains("TLS") => Fault::Tls,
+        None => Fault::Broken,
+    };
+    Failed {
+        fault,
+        detail: format!("{server}: {message}"),
+    }
+}
+
+/// Combines the failures of all hosts. A transient one decides, because that host may be the primary. The exception is a
+/// wrong password, since all servers of a cluster have the same passwords.
+fn combined(mut failures: Vec<Failed>) -> Failed {
+    failures.sort_by_cached_key(|Failed { fault, .. }| {
+        let outcome = crate::rules::classify(&SPEC, &Reply::failed(fault.clone(), ""));
+        match (fault, outcome) {
+            (Fault::Code(code), _) if rules::WRONG_PASSWORD.contains(&code.as_str()) => 0,
+            (_, Outcome::Failed(failure)) if failure.class == FailureClass::Transient => 1,
+            _ => 2,
+        }
+    });
+    let details: Vec<&str> = failures.iter().map(|failed| failed.detail.as_str()).collect();
+    Failed {
+        fault: failures
+            .first()
+            .map_or(Fault::Connect, |first| first.fault.clone()),
+        detail: details.join("; "),
+    }
+}

@@ -1,0 +1,75 @@
+//! Encodes a statement's parameters for the types of their columns.
+
+use std::error::Error;
+
+use bytes::BytesMut;
+use tokio_postgres::types::{Format, IsNull, ToSql, Type};
+
+/// How a column's values are sent.
+///
+/// Invariant: if a column changes between text, JSON and `bytea`, its old encoding either stores the same value or fails.
+/// A connection can therefore remember encodings until a statement fails.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Encoding {
+    /// Text without a type, which the server parses like a literal.
+    #[default]
+    Literal,
+    Text,
+    Json,
+    /// The binary format, in which `bytea` has no escapes.
+    Bytes,
+}
+
+impl Encoding {
+    /// Chooses by the output function of the column's type, which a domain shares with its base type.
+    pub(super) fn of(output_function: &str) -> Self {
+        match output_function {
+            "textout" | "varcharout" => Self::Text,
+            "json_out" | "jsonb_out" => Self::Json,
+            "byteaout" => Self::Bytes,
+            _ => Self::Literal,
+        }
+    }
+}
+
+/// A value, or null.
+#[derive(Debug)]
+pub(super) struct Parameter<'a> {
+    pub(super) value: Option<&'a [u8]>,
+    pub(super) encoding: Encoding,
+}
+
+/// Pairs each parameter with the type that the statement declares for it.
+pub(super) fn typed<'a>(parameters: &'a [Parameter<'_>]) -> Vec<(&'a (dyn ToSql + Sync), Type)> {
+    let declared = |parameter: &Parameter<'_>| match parameter.encoding {
+        Encoding::Literal | Encoding::Bytes => Type::UNKNOWN,
+        Encoding::Text => Type::TEXT,
+        Encoding::Json => Type::JSON,
+    };
+    let parameters = parameters.iter();
+    parameters
+        .map(|one| (one as &(dyn ToSql + Sync), declared(one)))
+        .collect()
+}
+
+impl ToSql for Parameter<'_> {
+    fn to_sql(&self, _: &Type, out: &mut BytesMut) -> Result<IsNull, Box<dyn Error + Sync + Send>> {
+        out.extend_from_slice(self.value.unwrap_or_default());
+        Ok(self.value.map_or(IsNull::Yes, |_| IsNull::No))
+    }
+
+    fn accepts(_: &Type) -> bool {
+        true
+    }
+
+    fn to_sql_checked(&self, ty: &Type, out: &mut BytesMut) -> Result<IsNull, Box<dyn Error + Sync + Send>> {
+        self.to_sql(ty, out)
+    }
+
+    fn encode_format(&self, _: &Type) -> Format {
+        match self.encoding {
+            Encoding::Bytes => Format::Binary,
+            Encoding::Literal | Encoding::Text | Encoding::Json => Format::Text,
+        }
+    }
+}

@@ -1,0 +1,277 @@
+//! Inserts a batch into a table, according to the table's column types and unique keys.
+//!
+//! Invariant: a row is skipped only if a row with its event's id exists, and the others are stored all or not at all.
+//! Invariant: statements are unnamed and stand alone, because a pooler may send each to another server connection.
+
+use std::collections::{HashMap, HashSet};
+
+use tokio_postgres::error::SqlState;
+use tokio_postgres::types::Type;
+use tokio_postgres::{Client, Error, Row};
+
+use super::parameter::{Encoding, Parameter, typed};
+use crate::adapter::{Dispatch, Fault};
+use crate::settings::columns::{self, Columns, Part};
+use crate::settings::template;
+
+/// Tables whose shape a connection remembers. A name with `{type}` can stand for any number of tables.
+const SHAPES_MAX: usize = 64;
+const COLUMN_TYPES: &str = "SELECT attname::text, typoutput::text FROM pg_attribute JOIN pg_type t ON t.oid = atttypid \
+                            WHERE attrelid = to_regclass($1) AND attnum > 0";
+/// The columns of each unique key, and whether this user can name the key in `ON CONFLICT`.
+const UNIQUE_KEYS: &str = "SELECT array_agg(attname::text ORDER BY attnum), \
+                           bool_and(indimmediate AND has_column_privilege(indrelid, attnum, 'SELECT')) \
+                           FROM pg_index JOIN pg_attribute \
+                           ON attrelid = indrelid AND attnum = ANY ((indkey::int2[])[0:indnkeyatts - 1]) \
+                           WHERE indrelid = to_regclass($1) \
+                           AND indisunique AND indisvalid AND indpred IS NULL AND indexprs IS NULL \
+                           GROUP BY indexrelid ORDER BY count(*), indexrelid";
+
+/// The shapes of the tables in which a connection's last insert succeeded, by name.
+pub(super) type Shapes = HashMap<String, Shape>;
+
+/// What an insert must know about its table.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Shape {
+    encodings: HashMap<String, Encoding>,
+    repeats: Repeats,
+}
+
+/// How an insert skips the events that the table already has.
+#[derive(Debug, PartialEq, Eq)]
+enum Repeats {
+    /// With `ON CONFLICT` for a key with these columns.
+    OnConflict(Vec<String>),
+    /// By looking up the ids after a unique violation. `ON CONFLICT` needs `SELECT` on all columns of its key, and
+    /// without a key it would hide conflicts with other events.
+    LookUpOnViolation,
+    /// By looking up the ids first, because a repeat can have another value in the rest of the key.
+    LookUpFirst,
+}
+
+/// A batch as rows of a table.
+pub(super) struct Insert<'a> {
+    /// The quoted name.
+    table: String,
+    columns: &'a Columns,
+    batch: &'a [Dispatch<'a>],
+    /// Each event's values as text, in the order of `columns`.
+    pub(super) rows: Vec<Vec<Option<String>>>,
+}
+
+impl<'a> Insert<'a> {
+    pub(super) fn new(table: &str, columns: &'a Columns, batch: &'a [Dispatch<'a>]) -> Result<Self, Fault> {
+        let row = |dispatch| {
+            let parts = columns.values();
+            parts
+                .map(|part| columns::value(part, dispatch, |at| at.to_string()))
+                .collect()
+        };
+        Ok(Self {
+            table: quoted_path(&template::table(table, batch)),
+            columns,
+            batch,
+            rows: batch.iter().map(row).collect::<Result<_, _>>()?,
+        })
+    }
+
+    /// Returns the statement for a table whose key is the id.
+    pub(super) fn usual_statement(&self) -> String {
+        self.statement(self.rows.len(), &self.shape(HashMap::new(), Vec::new()))
+    }
+
+    /// Inserts the rows, and returns for each event whether its row already existed.
+    pub(super) async fn run(&self, client: &Client, shapes: &mut Shapes) -> Result<Vec<bool>, Error> {
+        let remembered = shapes.remove(&self.table);
+        let may_be_outdated = remembered.is_some();
+        let mut shape = match remembered {
+            Some(shape) => shape,
+            None => self.describe(client).await?,
+        };
+        let existed = match self.run_as(client, &shape).await {
+            Err(error) if may_be_outdated && error.code().is_some() => match self.describe(client).await {
+                Ok(current) if current != shape => {
+                    shape = current;
+                    self.run_as(client, &shape).await?
+                }
+                Ok(_) | Err(_) => return Err(error),
+            },
+            result => result?,
+        };
+        if shapes.len() >= SHAPES_MAX {
+            shapes.clear();
+        }
+        shapes.insert(self.table.clone(), shape);
+        Ok(existed)
+    }
+
+    async fn describe(&self, client: &Client) -> Result<Shape, Error> {
+        let mut encodings = HashMap::new();
+        for row in self.catalog(client, COLUMN_TYPES).await? {
+            let column: String = row.try_get(0)?;
+            if self.columns.contains_key(&column) {
+                encodings.insert(column, Encoding::of(row.try_get(1)?));
+            }
+        }
+        let keys = self.catalog(client, UNIQUE_KEYS).await?;
+        let keys = keys.iter().map(|row| Ok((row.try_get(0)?, row.try_get(1)?)));
+        Ok(self.shape(encodings, keys.collect::<Result<_, Error>>()?))
+    }
+
+    /// Returns no rows if the server does not support the query, as other databases with this protocol may not.
+    async fn catalog(&self, client: &Client, query: &str) -> Result<Vec<Row>, Error> {
+        let is_unsupported = |state: &SqlState| matches!(state.code().get(..2), Some("0A" | "42" | "XX"));
+        match client.query_typed(query, &[(&self.table, Type::TEXT)]).await {
+            Err(error) if error.code().is_some_and(is_unsupported) => Ok(Vec::new()),
+            rows => rows,
+        }
+    }
+
+    fn shape(&self, encodings: HashMap<String, Encoding>, mut keys: Vec<(Vec<String>, bool)>) -> Shape {
+        let id = columns::id_column(self.columns);
+        keys.retain(|(key, _)| key.iter().any(|column| Some(column.as_str()) == id));
+        let has_keys = !keys.is_empty();
+        // A transform can change the other parts, or they can be null, which never conflicts.
+        let is_stable = |column: &String| {
+            let part = self.columns.get(column);
+            matches!(
+                part,
+                Some(Part::Id | Part::Type | Part::Time | Part::Accepted | Part::Tenant)
+            )
+        };
+        keys.retain(|(key, _)| key.iter().all(is_stable));
+        let repeats = match keys.iter().find(|(_, can_be_named)| *can_be_named) {
+            Some((key, _)) => Repeats::OnConflict(key.clone()),
+            None if !keys.is_empty() => Repeats::LookUpOnViolation,
+            None if has_keys => Repeats::LookUpFirst,
+            // A view has no keys of its own. For a table without a key, the server's error names the problem.
+            None => Repeats::OnConflict(id.map(str::to_owned).into_iter().collect()),
+        };
+        Shape { encodings, repeats }
+    }
+
+    async fn run_as(&self, client: &Client, shape: &Shape) -> Result<Vec<bool>, Error> {
+        let mut existed = match shape.repeats {
+            Repeats::LookUpFirst => self.look_up(client, shape).await?,
+            Repeats::OnConflict(_) | Repeats::LookUpOnViolation => vec![false; self.rows.len()],
+        };
+        let count = |existed: &[bool]| existed.iter().filter(|existed| !**existed).count();
+        // Each round has fewer rows than the one before.
+        while count(&existed) > 0 {
+            let statement = self.statement(count(&existed), shape);
+            let parameters = self.parameters(shape, &existed);
+            let result = client.query_typed(&statement, &typed(&parameters)).await;
+            match (&shape.repeats, result) {
+                (Repeats::OnConflict(key), Ok(new)) if !key.is_empty() && new.len() < self.rows.len() => {
+                    return Ok(self.among(&new)?.into_iter().map(|is_new| !is_new).collect());
+                }
+                (_, Ok(_)) => break,
+                (Repeats::LookUpOnViolation | Repeats::LookUpFirst, Err(error))
+                    if error.code() == Some(&SqlState::UNIQUE_VIOLATION) =>
+                {
+                    let found = self.look_up(client, shape).await?;
+                    if count(&found) >= count(&existed) {
+                        return Err(error);
+                    }
+                    existed = found;
+                }
+                (_, Err(error)) => return Err(error),
+            }
+        }
+        Ok(existed)
+    }
+
+    /// Returns for each event whether the table has a row with its id.
+    async fn look_up(&self, client: &Client, shape: &Shape) -> Result<Vec<bool>, Error> {
+        let id = columns::id_column(self.columns).unwrap_or_default();
+        let ids = self.batch.iter().map(|dispatch| Parameter {
+            value: Some(dispatch.event_id.as_bytes()),
+            encoding: shape.encoding(id),
+        });
+        let ids: Vec<_> = ids.collect();
+        let (text, table, list) = (shape.as_text(id), &self.table, placeholders(0, ids.len()));
+        let query = format!("SELECT {text} FROM {table} WHERE {} IN {list}", quoted(id));
+        self.among(&client.query_typed(&query, &typed(&ids)).await?)
+    }
+
+    /// Returns for each event whether one of these rows has its id.
+    fn among(&self, rows: &[Row]) -> Result<Vec<bool>, Error> {
+        let ids = rows.iter().map(|row| row.try_get(0));
+        let ids: HashSet<&str> = ids.collect::<Result<_, _>>()?;
+        let batch = self.batch.iter();
+        Ok(batch.map(|event| ids.contains(event.event_id.as_str())).collect())
+    }
+
+    fn statement(&self, rows: usize, shape: &Shape) -> String {
+        let width = self.columns.len();
+        let rows: Vec<String> = (0..rows).map(|row| placeholders(row * width, width)).collect();
+        let conflict = match (&shape.repeats, columns::id_column(self.columns)) {
+            (Repeats::OnConflict(key), Some(id)) => {
+                format!(
+                    " ON CONFLICT ({}) DO NOTHING RETURNING {}",
+                    quoted_list(key),
+                    shape.as_text(id)
+                )
+            }
+            _ => String::new(),
+        };
+        let (table, columns) = (&self.table, quoted_list(self.columns.keys()));
+        format!(
+            "INSERT INTO {table} ({columns}) VALUES {}{conflict}",
+            rows.join(", ")
+        )
+    }
+
+    fn parameters(&self, shape: &Shape, skipped: &[bool]) -> Vec<Parameter<'_>> {
+        let columns = self.columns.iter();
+        let columns: Vec<_> = columns.map(|(name, part)| (part, shape.encoding(name))).collect();
+        let mut parameters = Vec::with_capacity(self.rows.len() * columns.len());
+        let rows = self.batch.iter().zip(&self.rows).zip(skipped);
+        for ((dispatch, row), _) in rows.filter(|(_, skipped)| !**skipped) {
+            for (&(part, encoding), text) in columns.iter().zip(row) {
+                let value = match (part, encoding) {
+                    (Part::Payload, Encoding::Bytes) => Some(dispatch.body.as_ref()),
+                    _ => text.as_deref().map(str::as_bytes),
+                };
+                parameters.push(Parameter { value, encoding });
+            }
+        }
+        parameters
+    }
+}
+
+impl Shape {
+    fn encoding(&self, column: &str) -> Encoding {
+        self.encodings.get(column).copied().unwrap_or_default()
+    }
+
+    /// Returns the expression that reads a column of ids as text.
+    fn as_text(&self, column: &str) -> String {
+        match self.encoding(column) {
+            Encoding::Bytes => format!("encode({}, 'escape')", quoted(column)),
+            Encoding::Literal | Encoding::Text | Encoding::Json => format!("{}::text", quoted(column)),
+        }
+    }
+}
+
+/// Quotes each part of `schema.table`.
+pub(super) fn quoted_path(name: &str) -> String {
+    name.split('.').map(quoted).collect::<Vec<_>>().join(".")
+}
+
+fn quoted_list<'a>(names: impl IntoIterator<Item = &'a String>) -> String {
+    let names: Vec<String> = names.into_iter().map(|name| quoted(name)).collect();
+    names.join(", ")
+}
+
+fn quoted(name: &str) -> String {
+    format!("\"{}\"", name.replace('"', "\"\""))
+}
+
+/// Returns a list such as `($3, $4)`.
+fn placeholders(after: usize, count: usize) -> String {
+    let numbers: Vec<String> = (after + 1..=after + count)
+        .map(|number| format!("${number}"))
+        .collect();
+    format!("({})", numbers.join(", "))
+}
