@@ -1,22 +1,20 @@
-//! `mysql`: events as rows of a MySQL or MariaDB table, many in one `INSERT`. A row that is there already stays as it is.
+//! The destination type `mysql`: inserts events as rows of a MySQL or MariaDB table, and leaves existing rows unchanged.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use mysql_async::prelude::Queryable as _;
-use mysql_async::{Conn, DriverError, Error, IoError, OptsBuilder, Params, SslOpts, Value};
-use tokio::time::timeout_at;
+use mysql_async::{Conn, Error, Row, Value};
+use tokio::time::{Instant, timeout_at};
 use url::Url;
 
-use crate::adapter::{Adapter, Dispatch, Fault, Link, Reply};
+use crate::adapter::{Adapter, Dispatch, EXISTED, Fault, Link, Reply};
 use crate::databases;
+use crate::databases::mysql::server::{Connection, Server};
 use crate::http::shown::ShownRequest;
 use crate::net::idle::Idle;
-use crate::net::relay::calls::RelayClient;
-use crate::net::stream::{Streams, Tls};
-use crate::net::trust;
-use crate::net::{Failed, Net, innermost};
+use crate::net::{Failed, Net, trust};
 use crate::settings::Invalid;
 use crate::settings::columns::{Columns, Part};
 use crate::settings::form::Form;
@@ -25,6 +23,7 @@ use crate::settings::{batch, columns, template};
 use crate::spec::{Batch, Family, Field, Presence, Spec};
 
 mod rules;
+mod server;
 #[cfg(test)]
 mod tests;
 
@@ -36,14 +35,12 @@ const BATCH: Batch = Batch {
     by_type: false,
     keeps_order: true,
 };
-/// What each connection begins with: rows stay without a `COMMIT`, whatever the server's usual way is; times are UTC; and a
-/// value that does not fit is refused, not cut.
-const SESSION: &str = "SET SESSION autocommit = 1, time_zone = '+00:00', \
-                       sql_mode = CONCAT(@@sql_mode, ',STRICT_ALL_TABLES')";
-/// Letters that fit into no column which can be a key.
-const UNFITTING: u32 = 70_000;
+/// The largest integer. Adding to it is an error in every `sql_mode`.
+const OVERFLOW: &str = "18446744073709551615";
+/// The number of that error.
+const OUT_OF_RANGE: u16 = 1690;
 
-/// The type.
+/// The destination type `mysql`.
 pub struct MySql;
 
 static SPEC: Spec = Spec {
@@ -58,15 +55,15 @@ static SPEC: Spec = Spec {
                 port: PORT,
             },
             presence: Presence::Required,
-            docs: "Server and database. `ssl-mode` counts: `VERIFY_IDENTITY` (where it is left out), `REQUIRED` (encrypted, \
-                   whoever answers), `DISABLED`.",
+            docs: "The server and the database. The option `ssl-mode` is `VERIFY_IDENTITY` by default; see the section \
+                   on TLS.",
             example: "mysql://db.example.com:3306/shop",
         },
         Field {
             name: "table",
             form: Form::Text(template::TABLE),
             presence: Presence::Required,
-            docs: "Where the rows go. It must be there: the statement above makes it.",
+            docs: "The table, which must exist.",
             example: "events",
         },
         columns::FIELD,
@@ -79,7 +76,7 @@ static SPEC: Spec = Spec {
             name: "user",
             form: Form::Text(Form::PHRASE),
             presence: Presence::Required,
-            docs: "Needs the rights to insert into the table, to select from it and to update it.",
+            docs: "The user. It needs `INSERT`, `SELECT` and `UPDATE` on the table.",
             example: "pushrail",
         },
         Field {
@@ -92,8 +89,8 @@ static SPEC: Spec = Spec {
     ],
     batch: BATCH,
     rate: 0,
-    repeat: "the column that gets the event's id is the table's key: a row that is there already stays as it is",
-    own_rules: &[rules::RULES, crate::rules::DRIVER],
+    repeat: "the column of the event's id is in a unique key of the table, and an existing row is left unchanged",
+    own_rules: &[rules::RULES, crate::rules::OTHER_CODE, crate::rules::DRIVER],
 };
 
 impl Adapter for MySql {
@@ -105,35 +102,11 @@ impl Adapter for MySql {
         let settings = &given.settings;
         let url = settings.url("url");
         let url = url.ok_or_else(|| vec![Invalid::new("settings.url", "required")])?;
-        let mode = url
-            .query_pairs()
-            .find(|(name, _)| name.eq_ignore_ascii_case("ssl-mode"));
-        let mode = mode.map(|(_, mode)| mode.to_ascii_uppercase().replace('-', "_"));
-        let tls = match mode.as_deref() {
-            None | Some("VERIFY_IDENTITY" | "VERIFY_CA") => Tls::Verified,
-            Some("REQUIRED") => Tls::Unchecked,
-            Some("DISABLED") => Tls::Off,
-            Some(_) => {
-                let why = "`ssl-mode` must be VERIFY_IDENTITY, VERIFY_CA, REQUIRED or DISABLED";
-                return Err(vec![Invalid::new("settings.url", why)]);
-            }
-        };
-        let database = url.path().trim_start_matches('/');
-        let database = percent_encoding::percent_decode_str(database).decode_utf8_lossy();
-        if database.is_empty() {
-            let why = "must name a database: mysql://host:3306/database";
-            return Err(vec![Invalid::new("settings.url", why)]);
-        }
+        let server = Server::new(url, &given.credential, net).map_err(|invalid| vec![invalid])?;
         Ok(Arc::new(Table {
-            host: url.host_str().unwrap_or_default().to_owned(),
-            port: url.port().unwrap_or(PORT),
             url: url.clone(),
-            database: database.into_owned(),
-            user: given.credential.text("user").to_owned(),
-            password: given.credential.text("password").to_owned(),
-            tls,
-            streams: net.streams(),
-            relay: net.relay(),
+            server: Arc::new(server),
+            limit: net.streams().total_timeout,
             name: settings.text("table").to_owned(),
             columns: columns::read(&settings.map("columns"))?,
             batch: batch::of(settings, BATCH),
@@ -142,51 +115,41 @@ impl Adapter for MySql {
     }
 }
 
-/// `database.table`, each part as it is written.
-fn quoted_path(name: &str) -> String {
-    name.split('.').map(quoted).collect::<Vec<_>>().join(".")
-}
-
 fn quoted(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))
 }
 
-/// A table, configured.
+/// A configured destination.
 struct Table {
     url: Url,
-    host: String,
-    port: u16,
-    database: String,
-    user: String,
-    password: String,
-    tls: Tls,
-    streams: Streams,
-    relay: RelayClient,
+    server: Arc<Server>,
+    /// The time limit of an attempt.
+    limit: Duration,
     name: String,
     columns: Columns,
     batch: Batch,
-    idle: Arc<Idle<Kept>>,
-}
-
-struct Kept {
-    connection: Conn,
-    remote: String,
+    idle: Arc<Idle<Connection>>,
 }
 
 impl Table {
-    /// `ON DUPLICATE KEY` speaks of all unique keys. Where another one than the event's id is taken, the row is no repeat:
-    /// a value that does not fit has it refused.
+    /// Returns the name of a batch's table, with each part of `database.table` quoted.
+    fn quoted_name(&self, batch: &[Dispatch<'_>]) -> String {
+        let name = template::table(&self.name, batch);
+        name.split('.').map(quoted).collect::<Vec<_>>().join(".")
+    }
+
+    /// `ON DUPLICATE KEY` applies to all unique keys. A conflict with another event's row is not a repeat, so the
+    /// statement then fails on purpose.
     fn statement(&self, batch: &[Dispatch<'_>]) -> String {
         let columns: Vec<String> = self.columns.keys().map(|column| quoted(column)).collect();
         let row = format!("({})", vec!["?"; columns.len()].join(", "));
-        let id = self.columns.iter().find(|(_, part)| **part == Part::Id);
-        let repeat = id.map_or_else(String::new, |(column, _)| {
+        let repeat = columns::id_column(&self.columns).map_or_else(String::new, |column| {
             let id = quoted(column);
-            format!(" ON DUPLICATE KEY UPDATE {id} = IF({id} = VALUES({id}), {id}, REPEAT('x', {UNFITTING}))")
+            format!(" ON DUPLICATE KEY UPDATE {id} = IF({id} = VALUES({id}), {id}, {OVERFLOW} + LENGTH(VALUES({id})))")
         });
         format!(
             "INSERT INTO {} ({}) VALUES {}{repeat}",
-            quoted_path(&template::table(&self.name, batch)),
+            self.quoted_name(batch),
             columns.join(", "),
             vec![row; batch.len()].join(", ")
         )
@@ -204,129 +167,145 @@ impl Table {
         Ok(values)
     }
 
-    async fn connect(&self, until: tokio::time::Instant) -> Result<Kept, Failed> {
-        let endpoint = self.relay.connect(Tls::Off, &self.host, self.port, until).await?;
-        let (address, remote) = (endpoint.address(), endpoint.remote);
-        let roots = self.streams.extra_roots.iter().cloned().map(Into::into);
-        let tls = SslOpts::default()
-            .with_root_certs(roots.collect())
-            .with_danger_tls_hostname_override(Some(self.host.clone()));
-        let tls = match self.tls {
-            Tls::Off => None,
-            Tls::Verified => Some(tls),
-            Tls::Unchecked => Some(
-                tls.with_danger_accept_invalid_certs(true)
-                    .with_danger_skip_domain_validation(true),
-            ),
-        };
-        let options = OptsBuilder::default()
-            .ip_or_hostname(address.ip().to_string())
-            .tcp_port(address.port())
-            .prefer_socket(false)
-            .user(Some(&self.user))
-            .pass(Some(&self.password))
-            .db_name(Some(&self.database))
-            .ssl_opts(tls)
-            .stmt_cache_size(0)
-            .init(vec![SESSION]);
-        match timeout_at(until, Conn::new(options)).await {
-            Ok(Ok(connection)) => Ok(Kept { connection, remote }),
-            // No event was sent yet, so the packet that is too large is the server's.
-            Ok(Err(error @ Error::Io(IoError::Io(_)))) => Err(Failed {
-                fault: Fault::Broken,
-                ..self.failed(&error)
-            }),
-            Ok(Err(error)) => Err(self.failed(&error)),
-            Err(_) => Err(Failed {
-                fault: Fault::ConnectTimeout,
-                detail: format!("{}:{} did not let us in in time", self.host, self.port),
-            }),
+    /// Inserts a batch. If it is empty, checks that the table exists.
+    async fn reply(&self, batch: &[Dispatch<'_>], values: &[Option<String>]) -> Reply {
+        let began = std::time::Instant::now();
+        let (remote, result) = self.exchange(batch, values).await;
+        let existed = result.as_ref().map_or(0, |existed| *existed);
+        let mut reply = databases::reply(began, remote, result.map(drop));
+        match (existed, batch.len()) {
+            (0, _) => {}
+            (_, 1) => reply.observed.detail = format!("the row {EXISTED}"),
+            (_, rows) => reply.observed.detail = format!("{existed} of {rows} rows {EXISTED}"),
         }
+        reply
+    }
+
+    async fn exchange(
+        &self,
+        batch: &[Dispatch<'_>],
+        values: &[Option<String>],
+    ) -> (String, Result<u64, Failed>) {
+        let until = Instant::now() + self.limit;
+        let mut idle = self.idle.take(|_| true);
+        loop {
+            let was_idle = idle.is_some();
+            let mut connection = match idle.take() {
+                Some(connection) => connection,
+                None => match self.server.connect(until).await {
+                    Ok(connection) => connection,
+                    Err(failed) => return (String::new(), Err(failed)),
+                },
+            };
+            let (id, remote) = (connection.client.id(), connection.remote.clone());
+            let Ok(result) = timeout_at(until, self.run(&mut connection.client, batch, values)).await else {
+                drop(connection);
+                let (server, table) = (Arc::clone(&self.server), self.quoted_name(batch));
+                let until = Instant::now() + self.limit;
+                let cancellation = async move { server.cancel(id, &table, until).await };
+                return (
+                    remote,
+                    Err(databases::cancelled(&self.server.name, self.limit, cancellation).await),
+                );
+            };
+            if !result.as_ref().is_err_and(ends_connection) {
+                self.idle.put(connection);
+            } else if was_idle {
+                // The server closed it or became a replica while it was idle. A new connection may succeed.
+                continue;
+            }
+            return (remote, result.map_err(|error| self.failed(&error)));
+        }
+    }
+
+    /// Returns how many of the rows already existed.
+    async fn run(
+        &self,
+        client: &mut Conn,
+        batch: &[Dispatch<'_>],
+        values: &[Option<String>],
+    ) -> Result<u64, Error> {
+        if batch.is_empty() {
+            let query = format!("SELECT 1 FROM {} LIMIT 0", self.quoted_name(batch));
+            return client.query_drop(query).await.map(|()| 0);
+        }
+        let binary = self.binary_columns(client, batch).await?;
+        let cells = batch
+            .iter()
+            .flat_map(|dispatch| self.columns.iter().map(move |column| (dispatch, column)));
+        let parameters = cells
+            .zip(values)
+            .map(|((dispatch, (column, part)), text)| match text {
+                _ if *part == Part::Payload && binary.contains(&column.to_lowercase()) => {
+                    Value::Bytes(dispatch.body.to_vec())
+                }
+                Some(text) => Value::Bytes(text.clone().into_bytes()),
+                None => Value::NULL,
+            });
+        let parameters: Vec<Value> = parameters.collect();
+        let statement = client.prep(self.statement(batch)).await?;
+        let result = client.exec_drop(&statement, parameters).await;
+        let existed = existed(batch.len() as u64, client.affected_rows(), &client.info());
+        // The server keeps a statement until it is closed, and limits their number for all of its clients together.
+        if !result.as_ref().is_err_and(Error::is_fatal) {
+            // If this fails, the connection is broken, and the server drops the statement with it.
+            client.close(statement).await.ok();
+        }
+        result.map(|()| existed)
+    }
+
+    /// Returns the lower-case names of the columns that store bytes. Only a payload that is not text needs them.
+    async fn binary_columns(&self, client: &mut Conn, batch: &[Dispatch<'_>]) -> Result<Vec<String>, Error> {
+        if batch
+            .iter()
+            .all(|dispatch| str::from_utf8(&dispatch.body).is_ok())
+        {
+            return Ok(Vec::new());
+        }
+        let query = format!("SHOW COLUMNS FROM {}", self.quoted_name(batch));
+        let columns: Vec<Row> = client.query(query).await?;
+        let is_binary = |column: &&Row| {
+            let declared = server::text(column, "Type");
+            let name = declared.split(['(', ' ']).next().unwrap_or_default();
+            name.ends_with("blob") || name.ends_with("binary")
+        };
+        let binary = columns.iter().filter(is_binary);
+        Ok(binary
+            .map(|column| server::text(column, "Field").to_lowercase())
+            .collect())
     }
 
     fn failed(&self, error: &Error) -> Failed {
-        let id = self.columns.iter().find(|(_, part)| **part == Part::Id);
-        let fault = match error {
-            Error::Server(said) => {
-                let is_id = id.is_some_and(|(column, _)| said.message.contains(&format!("'{column}'")));
-                match said.code {
-                    1406 if is_id => Fault::Code("1062".to_owned()),
-                    code => Fault::Code(code.to_string()),
+        match error {
+            Error::Server(error) if error.code == OUT_OF_RANGE && error.message.contains(OVERFLOW) => {
+                Failed {
+                    fault: Fault::Code(rules::DUPLICATE.to_owned()),
+                    detail: format!(
+                        "{}: a row with another id has the same value in a unique column",
+                        self.server.name
+                    ),
                 }
             }
-            Error::Io(IoError::Tls(_)) => Fault::Tls,
-            // The driver knows the server's limit, and sends nothing that is larger.
-            Error::Io(IoError::Io(_)) if innermost(error).contains("max_allowed_packet") => {
-                Fault::Code(rules::PACKET_TOO_LARGE.to_owned())
-            }
-            Error::Driver(DriverError::NoClientSslFlagFromServer) => Fault::Tls,
-            Error::Driver(
-                DriverError::UnknownAuthPlugin { .. }
-                | DriverError::MysqlOldPasswordDisabled
-                | DriverError::CleartextPluginDisabled,
-            ) => Fault::Code(rules::UNKNOWN_LOGIN.to_owned()),
-            Error::Io(IoError::Io(_)) | Error::Driver(_) | Error::Other(_) | Error::Url(_) => Fault::Broken,
-        };
-        Failed {
-            fault,
-            detail: format!("{}:{}: {}", self.host, self.port, innermost(error)),
-        }
-    }
-
-    /// The statement over a connection, which is kept where it can be used again.
-    async fn run(&self, mut kept: Kept, statement: &str, values: &[Option<String>]) -> Result<(), Error> {
-        let values = values.iter().map(|value| match value {
-            Some(text) => Value::Bytes(text.clone().into_bytes()),
-            None => Value::NULL,
-        });
-        let values: Vec<Value> = values.collect();
-        let params = match values.is_empty() {
-            true => Params::Empty,
-            false => Params::Positional(values),
-        };
-        let outcome = kept.connection.exec_drop(statement, params).await;
-        if !matches!(&outcome, Err(error) if error.is_fatal()) {
-            self.idle.put(kept);
-        }
-        outcome
-    }
-
-    async fn exchange(&self, statement: &str, values: &[Option<String>]) -> (String, Result<(), Failed>) {
-        let until = tokio::time::Instant::now() + self.streams.total_timeout;
-        let late = || Failed {
-            fault: Fault::Timeout,
-            detail: format!(
-                "no answer from {}:{} within {:?}",
-                self.host, self.port, self.streams.total_timeout
-            ),
-        };
-        if let Some(kept) = self.idle.take(|_| true) {
-            let remote = kept.remote.clone();
-            match timeout_at(until, self.run(kept, statement, values)).await {
-                Ok(Ok(())) => return (remote, Ok(())),
-                // The server has closed it meanwhile: the same goes out once more, over a new one.
-                Ok(Err(error)) if error.is_fatal() => {}
-                Ok(Err(error)) => return (remote, Err(self.failed(&error))),
-                Err(_) => return (remote, Err(late())),
+            Error::Server(_) | Error::Driver(_) | Error::Io(_) | Error::Other(_) | Error::Url(_) => {
+                self.server.failed(error)
             }
         }
-        let kept = match self.connect(until).await {
-            Ok(kept) => kept,
-            Err(failed) => return (String::new(), Err(failed)),
-        };
-        let remote = kept.remote.clone();
-        let outcome = match timeout_at(until, self.run(kept, statement, values)).await {
-            Ok(outcome) => outcome.map_err(|error| self.failed(&error)),
-            Err(_) => Err(late()),
-        };
-        (remote, outcome)
     }
+}
 
-    async fn reply(&self, statement: &str, values: &[Option<String>]) -> Reply {
-        let began = Instant::now();
-        let (remote, outcome) = self.exchange(statement, values).await;
-        databases::reply(began, remote, outcome)
-    }
+/// Returns how many of an insert's rows existed. A new row counts as one affected row, and an existing one as none.
+/// If a trigger changed an existing row, it counts as two, and `info` lists it among the duplicates.
+fn existed(rows: u64, affected: u64, info: &str) -> u64 {
+    let mut words = info.split_whitespace().skip_while(|word| *word != "Duplicates:");
+    let changed = words.nth(1).and_then(|count| count.parse().ok());
+    // A statement with one row has no `info`.
+    let changed: u64 = changed.unwrap_or(u64::from(rows == 1 && affected == 2));
+    rows.saturating_sub(affected.saturating_sub(changed.saturating_mul(2)))
+}
+
+/// Returns whether a connection is useless after this error.
+fn ends_connection(error: &Error) -> bool {
+    error.is_fatal() || matches!(error, Error::Server(error) if rules::ENDS_CONNECTION.contains(&error.code))
 }
 
 #[async_trait]
@@ -337,8 +316,8 @@ impl Link for Table {
 
     async fn send(&self, batch: &[Dispatch<'_>]) -> Reply {
         match self.values(batch) {
-            Ok(values) => self.reply(&self.statement(batch), &values).await,
-            Err(fault) => Reply::failed(fault, "the event does not fit into a row"),
+            Ok(values) => self.reply(batch, &values).await,
+            Err(fault) => Reply::failed(fault, "the event cannot be converted to a row"),
         }
     }
 
@@ -354,7 +333,6 @@ impl Link for Table {
     }
 
     async fn probe(&self) -> Reply {
-        let statement = format!("SELECT 1 FROM {} LIMIT 0", quoted_path(&self.name));
-        self.reply(&statement, &[]).await
+        self.reply(&[], &[]).await
     }
 }

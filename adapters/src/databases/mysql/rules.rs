@@ -1,17 +1,42 @@
-//! What the error numbers of MySQL and MariaDB mean for an attempt.
+//! Classifies the errors of MySQL and MariaDB, by number and then by SQLSTATE class. The numbers follow `perror` of
+//! MySQL 9.6 and MariaDB 10.11.
 
+use mysql_async::ServerError;
 use pushrail_model::outcome::Cause;
 
 use crate::rules::{Class, Effects, On, Rule, rule};
 
+pub(super) const DUPLICATE: &str = "1062";
 pub(super) const PACKET_TOO_LARGE: &str = "1153";
 pub(super) const UNKNOWN_LOGIN: &str = "1251";
+/// Errors after which a connection is useless: it is closing, or its session or server is read-only.
+pub(super) const ENDS_CONNECTION: [u16; 9] = [1047, 1053, 1153, 1290, 1792, 1836, 1927, 3032, 4031];
 
-const fn later(code: &'static str, why: &'static str) -> Rule {
+/// Returns the code that the rules match: the error's number, with its SQLSTATE in front if only that has a rule.
+pub(super) fn code(error: &ServerError) -> String {
+    let number = match error.code {
+        // A parameter that is sent in several packets has no number of its own for this.
+        1105 if error.message.contains("max_allowed_packet") => PACKET_TOO_LARGE.to_owned(),
+        // MariaDB's locked account. In MySQL the number has another meaning.
+        4151 if error.message.contains("locked") => "3118".to_owned(),
+        number => number.to_string(),
+    };
+    let by_state = format!("SQLSTATE {}, number {number}", error.state);
+    let deciding = RULES.iter().find(|rule| {
+        matches!(rule.on, On::Code(code) if code == number)
+            || matches!(rule.on, On::Codes(class) if by_state.starts_with(class))
+    });
+    match deciding.map(|rule| rule.on) {
+        Some(On::Codes(_)) => by_state,
+        _ => number,
+    }
+}
+
+const fn transient(code: &'static str, why: &'static str) -> Rule {
     rule(On::Code(code), Class::Transient(Cause::Server), why)
 }
 
-const fn full(code: &'static str, why: &'static str) -> Rule {
+const fn exhausted(code: &'static str, why: &'static str) -> Rule {
     Rule {
         on: On::Code(code),
         class: Class::Transient(Cause::Throttle),
@@ -28,62 +53,118 @@ const fn missing(code: &'static str, why: &'static str) -> Rule {
     rule(On::Code(code), Class::Permanent(Cause::Missing), why)
 }
 
+const fn too_large(code: &'static str, why: &'static str) -> Rule {
+    rule(On::Code(code), Class::Permanent(Cause::TooLarge), why)
+}
+
+const fn rejected(code: &'static str, why: &'static str) -> Rule {
+    rule(On::Code(code), Class::Permanent(Cause::Rejected), why)
+}
+
+const fn class(prefix: &'static str, cause: Cause, why: &'static str) -> Rule {
+    rule(On::Codes(prefix), Class::Permanent(cause), why)
+}
+
+const READ_ONLY: &str = "the server is read-only, probably during a failover";
+const TOO_SLOW: &str = "the statement exceeded the server's time limit";
+const LOGIN: &str = "the server rejected the user, the password or the client's address";
+const EXPIRED: &str = "the user's password has expired";
+const CHARACTERS: &str =
+    "a value is not valid for its column; text in all languages needs `CHARACTER SET utf8mb4`";
+const GENERATED: &str = "`columns` names a generated column";
+
+/// Class 42 is not listed, because it includes transient errors such as 1203 and 1461.
 pub(super) const RULES: &[Rule] = &[
-    full("1040", "the server has no connection left"),
-    full("1203", "this user has no connection left"),
-    full("1226", "this user has used up what the server allows it"),
-    full("1114", "the table is full"),
-    full("1021", "the server has no room on its disk"),
-    later("1053", "the server is stopping"),
-    later("1205", "the table is locked"),
-    later("1213", "two transactions waited for each other"),
-    later("1290", "the server only reads for now"),
-    later("1836", "the server only reads for now"),
-    later("1317", "the statement was stopped"),
-    later("1969", "the statement took longer than the server allows"),
-    later("3024", "the statement took longer than the server allows"),
-    later("1927", "the server has ended the connection"),
-    denied("1044", "this user may not use the database"),
-    denied(
-        "1045",
-        "the server does not accept user or password, or not from here",
+    exhausted("1021", "the server's disk is full"),
+    exhausted("1040", "the server has no connections left"),
+    exhausted("1114", "the table is full"),
+    exhausted("1203", "the user has no connections left"),
+    exhausted("1226", "the user has reached a resource limit"),
+    exhausted("1461", "the server has reached `max_prepared_stmt_count`"),
+    transient("1047", "the cluster node is not ready"),
+    transient("1053", "the server is stopping"),
+    transient(
+        "1129",
+        "the server has blocked this address after too many failed connections",
     ),
-    denied("1130", "the server takes no connections from here"),
+    transient("1205", "the table or a row is locked"),
+    transient("1213", "the insert deadlocked with another transaction"),
+    transient("1290", READ_ONLY),
+    transient("1792", READ_ONLY),
+    transient("1836", READ_ONLY),
+    transient("1317", "the statement was interrupted"),
+    transient("1927", "the server closed the connection"),
+    transient("1969", TOO_SLOW),
+    transient("3024", TOO_SLOW),
+    transient("3032", "the server is in offline mode"),
+    denied("1044", "the user may not use the database"),
+    denied("1045", LOGIN),
+    denied("1130", LOGIN),
+    denied("1698", LOGIN),
     denied(
         "1142",
-        "this user may not insert into the table, select from it or update it, or there is no such table",
+        "the user lacks `INSERT`, `SELECT` or `UPDATE` on the table, or the table does not exist",
     ),
-    denied("1143", "this user may not write a column that `columns` names"),
-    denied(
-        "1698",
-        "the server does not accept user or password, or not from here",
-    ),
+    denied("1143", "the user may not use a column that `columns` names"),
+    denied("1227", "the user lacks a privilege"),
     denied(
         UNKNOWN_LOGIN,
-        "the server wants a way of login that Pushrail does not have: give the user another one",
+        "Pushrail does not support the user's authentication plugin",
     ),
-    missing("1049", "there is no such database"),
-    missing("1146", "there is no such table"),
+    denied(
+        "1524",
+        "the server has not loaded the user's authentication plugin",
+    ),
+    denied("1820", EXPIRED),
+    denied("1862", EXPIRED),
+    denied("3118", "the user's account is locked"),
+    denied("3159", "the server requires TLS, and `ssl-mode` is `DISABLED`"),
+    missing("1049", "the database does not exist"),
+    missing("1146", "the table does not exist"),
+    missing("1103", "the table's name is not valid"),
+    missing("1059", "the name of the table or of a column is too long"),
     missing("1054", "the table lacks a column that `columns` names"),
-    rule(
-        On::Code(PACKET_TOO_LARGE),
-        Class::Permanent(Cause::TooLarge),
+    missing("1110", "`columns` names a column twice"),
+    missing(
+        "1364",
+        "the table has a required column that `columns` does not name",
+    ),
+    missing("1471", "the view does not allow inserts"),
+    missing("1906", GENERATED),
+    missing("3105", GENERATED),
+    too_large(
+        PACKET_TOO_LARGE,
         "the statement is larger than the server's `max_allowed_packet`",
     ),
-    rule(
-        On::Code("1406"),
-        Class::Permanent(Cause::TooLarge),
-        "a value is longer than its column takes",
+    too_large("1118", "a row is larger than the table allows"),
+    too_large(
+        "1197",
+        "the statement is larger than the server's `max_binlog_cache_size`",
     ),
-    rule(
-        On::Code("1366"),
-        Class::Permanent(Cause::Rejected),
-        "a column does not take this value: text of all languages needs `CHARACTER SET utf8mb4`",
+    too_large("1406", "a value is too long for its column"),
+    rejected(
+        DUPLICATE,
+        "another event's row has the same value in a unique column",
     ),
-    rule(
-        On::Code("1062"),
-        Class::Permanent(Cause::Rejected),
-        "another unique column of the table has this value already, or the column of the id is too short",
+    rejected("1265", "a value would be truncated"),
+    rejected("1300", CHARACTERS),
+    rejected("1366", CHARACTERS),
+    rejected("3854", CHARACTERS),
+    rejected("3988", CHARACTERS),
+    rejected("1369", "a row violates the check option of the view"),
+    rejected("1526", "the table has no partition for a row"),
+    rejected("3819", "a row violates a check constraint"),
+    class(
+        "SQLSTATE 22",
+        Cause::Rejected,
+        "a value is not valid for its column",
     ),
-    rule(On::Done, Class::Delivered, "the rows are there"),
+    class(
+        "SQLSTATE 23",
+        Cause::Rejected,
+        "a row violates a constraint of the table",
+    ),
+    class("SQLSTATE 28", Cause::Auth, LOGIN),
+    class("SQLSTATE 45", Cause::Rejected, "a trigger rejected a row"),
+    rule(On::Done, Class::Delivered, "the rows are stored"),
 ];

@@ -1,4 +1,4 @@
-//! The statement of a batch, and the servers that are taken.
+//! Tests of the statement, of its result and of the accepted URLs.
 
 use super::*;
 use crate::registry;
@@ -35,7 +35,7 @@ fn a_batch_is_the_statement_of_the_golden_file() {
 }
 
 #[test]
-fn a_server_is_named_with_its_database_and_a_wrong_mode_is_refused() {
+fn a_url_needs_a_database_and_a_valid_mode() {
     assert!(opened("mariadb://[2001:db8::1]:3307/shop?ssl-mode=required").is_ok());
     for (wrong, said) in [
         ("mysql://db.example.com", "name a database"),
@@ -44,5 +44,18 @@ fn a_server_is_named_with_its_database_and_a_wrong_mode_is_refused() {
     ] {
         let invalid = opened(wrong).err().unwrap();
         assert!(invalid[0].why.contains(said), "{invalid:?}");
+    }
+}
+
+#[test]
+fn existing_rows_are_counted_also_if_a_trigger_changes_them() {
+    for (rows, affected, info, expected) in [
+        (1, 1, "", 0),
+        (1, 0, "", 1),
+        (1, 2, "", 1),
+        (5, 3, "Records: 5  Duplicates: 0  Warnings: 0", 2),
+        (5, 7, "Records: 5  Duplicates: 2  Warnings: 0", 2),
+    ] {
+        assert_eq!(existed(rows, affected, info), expected, "{affected} of {rows}");
     }
 }
