@@ -1,70 +1,88 @@
-"""MySQL: Debian's MariaDB; its own client reads what arrived."""
+"""MySQL: the real server from conda-forge. Its own client reads what arrived."""
 
+import json
+import os
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
+import page
 from certificate import certificate
 from ports import free_ports
 from product import eventually
-from target import Target, program
-from targets.postgres import as_text, owned, with_us
+from sql import EVERY_PART, issue
+from target import Stored, Target, conda
+from targets.postgres import as_text, with_us
 
 
 class Server(Target):
     kind = "mysql"
+    keeps_first_copy = True
+    batches_one_key = True
+    reads_in_order = True
+    # A mode that truncates values.
+    sql_mode = ""
 
     def __init__(self, folder: Path, cache: Path) -> None:
-        install = program("mariadb-install-db")
         self.folder = folder
         self.address = ("127.0.0.1", free_ports(1)[0])
         self.password = "correct horse"
-        owned(folder, "mysql")
-        self.sign()
-        # Without the nameless user, who would be taken for ours.
-        options = ["--no-defaults", "--skip-test-db", "--auth-root-authentication-method=normal"]
-        command = [install, *options, f"--datadir={folder / 'data'}"]
-        subprocess.run(with_us(command, "mysql"), check=True, capture_output=True, cwd="/")
+        self.certificate = issue(folder / "certificate", certificate(), "IP:127.0.0.1")
+        self.options = [
+            "--no-defaults",
+            f"--datadir={folder / 'data'}",
+            *(["--user=root"] if os.geteuid() == 0 else []),
+        ]
+        self.server, self.client = self.install(cache)
         self.up()
-        columns = "event_id VARCHAR(40) PRIMARY KEY, event_type VARCHAR(256) NOT NULL, accepted_at DATETIME(6) NOT NULL"
-        self.ask(
-            f"""
-            CREATE DATABASE shop;
-            USE shop;
-            CREATE USER pushrail IDENTIFIED BY '{self.password}';
-            CREATE TABLE events ({columns}, payload LONGTEXT) CHARACTER SET utf8mb4;
-            CREATE TABLE picky ({columns}, payload JSON,
-                                voucher VARCHAR(40) AS (JSON_VALUE(payload, '$.voucher')) PERSISTENT UNIQUE);
-            INSERT INTO picky VALUES ('other', 'paid', now(), '{{"voucher":"used"}}', DEFAULT);
-            CREATE TABLE dropped ({columns}, payload LONGTEXT) CHARACTER SET utf8mb4;
-            GRANT SELECT, INSERT, UPDATE ON events TO pushrail;
-            GRANT SELECT, INSERT, UPDATE ON picky TO pushrail;
-            GRANT SELECT, INSERT, UPDATE ON dropped TO pushrail;
-            DROP TABLE dropped;
-            """
-        )
+        self.query("CREATE DATABASE shop", "mysql")
+        self.query(page.block("mysql", "CREATE TABLE events"))
+        self.query("ALTER TABLE events ADD arrival SERIAL")
+        self.table("parts", "ADD attributes LONGTEXT, ADD happened_at TIMESTAMP(6) NULL")
+        self.table("picky", "ADD voucher VARCHAR(40) AS (JSON_VALUE(payload, '$.voucher')) STORED UNIQUE")
+        self.table("dropped")
+        self.query("""INSERT INTO picky VALUES ('other', 'paid', now(), '{"voucher":"used"}', DEFAULT)""")
+        self.query("DROP TABLE dropped")
 
-    def sign(self) -> None:
-        """Makes a certificate of an authority that the node trusts: the driver takes no server's own."""
-        names = ["-subj", "/CN=MariaDB", "-addext", "subjectAltName=IP:127.0.0.1"]
-        authority = ["-CA", str(certificate()), "-CAkey", str(certificate())]
-        files = ["-keyout", str(self.folder / "key"), "-out", str(self.folder / "certificate")]
-        command = [program("openssl"), "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "2", *names]
-        kind = ["-addext", "basicConstraints=critical,CA:FALSE"]
-        subprocess.run([*command, *kind, *authority, *files], check=True, capture_output=True)
-        owned(self.folder / "key", "mysql")
-        owned(self.folder / "certificate", "mysql")
+    def install(self, cache: Path) -> tuple[list[str], str]:
+        """Creates the data directory, and returns the server's command and the client's program."""
+        programs = conda(cache, "mysql-server=9", "mysql-client=9")
+        server = [str(programs / "mysqld"), *self.options, "--mysqlx=OFF", "--skip-log-bin", "--performance-schema=OFF"]
+        subprocess.run(with_us([*server, "--initialize-insecure"]), check=True, capture_output=True)
+        return server, str(programs / "mysql")
+
+    def table(self, name: str, changes: str = "") -> dict[str, Any]:
+        """Creates the page's table and grants under another name, alters it, and returns settings for it."""
+        commands = page.block("mysql", "CREATE TABLE events").replace("events", name).splitlines()
+        commands += [f"ALTER TABLE {name} {changes};"] if changes else []
+        self.query("\n".join(line for line in commands if not line.startswith("CREATE USER")))
+        return {**self.settings(self.address), "table": name}
 
     def stop(self) -> None:
         self.down()
 
-    def ask(self, statement: str, user: str = "root", password: str = "") -> str:
-        """What the server's own client says."""
-        where = [f"--host={self.address[0]}", f"--port={self.address[1]}", f"--user={user}", f"--password={password}"]
-        command = [program("mariadb"), "--no-defaults", *where, "--batch", "--skip-column-names"]
-        return subprocess.run(command, check=True, capture_output=True, text=True, input=statement).stdout
+    def command(self, database: str = "shop", user: str = "root") -> list[str]:
+        """The client's command line."""
+        where = [f"--host={self.address[0]}", f"--port={self.address[1]}", f"--user={user}", f"--database={database}"]
+        password = [] if user == "root" else [f"--password={self.password}"]
+        return [self.client, "--no-defaults", *where, *password, "--batch", "--skip-column-names", "--unbuffered"]
+
+    def query(self, statements: str, database: str = "shop") -> str:
+        """Runs statements as the superuser, and returns the output."""
+        done = subprocess.run(self.command(database), input=statements, check=True, stdout=subprocess.PIPE, text=True)
+        return done.stdout
+
+    @contextmanager
+    def session(self, statements: str) -> Iterator[None]:
+        """Runs statements, and keeps their connection open while the block lasts."""
+        with subprocess.Popen(self.command(), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as client:
+            assert client.stdin and client.stdout
+            print(f"{statements}; SELECT 1;", file=client.stdin, flush=True)
+            client.stdout.readline()
+            yield
 
     def settings(self, address: tuple[str, int]) -> dict[str, Any]:
         return {"url": f"mysql://{address[0]}:{address[1]}/shop", "table": "events"}
@@ -72,9 +90,9 @@ class Server(Target):
     def credential(self) -> dict[str, Any]:
         return {"user": "pushrail", "password": self.password}
 
-    def arrived(self) -> dict[str, list[bytes]]:
+    def arrived(self, rows: str = "events ORDER BY arrival") -> dict[str, list[bytes]]:
         found: dict[str, list[bytes]] = {}
-        for row in self.ask("SELECT event_id, HEX(payload) FROM shop.events").splitlines():
+        for row in self.query(f"SELECT event_id, HEX(payload) FROM {rows}").splitlines():
             event, payload = row.split("\t")
             found.setdefault(event, []).append(bytes.fromhex(payload))
         return found
@@ -82,10 +100,40 @@ class Server(Target):
     def same(self, sent: bytes, found: bytes) -> bool:
         return as_text(sent) == found
 
+    def every_part(self, address: tuple[str, int]) -> dict[str, Any]:
+        return {**self.settings(address), "table": "parts", "columns": EVERY_PART}
+
+    def stored(self) -> dict[str, Stored]:
+        rows = self.query(
+            "SET time_zone = '+00:00'; SELECT event_id, HEX(payload), HEX(attributes), happened_at FROM parts"
+        )
+        return {
+            event: Stored(
+                bytes.fromhex(payload),
+                json.loads(bytes.fromhex(attributes)),
+                datetime.fromisoformat(time).replace(tzinfo=UTC),
+            )
+            for event, payload, attributes, time in (row.split("\t") for row in rows.splitlines())
+        }
+
+    def same_values(self, sent: bytes, found: bytes) -> bool:
+        return sent == found
+
+    def held(self) -> dict[str, int]:
+        counts = "SELECT count(*), count(info) FROM information_schema.processlist WHERE user = 'pushrail'"
+        connections, running, _, prepared = self.query(f"{counts}; SHOW STATUS LIKE 'Prepared_stmt_count'").split()
+        return {"connections": int(connections), "statements": int(running), "prepared statements": int(prepared)}
+
+    @contextmanager
+    def stalled(self) -> Iterator[None]:
+        # The server does not notice a closed connection during a wait for a row lock, as it does for a table lock.
+        with self.session("BEGIN; SELECT count(*) FROM events FORCE INDEX (PRIMARY) FOR UPDATE"):
+            yield
+
     def picky(self, address: tuple[str, int]) -> tuple[dict[str, Any], bytes, bytes]:
-        # The row that has this voucher is another event's.
+        # Another event's row has this voucher.
         url = f"mysql://{address[0]}:{address[1]}/shop?ssl-mode=DISABLED"
-        return {"url": url, "table": "picky"}, b'{"voucher":null}', b'{"voucher":"used"}'
+        return {"url": url, "table": "picky"}, b"{}", b'{"voucher":"used"}'
 
     def wrong_credential(self) -> dict[str, Any]:
         return {"user": "pushrail", "password": "wrong"}
@@ -94,18 +142,18 @@ class Server(Target):
         return {"url": f"mysql://{address[0]}:{address[1]}/shop?ssl-mode=REQUIRED", "table": "dropped"}
 
     def too_large(self, address: tuple[str, int]) -> tuple[dict[str, Any], bytes]:
-        # Connections from now on have this limit; the other checks' events are smaller.
-        self.ask("SET GLOBAL max_allowed_packet = 65536")
+        # The limit applies to new connections. The events of later checks are smaller.
+        self.query("SET GLOBAL max_allowed_packet = 65536")
         return self.settings(address), b"x" * 65536
 
     @contextmanager
     def throttled(self) -> Iterator[None]:
-        self.ask("ALTER USER pushrail WITH MAX_CONNECTIONS_PER_HOUR 1")
-        self.ask("SELECT 1", "pushrail", self.password)
+        self.query("ALTER USER pushrail WITH MAX_CONNECTIONS_PER_HOUR 1")
+        subprocess.run(self.command(user="pushrail"), input=b"SELECT 1", check=True, capture_output=True)
         try:
             yield
         finally:
-            self.ask("ALTER USER pushrail WITH MAX_CONNECTIONS_PER_HOUR 0")
+            self.query("ALTER USER pushrail WITH MAX_CONNECTIONS_PER_HOUR 0")
 
     def down(self) -> None:
         self.process.kill()
@@ -113,27 +161,28 @@ class Server(Target):
 
     def up(self) -> None:
         options = {
-            "datadir": self.folder / "data",
             "bind-address": self.address[0],
             "port": self.address[1],
             "socket": self.folder / "socket",
             "pid-file": self.folder / "pid",
-            "ssl-cert": self.folder / "certificate",
-            "ssl-key": self.folder / "key",
+            "ssl-ca": certificate(),
+            "ssl-cert": self.certificate,
+            "ssl-key": self.certificate,
+            "innodb-flush-log-at-trx-commit": 2,
+            # Defaults that would change or lose values if Pushrail relied on them.
+            "sql-mode": self.sql_mode,
+            "default-time-zone": "+05:30",
+            "init-connect": "SET NAMES latin1, autocommit = 0",
         }
-        command = [program("mariadbd", "usr/sbin"), "--no-defaults"]
-        command += [f"--{name}={value}" for name, value in options.items()]
+        command = [*self.server, *(f"--{name}={value}" for name, value in options.items())]
         with open(self.folder / "log", "ab") as log:
-            self.process = subprocess.Popen(with_us(command, "mysql"), stdout=log, stderr=log, cwd="/")
-        eventually("MariaDB answers", self.answers)
-
-    def answers(self) -> bool:
-        try:
-            return bool(self.ask("SELECT 1"))
-        except subprocess.CalledProcessError:
-            return False
+            self.process = subprocess.Popen(with_us(command), stdout=log, stderr=log, cwd="/")
+        probe = [*self.command("mysql"), "--execute=SELECT 1"]
+        eventually(
+            "the server is ready", lambda: not subprocess.run(probe, check=False, capture_output=True).returncode, 60
+        )
 
     def rotate(self) -> dict[str, Any]:
         self.password = "battery staple"
-        self.ask(f"ALTER USER pushrail IDENTIFIED BY '{self.password}'")
+        self.query(f"ALTER USER pushrail IDENTIFIED BY '{self.password}'")
         return self.credential()
