@@ -36,6 +36,7 @@ need_test_packages() {
     have valgrind || missing+=(valgrind)
     have nats-server || missing+=(nats-server)
     have mariadbd || missing+=(mariadb-server)
+    have pgbouncer || missing+=(pgbouncer)
     # Serves the DNS records of `mongodb+srv`.
     have dnsmasq || missing+=(dnsmasq-base)
   fi

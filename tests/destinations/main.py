@@ -23,7 +23,7 @@ TYPES = [
     "bigquery", "snowflake", "clickhouse",
     "kafka", "sqs", "rabbitmq", "nats",
     "s3", "gcs", "azure_blob",
-    "postgres", "mysql", "mongodb",
+    "postgres", "mysql", "mariadb", "mongodb",
     "segment", "mixpanel", "amplitude",
 ]  # fmt: skip
 # Servers that run at a time. Most checks wait for retries and timeouts.
