@@ -13,6 +13,7 @@ pub mod shown;
 use std::time::{Instant, SystemTime};
 
 use async_trait::async_trait;
+use bytes::Bytes;
 use futures::future::{BoxFuture, ready};
 use http::StatusCode;
 use pushrail_model::outcome::Observed;
@@ -100,6 +101,17 @@ impl<K: HttpKind> Link for HttpLink<K> {
 impl<K: HttpKind> HttpLink<K> {
     /// `began` is when, by the clock that counts here: this machine's own may be wrong. `None`: nobody looked.
     pub(crate) async fn exchange(&self, request: Request, began: Option<Timestamp>, events: usize) -> Reply {
+        self.fetch(request, began, events).await.0
+    }
+
+    /// Also returns the response's body, up to [`HttpKind::answer_bytes`]. It is not masked, so it must not be shown.
+    pub(crate) async fn fetch(
+        &self,
+        request: Request,
+        began: Option<Timestamp>,
+        events: usize,
+    ) -> (Reply, Bytes) {
+        let mut body = Bytes::new();
         let start = Instant::now();
         let now = began.unwrap_or_else(wall_clock);
         let seen = self.ask(request, now).await;
@@ -108,6 +120,7 @@ impl<K: HttpKind> HttpLink<K> {
             Ok((echo, mut answer)) => {
                 // Order: what a compressed answer repeats of the credential is found once it is text.
                 excerpt::make_readable(&mut answer, self.kind.answer_bytes());
+                body = answer.excerpt.clone();
                 echo.hide(&mut answer);
                 let code = self.kind.code(&answer);
                 let events = self.kind.events(&answer, events);
@@ -119,7 +132,7 @@ impl<K: HttpKind> HttpLink<K> {
             }
             Err(Failed { fault, detail }) => Reply::failed(fault, &detail),
         };
-        Reply { took, ..reply }
+        (Reply { took, ..reply }, body)
     }
 
     /// One request and its answer, and what of the request nobody may read there. Where the token was refused and another one can
