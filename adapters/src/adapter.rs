@@ -36,6 +36,11 @@ pub trait Adapter: Send + Sync {
         credential
     }
 
+    /// The number of requests at a time for a destination whose concurrency is the general default.
+    fn default_concurrency(&self) -> u32 {
+        limits::DESTINATION_CONCURRENCY_DEFAULT
+    }
+
     /// Returns the parts of a secret field that are sent on their own, so that replies mask them too.
     fn secret_parts(&self, _credential: &Values) -> Vec<String> {
         Vec::new()

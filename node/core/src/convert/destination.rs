@@ -7,6 +7,7 @@ use pushrail_api::v1;
 use pushrail_machine::query::counts::DestinationCounts;
 use pushrail_model::destination::{Destination, DestinationSpec, DestinationState};
 use pushrail_model::ids::{NodeId, TenantId};
+use pushrail_model::limits;
 use pushrail_model::retry::{RetryPolicy, Waits};
 use pushrail_model::time::Span;
 use pushrail_model::units::show_duration;
@@ -52,6 +53,17 @@ pub(crate) fn rate_limit(spec: &DestinationSpec) -> u32 {
     }
 }
 
+/// Returns a destination's number of requests at a time. The state does not record whether the general default was
+/// chosen or filled in, so that value always means the default of the destination's type.
+pub(crate) fn concurrency(spec: &DestinationSpec) -> u32 {
+    match registry::adapter(&spec.kind) {
+        Some(adapter) if spec.concurrency == limits::DESTINATION_CONCURRENCY_DEFAULT => {
+            adapter.default_concurrency()
+        }
+        Some(_) | None => spec.concurrency,
+    }
+}
+
 /// Empty without a limit of its own.
 fn rate_in_words(rate_limit: u32) -> String {
     match rate_limit {
@@ -94,7 +106,7 @@ pub(crate) fn message(
         kind: destination.spec.kind.clone(),
         settings: String::from_utf8_lossy(&destination.spec.settings).into_owned(),
         retry: Some(retry_message(&destination.spec.retry)),
-        concurrency: destination.spec.concurrency,
+        concurrency: concurrency(&destination.spec),
         description: destination.spec.description.clone(),
         labels: destination.spec.labels.clone(),
         rate_limit: rate_limit(&destination.spec),

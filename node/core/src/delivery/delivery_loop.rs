@@ -287,7 +287,7 @@ impl DeliveryLoop {
                 let window_over = probes && due.iter().all(|due| verdict::window_is_over(due, now));
                 let concurrency = match spec {
                     Some(spec) if !probes || window_over => {
-                        usize::try_from(spec.concurrency.max(1)).unwrap_or(1)
+                        usize::try_from(convert::destination::concurrency(spec).max(1)).unwrap_or(1)
                     }
                     Some(_) | None => 1,
                 };

@@ -214,7 +214,7 @@ fn room(
 /// How many events a destination takes in a second, or at once where it is slower: by its rate limit and its recent attempts.
 fn in_a_second(spec: &DestinationSpec, recent: Counted) -> usize {
     let together = registry::adapter(&spec.kind).map_or(1, |adapter| adapter.spec().batch.events_max);
-    let at_once = u64::from(spec.concurrency) * together as u64;
+    let at_once = u64::from(convert::destination::concurrency(spec)) * together as u64;
     let mean = recent.took.0 / (recent.delivered + recent.failed).max(1);
     let by_speed = at_once * (Span::from_secs(1).0 / mean.max(1)).max(1);
     let events = match convert::destination::rate_limit(spec) {
