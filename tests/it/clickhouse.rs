@@ -1,5 +1,4 @@
-//! The kind `clickhouse` with a real server: events go in batches, each arrives once, and a rejected one is singled
-//! out.
+//! Tests the type `clickhouse` against Debian's server, which shows that old versions keep working.
 
 use std::collections::BTreeSet;
 
@@ -61,11 +60,11 @@ async fn events_arrive_together_each_once_also_where_the_server_was_away() {
 async fn an_event_that_the_table_refuses_takes_no_other_with_it() {
     let server = ClickHouse::start().await;
     server
-        .ask("CREATE TABLE amounts (id String, amount UInt32) ENGINE = ReplacingMergeTree ORDER BY id")
+        .ask("CREATE TABLE amounts (id String, amount UInt32, at DateTime) ENGINE = ReplacingMergeTree ORDER BY id")
         .await;
     let cluster = Cluster::three().await;
     let api = cluster.api(1);
-    let columns = r#"{"id":"id","amount":"payload"}"#;
+    let columns = r#"{"id":"id","amount":"payload","at":"accepted"}"#;
     let settings = format!(
         r#"{{"url":"{}","table":"amounts","columns":{columns},"batch":{{"events":"100","wait":"2s"}}}}"#,
         server.url()
@@ -83,7 +82,9 @@ async fn an_event_that_the_table_refuses_takes_no_other_with_it() {
 
     assert_eq!(settled(&api).await, (99, 1));
     assert_eq!(
-        server.ask("SELECT count(), sum(amount) FROM amounts FINAL").await,
+        server
+            .ask("SELECT count(), sum(amount) FROM amounts FINAL WHERE at > now() - 600")
+            .await,
         "99\t4908"
     );
     let dead = api.dead_letters_of("acme", "rows").await.unwrap();
@@ -92,5 +93,9 @@ async fn an_event_that_the_table_refuses_takes_no_other_with_it() {
         (published[42].as_str(), v1::Cause::Rejected)
     );
     let attempts = attempts(&api).await;
-    assert_eq!(attempts.len(), 100, "nobody used up an attempt for another");
+    assert_eq!(
+        attempts.len(),
+        100,
+        "no event used up an attempt because of another"
+    );
 }

@@ -1,24 +1,29 @@
-//! `clickhouse`: events as rows of a table, many in one `INSERT` over HTTP.
+//! `clickhouse`: writes events as rows of a ClickHouse table, many in one `INSERT` over HTTP.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use http::header::{CONTENT_TYPE, USER_AGENT};
 use http::{HeaderMap, HeaderName, HeaderValue, Method};
-use serde_json::{Map, Value};
 use url::Url;
 
+use self::layout::Layout;
+use self::link::ClickHouseLink;
 use crate::adapter::{Adapter, Dispatch, Fault, Link};
 use crate::http::{AGENT, HttpKind, HttpLink};
 use crate::net::trust;
 use crate::net::{Answer, Net, Request};
+use crate::rules::OTHER_CODE;
 use crate::settings::Invalid;
 use crate::settings::columns::Columns;
 use crate::settings::form::{Form, Text};
 use crate::settings::values::Given;
 use crate::settings::{batch, columns, template};
 use crate::spec::{Batch, Family, Field, Presence, Spec};
+use crate::warehouses::unless_status_decides;
 
+mod layout;
+mod link;
 mod rules;
 #[cfg(test)]
 mod tests;
@@ -26,6 +31,8 @@ mod tests;
 const USER: HeaderName = HeaderName::from_static("x-clickhouse-user");
 const KEY: HeaderName = HeaderName::from_static("x-clickhouse-key");
 const EXCEPTION: &str = "x-clickhouse-exception-code";
+/// The size limit of a response. It holds the description of several thousand columns.
+const RESPONSE_BYTES_MAX: usize = 1024 * 1024;
 
 const BATCH: Batch = Batch {
     events_max: 1_000,
@@ -35,7 +42,7 @@ const BATCH: Batch = Batch {
     keeps_order: true,
 };
 
-/// The kind.
+/// The destination type.
 pub struct ClickHouse;
 
 static SPEC: Spec = Spec {
@@ -47,21 +54,21 @@ static SPEC: Spec = Spec {
             name: "url",
             form: Form::Url,
             presence: Presence::Required,
-            docs: "The server's HTTP interface, usually at port 8443 or 8123.",
+            docs: "The server's HTTP interface, usually on port 8443 or 8123.",
             example: "https://clickhouse.example.com:8443",
         },
         Field {
             name: "database",
             form: Form::Text(Form::NAME),
             presence: Presence::Default("default"),
-            docs: "Where the table is.",
+            docs: "The database that contains the table.",
             example: "analytics",
         },
         Field {
             name: "table",
             form: Form::Text(template::TABLE),
             presence: Presence::Required,
-            docs: "Where the rows go. It must be there: the statement above makes it.",
+            docs: "The table that receives the rows. It must already exist.",
             example: "events",
         },
         columns::FIELD,
@@ -74,7 +81,7 @@ static SPEC: Spec = Spec {
             name: "user",
             form: Form::Text(HEADER),
             presence: Presence::Default("default"),
-            docs: "Needs the right to insert into the table, and no other.",
+            docs: "The user. It needs only the `INSERT` privilege on the table.",
             example: "pushrail",
         },
         Field {
@@ -87,8 +94,8 @@ static SPEC: Spec = Spec {
     ],
     batch: BATCH,
     rate: 0,
-    repeat: "the column `event_id` is the event's id: a ReplacingMergeTree ordered by it keeps one row of each event",
-    own_rules: &[rules::RULES],
+    repeat: "the column `event_id` holds the event's id; a ReplacingMergeTree ordered by it keeps one row of each event",
+    own_rules: &[rules::RULES, OTHER_CODE],
 };
 
 impl Adapter for ClickHouse {
@@ -114,7 +121,7 @@ impl Adapter for ClickHouse {
                 )]
             };
             let mut value = value.map_err(|_| wrong())?;
-            // A user is often called like a database, which errors name.
+            // The user is not masked, because it often has the name of a database that errors mention.
             value.set_sensitive(field == "password");
             headers.insert(name, value);
         }
@@ -124,7 +131,7 @@ impl Adapter for ClickHouse {
             (database, _) => database,
         };
         let database = database.to_owned();
-        Ok(Arc::new(HttpLink {
+        let http = HttpLink {
             kind: Configured {
                 url,
                 database,
@@ -134,43 +141,23 @@ impl Adapter for ClickHouse {
                 batch: batch::of(settings, BATCH),
             },
             connections: net.connections(),
-        }))
+        };
+        Ok(Arc::new(ClickHouseLink::new(http, net.streams().total_timeout)))
     }
 }
 
-/// What stands in a header.
+/// A value that is sent in an HTTP header.
 const HEADER: Text = Text {
-    words: "visible ASCII and spaces, none of them at its ends",
+    words: "printable ASCII without leading or trailing spaces",
     check: |text| {
         let visible = text.bytes().all(|byte| (b' '..=b'~').contains(&byte)) && text.trim() == text;
-        let wrong = || "must be visible ASCII and spaces, none of them at its ends".to_owned();
+        let wrong = || "must be printable ASCII without leading or trailing spaces".to_owned();
         visible.then_some(()).ok_or_else(wrong)
     },
 };
 
-fn statement(database: &str, table: &str, columns: &Columns) -> String {
-    let columns: Vec<String> = columns.keys().map(|column| quoted(column)).collect();
-    let (database, table) = (quoted(database), quoted(table));
-    format!(
-        "INSERT INTO {database}.{table} ({}) FORMAT JSONEachRow",
-        columns.join(", ")
-    )
-}
-
 fn quoted(name: &str) -> String {
     format!("`{}`", name.replace('\\', "\\\\").replace('`', "\\`"))
-}
-
-/// One event as a line of JSON.
-fn row(columns: &Columns, dispatch: &Dispatch<'_>) -> Result<Value, Fault> {
-    let mut row = Map::new();
-    for (column, part) in columns {
-        let value = columns::value(part, dispatch, |at| {
-            at.strftime("%Y-%m-%d %H:%M:%S%.6f").to_string()
-        })?;
-        row.insert(column.clone(), value.map_or(Value::Null, Value::String));
-    }
-    Ok(Value::Object(row))
 }
 
 fn with_query(mut url: Url, query: &str) -> Url {
@@ -178,7 +165,7 @@ fn with_query(mut url: Url, query: &str) -> Url {
     url
 }
 
-/// A table, configured.
+/// The settings of one destination.
 struct Configured {
     url: Url,
     database: String,
@@ -188,49 +175,80 @@ struct Configured {
     batch: Batch,
 }
 
+impl Configured {
+    fn insert(&self, batch: &[Dispatch<'_>], layout: &Layout) -> Result<Request, Fault> {
+        let rows = batch.iter().map(|dispatch| layout.row(&self.columns, dispatch));
+        let body = rows.collect::<Result<String, _>>()?;
+        let table = self.qualified(&template::table(&self.table, batch));
+        let columns: Vec<String> = self.columns.keys().map(|column| quoted(column)).collect();
+        let insert = format!("INSERT INTO {table} ({}) FORMAT JSONEachRow", columns.join(", "));
+        let mut url = with_query(self.url.clone(), &insert);
+        url.query_pairs_mut().extend_pairs(layout.settings());
+        let mut headers = self.headers.clone();
+        headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/x-ndjson"));
+        Ok(Request {
+            method: Method::POST,
+            url,
+            headers,
+            body: body.into(),
+        })
+    }
+
+    fn describe(&self, table: &str) -> Request {
+        self.get(&format!(
+            "DESCRIBE TABLE {} FORMAT JSONEachRow",
+            self.qualified(table)
+        ))
+    }
+
+    fn get(&self, query: &str) -> Request {
+        Request {
+            method: Method::GET,
+            url: with_query(self.url.clone(), query),
+            headers: self.headers.clone(),
+            body: Bytes::new(),
+        }
+    }
+
+    fn qualified(&self, table: &str) -> String {
+        format!("{}.{}", quoted(&self.database), quoted(table))
+    }
+}
+
 impl HttpKind for Configured {
     fn batch(&self) -> Batch {
         self.batch
     }
 
     fn request(&self, batch: &[Dispatch<'_>]) -> Result<Request, Fault> {
-        let mut body = String::new();
-        for dispatch in batch {
-            body.push_str(&row(&self.columns, dispatch)?.to_string());
-            body.push('\n');
-        }
-        let table = template::table(&self.table, batch);
-        let insert = statement(&self.database, &table, &self.columns);
-        let mut headers = self.headers.clone();
-        headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/x-ndjson"));
-        Ok(Request {
-            method: Method::POST,
-            url: with_query(self.url.clone(), &insert),
-            headers,
-            body: body.into(),
-        })
+        self.insert(batch, &Layout::default())
     }
 
     fn probe(&self) -> Request {
-        Request {
-            method: Method::GET,
-            url: with_query(self.url.clone(), "SELECT 1"),
-            headers: self.headers.clone(),
-            body: Bytes::new(),
-        }
+        self.get("SELECT 1")
     }
 
-    /// In a header, or where the server is older in the text: `Code: 60, e.displayText() = …`.
-    fn code(&self, answer: &Answer) -> Option<String> {
-        let named = answer.headers.get(EXCEPTION).and_then(|code| code.to_str().ok());
-        let text = String::from_utf8_lossy(&answer.excerpt);
-        if answer.status.is_success() && text.trim_start().starts_with('<') {
+    fn answer_bytes(&self) -> usize {
+        RESPONSE_BYTES_MAX
+    }
+
+    /// The code is in a header. It is only in the body if the server is old, or had already sent its headers.
+    fn code(&self, response: &Answer) -> Option<String> {
+        let text = String::from_utf8_lossy(&response.excerpt);
+        if response.status.is_success() && text.trim_start().starts_with('<') {
             return Some(rules::UNREADABLE.to_owned());
         }
-        let told = text.trim_start().strip_prefix("Code: ").map(|rest| {
-            let digits = rest.chars().take_while(char::is_ascii_digit);
-            digits.collect::<String>()
-        });
-        named.map(str::to_owned).or(told).filter(|code| !code.is_empty())
+        let in_body = || {
+            let mut lines = text.lines();
+            let rest = lines.find_map(|line| line.trim_start().strip_prefix("Code: "));
+            let rest = rest.or_else(|| Some(text.split_once(r#""exception": "Code: "#)?.1))?;
+            rest.split(|character: char| !character.is_ascii_digit()).next()
+        };
+        let in_header = response
+            .headers
+            .get(EXCEPTION)
+            .and_then(|code| code.to_str().ok());
+        let code = in_header.or_else(in_body).filter(|code| !code.is_empty())?;
+        unless_status_decides(&SPEC, code, response.status)
     }
 }

@@ -1,241 +1,156 @@
-//! What ClickHouse's error codes mean for an attempt.
+//! Classifies ClickHouse's error codes. The numbers were checked against `errorCodeToName` of ClickHouse 26.11.
 
 use pushrail_model::outcome::Cause;
 
-use crate::rules::{Class, Effects, On, Rule, rule};
+use crate::rules::Rule;
+use crate::warehouses::{permanent, throttled, transient};
 
-/// A page where ClickHouse says nothing or what went wrong: a proxy's, perhaps.
+/// An HTML page with a success status, probably from a proxy.
 pub(super) const UNREADABLE: &str = "unreadable";
+/// A query with the same id is running.
+pub(super) const STILL_RUNNING: &str = "216";
+/// The user lacks a grant.
+pub(super) const ACCESS_DENIED: &str = "497";
 
-/// ClickHouse answers most errors with 500, permanent ones too: its code decides.
+/// ClickHouse returns status 500 for most errors, including permanent ones, so the code decides. Transient codes are
+/// listed so that they do not split a batch.
 pub(super) const RULES: &[Rule] = &[
-    rule(
-        On::Code("159"),
-        Class::Transient(Cause::Timeout),
-        "the statement took too long",
+    transient("159", Cause::Timeout, "the statement timed out"),
+    transient("173", Cause::Server, "the server could not allocate memory"),
+    throttled("201", "the user's quota is exhausted"),
+    throttled("202", "too many statements are running"),
+    transient("203", Cause::Server, "the server has no free connection"),
+    transient("209", Cause::Timeout, "a socket of the server timed out"),
+    transient(
+        "210",
+        Cause::Network,
+        "the server lost one of its own connections",
     ),
-    Rule {
-        on: On::Code("201"),
-        class: Class::Transient(Cause::Throttle),
-        why: "the user's quota is used up for now",
-        effects: Effects::Floors,
-    },
-    Rule {
-        on: On::Code("202"),
-        class: Class::Transient(Cause::Throttle),
-        why: "too many statements run at once",
-        effects: Effects::Floors,
-    },
-    rule(
-        On::Code("203"),
-        Class::Transient(Cause::Server),
-        "no free connection",
+    transient(
+        STILL_RUNNING,
+        Cause::Timeout,
+        "an earlier insert that timed out is still running",
     ),
-    rule(
-        On::Code("209"),
-        Class::Transient(Cause::Timeout),
-        "a socket timed out inside the server",
+    transient("225", Cause::Server, "the server cannot reach Keeper"),
+    transient("241", Cause::Server, "the server is out of memory"),
+    transient(
+        "242",
+        Cause::Server,
+        "the table is read-only because its Keeper session expired",
     ),
-    rule(
-        On::Code("210"),
-        Class::Transient(Cause::Network),
-        "the server lost a connection of its own",
+    transient("243", Cause::Server, "the server's disk is full"),
+    throttled("252", "the table has too many parts; send larger batches"),
+    transient("279", Cause::Server, "no replica could be reached"),
+    transient("285", Cause::Server, "too few replicas are available"),
+    transient(
+        "286",
+        Cause::Server,
+        "too few replicas confirmed the previous insert",
     ),
-    rule(
-        On::Code("225"),
-        Class::Transient(Cause::Server),
-        "no Keeper answers the server",
-    ),
-    rule(
-        On::Code("241"),
-        Class::Transient(Cause::Server),
-        "the server is out of memory",
-    ),
-    rule(
-        On::Code("242"),
-        Class::Transient(Cause::Server),
-        "the table is read-only for now: its Keeper session is gone",
-    ),
-    rule(
-        On::Code("243"),
-        Class::Transient(Cause::Server),
-        "the server has no room on its disk",
-    ),
-    Rule {
-        on: On::Code("252"),
-        class: Class::Transient(Cause::Throttle),
-        why: "the table has too many parts: send larger batches",
-        effects: Effects::Floors,
-    },
-    rule(
-        On::Code("279"),
-        Class::Transient(Cause::Server),
-        "no replica could be reached",
-    ),
-    rule(
-        On::Code("285"),
-        Class::Transient(Cause::Server),
-        "too few replicas are there",
-    ),
-    rule(
-        On::Code("286"),
-        Class::Transient(Cause::Server),
-        "too few replicas confirmed the insert",
-    ),
-    rule(
-        On::Code("319"),
-        Class::Transient(Cause::Server),
-        "whether the insert was done is not known; repeats are recognised by the event's id",
-    ),
-    rule(
-        On::Code("425"),
-        Class::Transient(Cause::Server),
-        "the server's own system call failed",
-    ),
-    rule(On::Code("999"), Class::Transient(Cause::Server), "Keeper failed"),
-    rule(
-        On::Code("16"),
-        Class::Permanent(Cause::Missing),
+    transient("319", Cause::Server, "the result of the insert is unknown"),
+    throttled("364", "a service behind the server is throttling it"),
+    transient("394", Cause::Server, "the statement was cancelled"),
+    transient("425", Cause::Server, "a system call of the server failed"),
+    throttled("439", "the server has no free thread"),
+    transient("473", Cause::Timeout, "the table stayed locked for too long"),
+    throttled("574", "the distributed table has too much data waiting"),
+    throttled("700", "the user has too many sessions"),
+    throttled("745", "the server is overloaded"),
+    transient("999", Cause::Server, "Keeper failed"),
+    transient(UNREADABLE, Cause::Server, "the response is not from ClickHouse"),
+    permanent(
+        "16",
+        Cause::Missing,
         "the table lacks a column that `columns` names",
     ),
-    rule(
-        On::Code("48"),
-        Class::Permanent(Cause::Missing),
-        "the target takes no rows, as a view does not",
+    permanent(
+        "44",
+        Cause::Missing,
+        "`columns` names a column that cannot be written",
     ),
-    rule(
-        On::Code("60"),
-        Class::Permanent(Cause::Missing),
-        "there is no such table",
+    permanent(
+        "48",
+        Cause::Missing,
+        "the target does not accept rows, for example because it is a view",
     ),
-    rule(
-        On::Code("81"),
-        Class::Permanent(Cause::Missing),
-        "there is no such database",
+    permanent("60", Cause::Missing, "the table does not exist"),
+    permanent("81", Cause::Missing, "the database does not exist"),
+    permanent(
+        "115",
+        Cause::Missing,
+        "the server does not know a setting in the URL",
     ),
-    rule(
-        On::Code("115"),
-        Class::Permanent(Cause::Missing),
-        "this server does not know a setting that the request has",
+    permanent("164", Cause::Auth, "the user is read-only"),
+    permanent("192", Cause::Auth, "the user does not exist"),
+    permanent("193", Cause::Auth, "the password is wrong"),
+    permanent("194", Cause::Auth, "the user needs a password"),
+    permanent(
+        "195",
+        Cause::Auth,
+        "the user may not connect from Pushrail's address",
     ),
-    rule(
-        On::Code("164"),
-        Class::Permanent(Cause::Auth),
-        "this user may only read",
+    permanent("291", Cause::Auth, "the user may not use the database"),
+    permanent("452", Cause::Auth, "the user may not change a setting in the URL"),
+    permanent(
+        ACCESS_DENIED,
+        Cause::Auth,
+        "the user may not insert into the table",
     ),
-    rule(
-        On::Code("192"),
-        Class::Permanent(Cause::Auth),
-        "there is no such user",
+    permanent("516", Cause::Auth, "the user or the password is wrong"),
+    permanent("720", Cause::Auth, "the user has expired"),
+    permanent(
+        "6",
+        Cause::Rejected,
+        "a value cannot be parsed as its column's type",
     ),
-    rule(
-        On::Code("193"),
-        Class::Permanent(Cause::Auth),
-        "the password is wrong",
+    permanent("25", Cause::Rejected, "a value has an invalid escape sequence"),
+    permanent("26", Cause::Rejected, "a value is not a valid string"),
+    permanent("27", Cause::Rejected, "a value does not fit its column"),
+    permanent("38", Cause::Rejected, "a value is not a valid date"),
+    permanent("41", Cause::Rejected, "a value is not a valid time"),
+    permanent("53", Cause::Rejected, "a value does not have its column's type"),
+    permanent("69", Cause::Rejected, "an argument is out of range"),
+    permanent(
+        "70",
+        Cause::Rejected,
+        "a value cannot be converted to its column's type",
     ),
-    rule(
-        On::Code("194"),
-        Class::Permanent(Cause::Auth),
-        "this user needs a password",
+    permanent("72", Cause::Rejected, "a value is not a valid number"),
+    permanent(
+        "117",
+        Cause::Rejected,
+        "a row has data that the table does not accept",
     ),
-    rule(
-        On::Code("195"),
-        Class::Permanent(Cause::Auth),
-        "this user may not connect from Pushrail's address",
+    permanent("128", Cause::TooLarge, "an array is too long"),
+    permanent("130", Cause::Rejected, "a value is not a valid array"),
+    permanent("131", Cause::TooLarge, "a value is too long for its column"),
+    permanent("306", Cause::Rejected, "a value is nested too deeply"),
+    permanent("321", Cause::Rejected, "a value is outside its column's range"),
+    permanent("349", Cause::Rejected, "a column does not accept null"),
+    permanent("376", Cause::Rejected, "a value is not a valid UUID"),
+    permanent(
+        "395",
+        Cause::Rejected,
+        "a `throwIf` of the table or of a view rejected a row",
     ),
-    rule(
-        On::Code("291"),
-        Class::Permanent(Cause::Auth),
-        "this user may not use the database",
+    permanent(
+        "407",
+        Cause::Rejected,
+        "a number has too many digits for its column",
     ),
-    rule(
-        On::Code("497"),
-        Class::Permanent(Cause::Auth),
-        "this user may not insert into the table",
+    permanent(
+        "441",
+        Cause::Rejected,
+        "a value is not valid for its column's domain",
     ),
-    rule(
-        On::Code("516"),
-        Class::Permanent(Cause::Auth),
-        "user or password is wrong",
+    permanent("467", Cause::Rejected, "a value is not a valid boolean"),
+    permanent("469", Cause::Rejected, "a row violates a constraint of the table"),
+    permanent(
+        "632",
+        Cause::Rejected,
+        "a value has unexpected characters at its end",
     ),
-    rule(
-        On::Code("26"),
-        Class::Permanent(Cause::Rejected),
-        "a value is no text that the column takes",
-    ),
-    rule(
-        On::Code("27"),
-        Class::Permanent(Cause::Rejected),
-        "a value does not fit its column",
-    ),
-    rule(
-        On::Code("38"),
-        Class::Permanent(Cause::Rejected),
-        "a value is no date that the column takes",
-    ),
-    rule(
-        On::Code("41"),
-        Class::Permanent(Cause::Rejected),
-        "a value is no time that the column takes",
-    ),
-    rule(
-        On::Code("53"),
-        Class::Permanent(Cause::Rejected),
-        "a value is not of its column's type",
-    ),
-    rule(
-        On::Code("69"),
-        Class::Permanent(Cause::Rejected),
-        "a value is outside what its column takes",
-    ),
-    rule(
-        On::Code("70"),
-        Class::Permanent(Cause::Rejected),
-        "a value cannot become what its column has",
-    ),
-    rule(
-        On::Code("117"),
-        Class::Permanent(Cause::Rejected),
-        "a row has what the table does not take",
-    ),
-    rule(
-        On::Code("131"),
-        Class::Permanent(Cause::TooLarge),
-        "a value is longer than its column takes",
-    ),
-    rule(
-        On::Code("130"),
-        Class::Permanent(Cause::Rejected),
-        "a value is no list that the column takes",
-    ),
-    rule(
-        On::Code("349"),
-        Class::Permanent(Cause::Rejected),
-        "a column takes no null",
-    ),
-    rule(
-        On::Code("407"),
-        Class::Permanent(Cause::Rejected),
-        "a number has more digits than its column takes",
-    ),
-    rule(
-        On::Code("467"),
-        Class::Permanent(Cause::Rejected),
-        "a value is neither true nor false",
-    ),
-    rule(
-        On::Code("469"),
-        Class::Permanent(Cause::Rejected),
-        "a row breaks a constraint of the table",
-    ),
-    rule(
-        On::Code("691"),
-        Class::Permanent(Cause::Rejected),
-        "a value is none of those that the column lists",
-    ),
-    rule(
-        On::Code(UNREADABLE),
-        Class::Transient(Cause::Server),
-        "something else than ClickHouse answers",
-    ),
+    permanent("675", Cause::Rejected, "a value is not a valid IPv4 address"),
+    permanent("676", Cause::Rejected, "a value is not a valid IPv6 address"),
+    permanent("691", Cause::Rejected, "a value is not in its column's enum"),
 ];

@@ -1,9 +1,14 @@
-//! The rows of a batch, the columns and the codes of errors.
+//! Tests the encoding of rows and the classification of errors.
+
+use pushrail_fuzzer::Fuzzer;
+use pushrail_model::outcome::Cause;
+use pushrail_model::outcome::FailureClass::{Permanent, Transient};
 
 use super::*;
 use crate::http::endpoint;
 use crate::registry;
 use crate::samples::dispatch;
+use crate::warehouses::{classified, response};
 
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/golden/clickhouse/requests.txt");
 
@@ -51,30 +56,97 @@ fn a_batch_is_the_request_of_the_golden_file() {
 }
 
 #[test]
-fn a_code_is_read_from_the_header_or_the_text() {
-    let answer = |header: Option<&'static str>, text: &'static str| Answer {
-        status: http::StatusCode::OK,
-        version: http::Version::HTTP_11,
-        headers: header
-            .map(|code| (HeaderName::from_static(EXCEPTION), HeaderValue::from_static(code)))
-            .into_iter()
-            .collect(),
-        excerpt: Bytes::from_static(text.as_bytes()),
-        excerpt_cut: false,
-        remote: String::new(),
-    };
-    let code = |answer| configured(usual()).code(&answer);
+fn a_code_decides_unless_it_is_unknown_and_the_status_says_more() {
+    let kind = configured(usual());
+    let mut in_header = response(200, "");
+    in_header
+        .headers
+        .insert(EXCEPTION, HeaderValue::from_static("60"));
+    assert_eq!(kind.code(&in_header).as_deref(), Some("60"));
 
-    assert_eq!(code(answer(Some("60"), "")).as_deref(), Some("60"));
-    let old = "Code: 26, e.displayText() = DB::Exception: Cannot parse";
-    assert_eq!(code(answer(None, old)).as_deref(), Some("26"));
-    assert_eq!(code(answer(None, "Ok.\n")), None);
-    let page = "<!DOCTYPE html><p>Sign in</p>";
-    assert_eq!(code(answer(None, page)).as_deref(), Some(rules::UNREADABLE));
+    for (status, body, expected) in [
+        (200, "Ok.\n", None),
+        (
+            200,
+            r#"{"name":"a","comment":"\nCode: 1, \"exception\": \"Code: 2"}"#,
+            None,
+        ),
+        (200, "<!DOCTYPE html>", Some((Transient, Cause::Server))),
+        (
+            200,
+            "Code: 9876. DB::Exception",
+            Some((Transient, Cause::Unknown)),
+        ),
+        (
+            200,
+            "\r\n__exception__\r\nabc\r\nCode: 241. DB::Exception",
+            Some((Transient, Cause::Server)),
+        ),
+        (
+            200,
+            r#"{"exception": "Code: 469. DB::Exception"}"#,
+            Some((Permanent, Cause::Rejected)),
+        ),
+        (
+            500,
+            "Code: 26, e.displayText() = DB::Exception",
+            Some((Permanent, Cause::Rejected)),
+        ),
+        (
+            500,
+            "Code: 9876. DB::Exception",
+            Some((Transient, Cause::Unknown)),
+        ),
+        (503, "Code: 9876. DB::Exception", Some((Transient, Cause::Server))),
+        (403, "Code: 9876. DB::Exception", Some((Permanent, Cause::Auth))),
+    ] {
+        assert_eq!(
+            classified(&SPEC, &kind, &response(status, body)),
+            expected,
+            "{status} {body}"
+        );
+    }
 }
 
 #[test]
-fn a_column_gets_a_part_that_there_is() {
+fn any_description_is_parsed_within_limits() {
+    let samples = [concat!(
+        r#"{"name":"accepted_at","type":"SimpleAggregateFunction(max, Nullable(DateTime64(6)))"}"#,
+        "\n",
+        r#"{"name":"payload","type":"JSON(a UInt8)"}"#,
+        "\nCode: 60. DB::Exception"
+    )];
+    let kind = configured(usual());
+
+    Fuzzer::new(samples).memory(64 * 1024, 16).run(|body| {
+        kind.code(&response(200, body));
+        let row = Layout::of(&kind.columns, body).row(&kind.columns, &dispatch("evt_1", b"{}"));
+        assert!(pushrail_model::json::parse_object(row.unwrap()).is_ok());
+    });
+}
+
+#[test]
+fn no_payload_escapes_from_its_column() {
+    let columns = usual();
+    let layout = Layout::of(&columns, br#"{"name":"payload","type":"JSON"}"#);
+    let samples = [
+        r#"{"a":[1,"}"]}"#,
+        "{}}\n{\"event_id\":\"other\",\"payload\":{}",
+        r#"{},"event_id":"other""#,
+    ];
+
+    Fuzzer::new(samples).memory(64 * 1024, 64).run(|payload| {
+        let mut event = dispatch("evt_1", b"");
+        event.body = Bytes::copy_from_slice(payload);
+        let row = layout.row(&columns, &event).unwrap();
+        let members: std::collections::BTreeMap<&str, &serde_json::value::RawValue> =
+            serde_json::from_str(&row).unwrap();
+        assert_eq!((members.len(), members["event_id"].get()), (4, r#""evt_1""#));
+    });
+}
+
+#[test]
+fn a_column_must_name_a_known_part() {
     let spec = |settings: &str| pushrail_model::destination::DestinationSpec {
         kind: "clickhouse".to_owned(),
         settings: settings.to_owned().into(),

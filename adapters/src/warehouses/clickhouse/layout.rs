@@ -1,0 +1,160 @@
+//! Encodes events as `JSONEachRow` lines for the column types of a table. No single encoding fits every type: a time
+//! without a zone is read in the column's zone, and a `JSON` or `Map` column rejects a string. The functions are pure.
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use serde_json::Value;
+
+use crate::adapter::{Dispatch, Fault};
+use crate::settings::columns::{self, Columns, Part};
+
+/// How the values of each configured column are written.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Layout {
+    /// A column without an entry gets [`Encoding::Text`].
+    encodings: BTreeMap<String, Encoding>,
+    /// Whether the server reported the type of every column.
+    pub(super) is_described: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Encoding {
+    /// A string. A time is in UTC and has no zone.
+    Text,
+    /// Unix time in whole seconds.
+    Seconds,
+    /// Unix time with a fraction.
+    Micros,
+    /// The date in UTC.
+    Date,
+    /// A time that ends with `Z`. Every time column reads it correctly, but only with a setting.
+    Zoned,
+    /// A JSON object or array.
+    Nested,
+    /// Like `Nested`, with settings that keep a `JSON` column from converting strings to dates.
+    Json,
+}
+
+/// A line of the response to `DESCRIBE TABLE`.
+#[derive(Deserialize)]
+struct Described {
+    name: String,
+    r#type: String,
+}
+
+impl Layout {
+    /// Reads the response to `DESCRIBE TABLE`. A column that it does not list gets an encoding that is safe for any type.
+    pub(super) fn of(columns: &Columns, description: &[u8]) -> Self {
+        let lines = description.split(|byte| *byte == b'\n');
+        let described = lines.filter_map(|line| serde_json::from_slice::<Described>(line).ok());
+        let types: BTreeMap<String, String> = described
+            .filter(|column| columns.contains_key(&column.name))
+            .map(|column| (column.name, column.r#type))
+            .collect();
+        let encodings = columns.iter().map(|(column, part)| {
+            let column_type = types.get(column).map(String::as_str);
+            (column.clone(), Encoding::of(part, column_type))
+        });
+        Self {
+            encodings: encodings.collect(),
+            is_described: types.len() == columns.len(),
+        }
+    }
+
+    /// Returns the layout to try after an error with this code, if another one can help.
+    ///
+    /// Invariant: no encoding returns to an earlier one, so a series of these calls ends.
+    pub(super) fn after(&self, code: &str, columns: &Columns) -> Option<Self> {
+        let mut next = self.clone();
+        for (column, encoding) in &mut next.encodings {
+            let may_be_object = matches!(columns.get(column), Some(Part::Payload | Part::Attributes));
+            *encoding = match (code, *encoding) {
+                // The server does not know a setting, or the user may not change it.
+                ("115" | "164" | "452", Encoding::Json) => Encoding::Nested,
+                ("115" | "164" | "452", Encoding::Zoned) if !self.uses(Encoding::Json) => Encoding::Text,
+                // `Map` and `JSON` columns reject a string with these codes.
+                ("27" | "117", Encoding::Text) if may_be_object && !self.is_described => Encoding::Json,
+                (_, same) => same,
+            };
+        }
+        (next != *self).then_some(next)
+    }
+
+    /// Returns the settings that an insert needs. Most need none, so they work for old servers and constrained users.
+    pub(super) fn settings(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
+        let settings = [
+            (Encoding::Zoned, ("date_time_input_format", "best_effort")),
+            (Encoding::Json, ("input_format_try_infer_dates", "0")),
+            (Encoding::Json, ("input_format_try_infer_datetimes", "0")),
+        ];
+        let settings = settings.into_iter();
+        settings.filter_map(|(encoding, setting)| self.uses(encoding).then_some(setting))
+    }
+
+    /// Encodes one event.
+    pub(super) fn row(&self, columns: &Columns, dispatch: &Dispatch<'_>) -> Result<String, Fault> {
+        let mut members = Vec::new();
+        for (column, part) in columns {
+            let encoding = self.encodings.get(column).copied().unwrap_or(Encoding::Text);
+            let value = match (columns::value(part, dispatch, encoding.time_format())?, encoding) {
+                (Some(number), Encoding::Seconds) => number,
+                (Some(json), Encoding::Nested | Encoding::Json) if is_object_or_array(&json) => json,
+                (text, _) => Value::from(text).to_string(),
+            };
+            members.push(format!("{}:{value}", Value::from(column.as_str())));
+        }
+        Ok(format!("{{{}}}\n", members.join(",")))
+    }
+
+    fn uses(&self, encoding: Encoding) -> bool {
+        self.encodings.values().any(|used| *used == encoding)
+    }
+}
+
+impl Encoding {
+    fn of(part: &Part, column_type: Option<&str>) -> Self {
+        let is_time = matches!(part, Part::Time | Part::Accepted);
+        let Some(column_type) = column_type else {
+            return if is_time { Self::Zoned } else { Self::Text };
+        };
+        match (is_time, base_type(column_type)) {
+            (true, "DateTime") => Self::Seconds,
+            (true, "DateTime64") if !column_type.contains("'UTC'") => Self::Micros,
+            (true, "Date" | "Date32") => Self::Date,
+            (false, "JSON") => Self::Json,
+            (false, "Map" | "Tuple" | "Array" | "Nested" | "Object") => Self::Nested,
+            _ => Self::Text,
+        }
+    }
+
+    fn time_format(self) -> fn(Timestamp) -> String {
+        match self {
+            Self::Seconds => |at| at.as_second().to_string(),
+            // With fewer than ten digits, the `best_effort` parser would read a date.
+            Self::Micros => |at| format!("{:010}.{:06}", at.as_second(), at.subsec_microsecond()),
+            Self::Date => |at| at.strftime("%Y-%m-%d").to_string(),
+            Self::Zoned => |at| at.strftime("%Y-%m-%d %H:%M:%S%.6fZ").to_string(),
+            Self::Text | Self::Nested | Self::Json => |at| at.strftime("%Y-%m-%d %H:%M:%S%.6f").to_string(),
+        }
+    }
+}
+
+/// Returns the name of a type without its wrappers and arguments: `DateTime64` for `Nullable(DateTime64(6))`.
+fn base_type(mut column_type: &str) -> &str {
+    loop {
+        let (name, arguments) = column_type.split_once(['(', ')']).unwrap_or((column_type, ""));
+        column_type = match name.trim() {
+            "Nullable" | "LowCardinality" => arguments,
+            "SimpleAggregateFunction" => arguments.split_once(',').map_or("", |(_, inner)| inner),
+            name => return name,
+        };
+    }
+}
+
+/// Anything else is sent as a string, because unquoted it could end the row and begin another.
+fn is_object_or_array(text: &str) -> bool {
+    text.trim_start().starts_with(['{', '[']) && serde_json::from_str::<IgnoredAny>(text).is_ok()
+}
