@@ -1,4 +1,4 @@
-//! `snowflake`: events as rows of a Snowflake table, many in one `MERGE` over its SQL API.
+//! `snowflake`: writes events as rows of a Snowflake table, many in one `MERGE` over its SQL API.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,29 +11,35 @@ use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
 use url::Url;
 
-use crate::adapter::{Adapter, Dispatch, Fault, Link};
+use self::link::SnowflakeLink;
+use crate::adapter::{Adapter, Dispatch, EXISTED, EventReply, Fault, Link};
 use crate::auth::sign::jwt::Key;
 use crate::http::endpoint;
 use crate::http::{AGENT, HttpKind, HttpLink};
 use crate::net::{Answer, Failed, Net, Request};
+use crate::rules::{OTHER_CODE, On};
 use crate::settings::Invalid;
 use crate::settings::columns::{Columns, Part};
 use crate::settings::form::{Form, Text};
 use crate::settings::values::Given;
 use crate::settings::{batch, columns, template};
 use crate::spec::{Batch, Family, Field, Presence, Spec};
+use crate::warehouses::{shortened, unless_status_decides};
 
+mod link;
 mod rules;
 #[cfg(test)]
 mod tests;
 
-/// How long a statement may take: less than an attempt.
-const STATEMENT_TIME: Duration = Duration::from_secs(15);
-/// How long a signed token counts.
+/// The most that a statement's timeout is below the attempt's, which also covers the upload and the response.
+const TIMEOUT_MARGIN_MAX: Duration = Duration::from_secs(5);
+/// Snowflake runs the `MERGE` statements of a table one after another, so a second request only hides the latency.
+const CONCURRENCY: u32 = 2;
+/// How long a signed token is valid.
 const TOKEN_TIME: Duration = Duration::from_secs(3600);
-/// Bytes of an answer: errors may repeat a value that does not fit.
-const ANSWER_BYTES: usize = 512 * 1024;
-/// A statement takes up to 16,384 values; each costs a warehouse's time, so events wait for others.
+/// The size limit of a response. An error can repeat the value that it rejects.
+const RESPONSE_BYTES_MAX: usize = 512 * 1024;
+/// Each statement costs warehouse time, so events wait for a batch. A statement is atomic.
 const BATCH: Batch = Batch {
     events_max: 500,
     bytes_max: 4 * 1024 * 1024,
@@ -42,16 +48,15 @@ const BATCH: Batch = Batch {
     keeps_order: true,
 };
 
-/// The type.
+/// The destination type.
 pub struct Snowflake;
 
 const ACCOUNT: Text = Text {
-    words: "an account's identifier, such as `acme-prod` or `xy12345.eu-central-1`",
+    words: "an account identifier, such as `acme-prod` or `xy12345.eu-central-1`",
     check: |text| {
         let known = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
         let fits = (1..=200).contains(&text.len()) && text.bytes().all(known);
-        let wrong =
-            || "must be an account's identifier, such as acme-prod or xy12345.eu-central-1".to_owned();
+        let wrong = || "must be an account identifier, such as acme-prod or xy12345.eu-central-1".to_owned();
         fits.then_some(()).ok_or_else(wrong)
     },
 };
@@ -65,42 +70,42 @@ static SPEC: Spec = Spec {
             name: "account",
             form: Form::Text(ACCOUNT),
             presence: Presence::Required,
-            docs: "What stands before `.snowflakecomputing.com` in its address.",
+            docs: "The part of the account's host name before `.snowflakecomputing.com`.",
             example: "acme-prod",
         },
         Field {
             name: "database",
             form: Form::Text(Form::NAME),
             presence: Presence::Required,
-            docs: "Where the schema is.",
+            docs: "The database that contains the schema.",
             example: "SHOP",
         },
         Field {
             name: "schema",
             form: Form::Text(Form::NAME),
             presence: Presence::Default("PUBLIC"),
-            docs: "Where the table is.",
+            docs: "The schema that contains the table.",
             example: "EVENTS",
         },
         Field {
             name: "table",
             form: Form::Text(template::TABLE),
             presence: Presence::Required,
-            docs: "Where the rows go. It must be there: the statement above makes it.",
+            docs: "The table that receives the rows. It must already exist.",
             example: "EVENTS",
         },
         Field {
             name: "warehouse",
             form: Form::Text(Form::PHRASE),
             presence: Presence::Default(""),
-            docs: "What runs the statements. Left out, it is the user's own.",
+            docs: "The warehouse that runs the statements. The default is the user's default warehouse.",
             example: "LOADING",
         },
         Field {
             name: "role",
             form: Form::Text(Form::PHRASE),
             presence: Presence::Default(""),
-            docs: "Whose rights count. Left out, it is the user's own.",
+            docs: "The role whose privileges apply. The default is the user's default role.",
             example: "PUSHRAIL",
         },
         columns::FIELD,
@@ -108,7 +113,7 @@ static SPEC: Spec = Spec {
             name: "endpoint",
             form: Form::Url,
             presence: Presence::Default(""),
-            docs: "Where the account is reached otherwise, as over a private link.",
+            docs: "Another URL for the account, such as a private link.",
             example: "https://acme-prod.privatelink.snowflakecomputing.com",
         },
         batch::field(r#"{"events":"500","bytes":"4MiB","wait":"10s"}"#),
@@ -127,7 +132,7 @@ static SPEC: Spec = Spec {
             name: "user",
             form: Form::Text(Form::NAME),
             presence: Presence::Required,
-            docs: "Needs the rights to use warehouse, database and schema, and to insert into the table and select from it.",
+            docs: "The user. It needs `USAGE` on the warehouse, database and schema, and `SELECT` and `INSERT` on the table.",
             example: "PUSHRAIL",
         },
         Field {
@@ -137,19 +142,23 @@ static SPEC: Spec = Spec {
                 check: |text| Key::parse(text).map(drop),
             }),
             presence: Presence::Required,
-            docs: "The half of a key pair whose other half the user has as `RSA_PUBLIC_KEY`.",
+            docs: "The private key that matches the user's `RSA_PUBLIC_KEY`.",
             example: "-----BEGIN PRIVATE KEY-----",
         },
     ],
     batch: BATCH,
     rate: 0,
-    repeat: "a row whose event's id is there already is not written again",
-    own_rules: &[rules::RULES],
+    repeat: "an event whose id is already in the table is not written again",
+    own_rules: &[rules::RULES, OTHER_CODE],
 };
 
 impl Adapter for Snowflake {
     fn spec(&self) -> &'static Spec {
         &SPEC
+    }
+
+    fn default_concurrency(&self) -> u32 {
+        CONCURRENCY
     }
 
     fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {
@@ -164,11 +173,12 @@ impl Adapter for Snowflake {
         };
         let key = Key::parse(given.credential.text("private_key"));
         let key = key.map_err(|why| vec![Invalid::new("credential.private_key", why)])?;
-        // Without its region, as Snowflake knows it in tokens.
+        // Tokens name the account without its region.
         let known = account.split('.').next().unwrap_or_default();
         let user = format!("{known}.{}", given.credential.text("user")).to_uppercase();
         let columns = columns::read(&settings.map("columns"))?;
-        Ok(Arc::new(HttpLink {
+        let time_limit = net.streams().total_timeout;
+        let http = HttpLink {
             kind: Configured {
                 url: url.map_err(|why| vec![Invalid::new(field, why)])?,
                 issuer: format!("{user}.{}", key.fingerprint()),
@@ -176,18 +186,34 @@ impl Adapter for Snowflake {
                 key,
                 path: ["database", "schema", "table"].map(|name| settings.text(name).to_owned()),
                 context: ["warehouse", "role"]
-                    .map(|name| (name, kept(settings.text(name))))
+                    .map(|name| (name, stored_name(settings.text(name))))
                     .into(),
                 columns,
                 batch: batch::of(settings, BATCH),
+                timeout_seconds: timeout_seconds(time_limit),
             },
             connections: net.connections(),
-        }))
+        };
+        Ok(Arc::new(SnowflakeLink { http, time_limit }))
     }
 }
 
-/// A name as Snowflake keeps it: one without quotes in capitals, for so it reads those in statements, and so do its users.
-fn kept(name: &str) -> String {
+/// Returns a statement's timeout, so that it ends before its attempt does. Zero would mean Snowflake's maximum.
+fn timeout_seconds(attempt: Duration) -> u64 {
+    let margin = (attempt / 4).min(TIMEOUT_MARGIN_MAX);
+    attempt.saturating_sub(margin).as_secs().max(1)
+}
+
+fn headers() -> HeaderMap {
+    let mut headers = HeaderMap::new();
+    headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
+    headers.insert(ACCEPT, HeaderValue::from_static("application/json"));
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+    headers
+}
+
+/// Returns a name as Snowflake stores it: in upper case, unless it is quoted or needs quotes.
+fn stored_name(name: &str) -> String {
     if let Some(exact) = name.strip_prefix('"').and_then(|name| name.strip_suffix('"')) {
         return exact.to_owned();
     }
@@ -200,16 +226,15 @@ fn kept(name: &str) -> String {
     }
 }
 
-/// A name as statements have it.
+/// Quotes a name for a statement.
 fn quoted(name: &str) -> String {
-    format!("\"{}\"", kept(name).replace('"', "\"\""))
+    format!("\"{}\"", stored_name(name).replace('"', "\"\""))
 }
 
-/// Tells an attempt from every other, as a UUID. Snowflake answers to an id that it has seen with `retry=true` without running
-/// the statement again, and [`Net`] may send a request twice.
+/// Returns a UUID for one attempt. [`Net`] may send a request twice, and with `retry=true` Snowflake does not run a
+/// statement again whose id it knows.
 ///
-/// Invariant: no other attempt has it. Since the one before, the rows may have been deleted, which a replay is to bring back,
-/// or another table may want the same events; repeats of events are what `MERGE` is for.
+/// Invariant: no two attempts have the same id, because a replay must restore rows that were deleted in between.
 fn request_id(body: &[u8], now: Timestamp) -> String {
     let mut hash = Sha256::new();
     hash.update(now.0.to_be_bytes());
@@ -222,7 +247,7 @@ fn request_id(body: &[u8], now: Timestamp) -> String {
     id
 }
 
-/// A table, configured.
+/// The settings of one destination.
 struct Configured {
     url: Url,
     user: String,
@@ -233,6 +258,7 @@ struct Configured {
     context: Vec<(&'static str, String)>,
     columns: Columns,
     batch: Batch,
+    timeout_seconds: u64,
 }
 
 impl Configured {
@@ -266,8 +292,8 @@ impl Configured {
         }
     }
 
-    fn ask(&self, statement: &str, bindings: Map<String, Value>) -> Request {
-        let mut body = json!({ "statement": statement, "timeout": STATEMENT_TIME.as_secs() });
+    fn submit(&self, statement: &str, bindings: Map<String, Value>) -> Request {
+        let mut body = json!({ "statement": statement, "timeout": self.timeout_seconds });
         if let Some(body) = body.as_object_mut() {
             for (name, value) in self.context.iter().filter(|(_, value)| !value.is_empty()) {
                 body.insert((*name).to_owned(), value.as_str().into());
@@ -276,14 +302,10 @@ impl Configured {
                 body.insert("bindings".to_owned(), bindings.into());
             }
         }
-        let mut headers = HeaderMap::new();
-        headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
-        headers.insert(ACCEPT, HeaderValue::from_static("application/json"));
-        headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
         Request {
             method: Method::POST,
             url: self.url.clone(),
-            headers,
+            headers: headers(),
             body: body.to_string().into(),
         }
     }
@@ -303,7 +325,7 @@ impl HttpKind for Configured {
                 bindings.insert(place, json!({ "type": "TEXT", "value": value }));
             }
         }
-        let mut request = self.ask(&self.statement(batch), bindings);
+        let mut request = self.submit(&self.statement(batch), bindings);
         let now = batch.first().map_or(Timestamp(0), |dispatch| dispatch.now);
         let id = request_id(&request.body, now);
         request
@@ -327,7 +349,7 @@ impl HttpKind for Configured {
             let value = token.and_then(|token| HeaderValue::from_str(&format!("Bearer {token}")).ok());
             let mut value = value.ok_or_else(|| Failed {
                 fault: Fault::Unsendable,
-                detail: "the key signs nothing".to_owned(),
+                detail: "the private key could not sign a token".to_owned(),
             })?;
             value.set_sensitive(true);
             request.headers.insert(AUTHORIZATION, value);
@@ -340,24 +362,62 @@ impl HttpKind for Configured {
     }
 
     fn probe(&self) -> Request {
-        self.ask(&format!("SELECT 1 FROM {} LIMIT 0", self.table(&[])), Map::new())
+        self.submit(&format!("SELECT 1 FROM {} LIMIT 0", self.table(&[])), Map::new())
     }
 
     fn answer_bytes(&self) -> usize {
-        ANSWER_BYTES
+        RESPONSE_BYTES_MAX
     }
 
-    /// `{"code":"002003","message":"SQL compilation error: …"…}`.
-    fn code(&self, answer: &Answer) -> Option<String> {
-        if answer.status == StatusCode::ACCEPTED {
+    /// Returns the `code` if it has a rule, and otherwise the `sqlState` of a failed statement.
+    fn code(&self, response: &Answer) -> Option<String> {
+        let status = response.status;
+        if status == StatusCode::ACCEPTED {
             return Some(rules::RUNNING.to_owned());
         }
-        let body = pushrail_model::json::parse_object(&answer.excerpt).ok();
-        if answer.status.is_success() {
-            return body.is_none().then(|| rules::UNREADABLE.to_owned());
+        let Ok(body) = pushrail_model::json::parse_object(&response.excerpt) else {
+            return status.is_success().then(|| rules::UNREADABLE.to_owned());
+        };
+        let text = |name| body.get(name).and_then(Value::as_str).unwrap_or_default();
+        let (code, state) = (text("code"), text("sqlState"));
+        // The classes 00 and 01 are success and warning.
+        let state_is_error = !matches!(state.get(..2), None | Some("00" | "01"));
+        let statement_failed =
+            status == StatusCode::UNPROCESSABLE_ENTITY || (status.is_success() && state_is_error);
+        let has_rule = || {
+            SPEC.rules()
+                .any(|rule| matches!(rule.on, On::Code(known) if known == code))
+        };
+        if statement_failed && state_is_error && !has_rule() {
+            Some(shortened(&format!("sqlState {state} ({code})")))
+        } else if statement_failed && !code.is_empty() {
+            Some(shortened(code))
+        } else if status.is_success() || code.is_empty() {
+            None
+        } else {
+            unless_status_decides(&SPEC, code, status)
         }
-        let body = body?;
-        let code = body.get("code")?.as_str()?;
-        Some(code.chars().take(64).collect())
+    }
+
+    /// The result of a `MERGE` is the number of rows that it inserted. It does not say which ones.
+    fn events(&self, response: &Answer, events: usize) -> Vec<EventReply> {
+        let existed = || {
+            let body = pushrail_model::json::parse(&response.excerpt).ok()?;
+            let in_result = body
+                .pointer("/data/0/0")
+                .and_then(|count| count.as_str()?.parse().ok());
+            let inserted = in_result.or_else(|| body.pointer("/stats/numRowsInserted")?.as_u64())?;
+            events.checked_sub(usize::try_from(inserted).ok()?)
+        };
+        let merged = self.columns.values().any(|part| *part == Part::Id)
+            && response.status.is_success()
+            && self.code(response).is_none();
+        match merged.then(existed).flatten() {
+            None | Some(0) => Vec::new(),
+            Some(existed) => {
+                let detail = format!("{existed} of {events} rows {EXISTED}");
+                vec![EventReply { fault: None, detail }; events]
+            }
+        }
     }
 }

@@ -1,4 +1,4 @@
-"""Snowflake's SQL API over `fakesnow`, which runs Snowflake's SQL. Started as a program, this file is that engine."""
+"""Our own stand-in for Snowflake's SQL API, over the emulator `fakesnow`. Run as a program, this file is the engine."""
 
 import base64
 import hashlib
@@ -10,7 +10,9 @@ import threading
 import time
 import uuid
 from collections.abc import Iterator
+from concurrent.futures import Future
 from contextlib import contextmanager
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 from urllib.parse import parse_qs, urlsplit
@@ -19,22 +21,23 @@ import jwt
 from cryptography.hazmat.primitives.asymmetric import rsa
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, PublicFormat
 
+import page
+from product import eventually
 from receiver import Answer, Receiver, Request
-from target import Target, venv
+from target import Stored, Target, venv
 
 PACKAGES = ["fakesnow==0.12.1", "snowflake-connector-python<5"]
-# What the narrow table's column takes.
+# The width of the table `narrow`.
 WIDTH = 1000
 TABLES = [
-    "CREATE TABLE events (event_id VARCHAR NOT NULL, event_type VARCHAR NOT NULL, accepted_at TIMESTAMP_TZ NOT NULL, "
-    "payload VARCHAR)",
+    "CREATE TABLE parts (event_id VARCHAR, happened TIMESTAMP_TZ, attributes VARCHAR, payload VARCHAR)",
     "CREATE TABLE numbers (event_id VARCHAR NOT NULL, number NUMBER)",
     f"CREATE TABLE narrow (event_id VARCHAR NOT NULL, payload VARCHAR({WIDTH}))",
 ]
 
 
 def engine() -> None:
-    """Runs each line's statement, and answers with a line. Ends with whoever writes them."""
+    """Runs the statement on each line of the input, and prints a line with its result or error."""
     database = importlib.import_module("fakesnow.instance").FakeSnow()
     cursor = database.connect("SHOP", "PUBLIC").cursor()
     for line in sys.stdin:
@@ -44,7 +47,7 @@ def engine() -> None:
             rows = [[None if value is None else str(value) for value in row] for row in cursor.fetchall()]
             said: dict[str, Any] = {"rows": rows}
         except Exception as error:
-            # Without a number it is a defect of the engine, and no answer of Snowflake's.
+            # An error without a number is a defect of the emulator.
             code = getattr(error, "errno", None)
             said = {"code": f"{code:06d}" if code else "", "state": getattr(error, "sqlstate", ""), "why": str(error)}
         print(json.dumps(said), flush=True)
@@ -56,7 +59,7 @@ def new_key() -> rsa.RSAPrivateKey:
 
 
 def pem(key: rsa.RSAPrivateKey) -> str:
-    """As the credential has it."""
+    """Encodes a key for the credential."""
     return key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()).decode()
 
 
@@ -68,6 +71,8 @@ def refused(status: int, code: str, why: str, state: str = "") -> Answer:
 
 class Server(Target):
     kind = "snowflake"
+    keeps_first_copy = True
+    batches_one_key = True
 
     def __init__(self, folder: Path, cache: Path) -> None:
         python = venv(cache, "fakesnow", *PACKAGES) / "python"
@@ -78,13 +83,22 @@ class Server(Target):
                 command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True
             )
         self.lock = threading.RLock()
-        for table in TABLES:
+        for table in [page.block("snowflake", "CREATE TABLE"), *TABLES]:
             said = self.run(table, [])
             assert "rows" in said, said
         self.key = new_key()
         self.busy = False
         self.away = False
-        # Statements that are done, by the ids of their requests.
+        # Responses that replace those of the next statements.
+        self.failures: list[Answer] = []
+        self.unlocked = threading.Event()
+        self.unlocked.set()
+        self.running: list[str] = []
+        self.most_running = 0
+        # If present, statements get status 202 at once, as they do after 45 seconds. A poll sets the event.
+        self.polled: threading.Event | None = None
+        self.handles: dict[str, Future[Answer]] = {}
+        # Finished statements, by the ids of their requests.
         self.done: dict[str, Answer] = {}
         self.receiver = Receiver(self.answer)
         self.address = ("127.0.0.1", self.receiver.port)
@@ -95,7 +109,7 @@ class Server(Target):
         self.engine.wait()
 
     def run(self, statement: str, values: list[str | None]) -> dict[str, Any]:
-        """What the engine says."""
+        """Returns the engine's rows or error."""
         assert self.engine.stdin and self.engine.stdout
         with self.lock:
             self.engine.stdin.write(json.dumps({"statement": statement, "values": values}) + "\n")
@@ -109,6 +123,11 @@ class Server(Target):
         if self.busy:
             return Answer(429)
         url = urlsplit(request.path)
+        handle = url.path.removeprefix("/api/v2/statements/")
+        if handle in self.handles and request.method == "GET" and not self.stranger(request.headers):
+            if self.polled:
+                self.polled.set()
+            return self.status(handle)
         if url.path != "/api/v2/statements":
             return Answer(404)
         if request.method != "POST":
@@ -121,16 +140,43 @@ class Server(Target):
             return refused(401, "390144", f"JWT token is invalid. [{why}]", "08001")
         query = {name: values[0] for name, values in parse_qs(url.query, strict_parsing=bool(url.query)).items()}
         request_id = str(uuid.UUID(query.get("requestId", str(uuid.uuid4()))))
-        with self.lock:
-            if query.get("retry") == "true" and request_id in self.done:
-                return self.done[request_id]
-            answer = self.execute(json.loads(request.body))
+        if query.get("retry") == "true" and request_id in self.done:
+            return self.done[request_id]
+        if self.failures:
+            return self.failures.pop(0)
+        body = json.loads(request.body)
+        if not self.polled:
+            return self.queued(request_id, body)
+        result = self.handles[request_id] = Future()
+        threading.Thread(target=lambda: result.set_result(self.queued(request_id, body)), daemon=True).start()
+        return self.status(request_id)
+
+    def status(self, handle: str) -> Answer:
+        """The result of a statement, or status 202 while it runs."""
+        if self.handles[handle].done():
+            return self.handles[handle].result()
+        return Answer(202, json.dumps({"code": "333334", "statementHandle": handle}).encode())
+
+    def queued(self, request_id: str, body: dict[str, Any]) -> Answer:
+        """Runs a statement once the table is unlocked, or cancels it at its timeout."""
+        self.running.append(request_id)
+        self.most_running = max(self.most_running, len(self.running))
+        try:
+            if not self.unlocked.wait(body["timeout"]):
+                return refused(408, "000630", "Statement reached its statement or warehouse timeout.", "57014")
+            answer = self.execute(body)
             if answer.status == 200:
                 self.done[request_id] = answer
             return answer
+        finally:
+            self.running.remove(request_id)
+
+    def wait_for_statements(self, count: int) -> None:
+        """Waits until at least this many statements have run at once."""
+        eventually(f"{count} statements run", lambda: self.most_running >= count)
 
     def stranger(self, headers: dict[str, str]) -> str:
-        """Why a token proves nobody; empty: it does."""
+        """Returns why the token is invalid, or an empty string."""
         scheme, _, token = headers.get("authorization", "").partition(" ")
         if scheme != "Bearer" or headers.get("x-snowflake-authorization-token-type") != "KEYPAIR_JWT":
             return "no key pair token"
@@ -149,21 +195,24 @@ class Server(Target):
             )
         except jwt.InvalidTokenError as error:
             return str(error)
-        return "" if claims["exp"] - claims["iat"] <= 3600 else "it counts for more than an hour"
+        return "" if claims["exp"] - claims["iat"] <= 3600 else "it is valid for more than an hour"
 
     def execute(self, asked: dict[str, Any]) -> Answer:
         """Runs a statement."""
-        # These are names as they are, not as statements have them.
+        # These names are case-sensitive.
         if asked.get("warehouse") != "LOADING":
             return refused(422, "000606", "No active warehouse selected in the current session.", "57P03")
         if asked.get("role") != "PUSHRAIL":
             return refused(403, "390189", f"Role '{asked.get('role')}' does not exist or not authorized.")
         given = asked.get("bindings", {})
         values = [given[str(place)]["value"] for place in range(1, len(given) + 1)]
-        # The engine knows no lengths.
+        # The emulator ignores lengths.
         if '"NARROW"' in asked["statement"] and any(len(value or "") > WIDTH for value in values):
             return refused(422, "100078", "String 'xxx' is too long and would be truncated", "22000")
-        said = self.run(asked["statement"], values)
+        # The emulator is too slow for the thousand statements of the check for leaks.
+        said: dict[str, Any] = {"rows": [["1"]]}
+        if '"SINK"' not in asked["statement"]:
+            said = self.run(asked["statement"], values)
         if "rows" not in said:
             return refused(422 if said["code"] else 500, said["code"] or "261000", said["why"], said["state"] or "")
         body = {
@@ -203,6 +252,35 @@ class Server(Target):
         except UnicodeDecodeError:
             return found == base64.b64encode(sent)
         return found == sent
+
+    def every_part(self, address: tuple[str, int]) -> dict[str, Any]:
+        columns = {"event_id": "id", "happened": "time", "attributes": "attributes", "payload": "payload"}
+        return {**self.settings(address), "table": "parts", "columns": columns}
+
+    def stored(self) -> dict[str, Stored]:
+        rows = self.run("SELECT event_id, payload, attributes, DATE_PART(epoch_microsecond, happened) FROM parts", [])
+        epoch = datetime.fromtimestamp(0, UTC)
+        return {
+            event: Stored(payload.encode(), json.loads(attributes), epoch + timedelta(microseconds=int(micros)))
+            for event, payload, attributes, micros in rows["rows"]
+        }
+
+    def same_values(self, sent: bytes, found: bytes) -> bool:
+        return sent == found
+
+    def one_by_one(self, address: tuple[str, int]) -> dict[str, Any]:
+        return {**super().one_by_one(address), "table": "sink"}
+
+    def held(self) -> dict[str, int]:
+        return {"statements": len(self.running)}
+
+    @contextmanager
+    def stalled(self) -> Iterator[None]:
+        self.unlocked.clear()
+        try:
+            yield
+        finally:
+            self.unlocked.set()
 
     def picky(self, address: tuple[str, int]) -> tuple[dict[str, Any], bytes, bytes]:
         columns = {"event_id": "id", "number": "payload"}

@@ -1,111 +1,179 @@
-//! What Snowflake's codes mean for an attempt.
+//! Classifies Snowflake's errors by their code, and otherwise by the class of their `sqlState`. The classes are those
+//! of the SQL standard, as in `sqlstate.py` of Snowflake's Python connector, which has no list of transient codes.
 
 use pushrail_model::outcome::Cause;
 
 use crate::rules::{Class, On, Rule, rule};
+use crate::warehouses::{permanent, throttled, transient};
 
-/// The statement is not over.
+/// The statement has not finished.
 pub(super) const RUNNING: &str = "333334";
-
-/// A success that Snowflake did not write: a proxy's page, perhaps.
+/// A success status whose body is not JSON, probably from a proxy.
 pub(super) const UNREADABLE: &str = "unreadable";
 
 pub(super) const RULES: &[Rule] = &[
-    rule(
-        On::Code(RUNNING),
-        Class::Transient(Cause::Timeout),
-        "the statement still runs; a repeat finds its rows",
+    transient(
+        RUNNING,
+        Cause::Timeout,
+        "the statement is still running; a retry finds its rows",
     ),
-    rule(
-        On::Code("000604"),
-        Class::Transient(Cause::Timeout),
-        "the statement was cancelled",
+    transient("000604", Cause::Timeout, "the statement was cancelled"),
+    throttled("000625", "too many statements are waiting for the table's lock"),
+    transient("000630", Cause::Timeout, "the statement timed out"),
+    // Its state is 22000, although no value is at fault.
+    throttled(
+        "090073",
+        "the warehouse's resource monitor has exceeded its quota",
     ),
-    rule(
-        On::Code("000630"),
-        Class::Transient(Cause::Timeout),
-        "the statement took too long",
+    transient(
+        "390112",
+        Cause::Server,
+        "the session expired; the next request has a new token",
     ),
-    rule(
-        On::Code("390112"),
-        Class::Transient(Cause::Server),
-        "the session was over; the next request has a new token",
+    transient(
+        "390114",
+        Cause::Server,
+        "the token expired; the next request has a new one",
     ),
-    rule(
-        On::Code("390114"),
-        Class::Transient(Cause::Server),
-        "the token was over; the next request has a new one",
+    transient(
+        "390318",
+        Cause::Server,
+        "the token expired; the next request has a new one",
     ),
-    rule(
-        On::Code("390318"),
-        Class::Transient(Cause::Server),
-        "the token was over; the next request has a new one",
+    transient(UNREADABLE, Cause::Server, "the response is not from Snowflake"),
+    permanent(
+        "000606",
+        Cause::Missing,
+        "no warehouse is active; set `warehouse`",
     ),
-    rule(
-        On::Code("002003"),
-        Class::Permanent(Cause::Missing),
-        "there is no such database, schema or table, or this role may not see it",
-    ),
-    rule(
-        On::Code("002043"),
-        Class::Permanent(Cause::Missing),
-        "there is no such object, or this role may not use it",
-    ),
-    rule(
-        On::Code("390201"),
-        Class::Permanent(Cause::Missing),
-        "there is no such warehouse, or this role may not use it",
-    ),
-    rule(
-        On::Code("000904"),
-        Class::Permanent(Cause::Missing),
+    permanent(
+        "000904",
+        Cause::Missing,
         "the table lacks a column that `columns` names",
     ),
-    rule(
-        On::Code("000606"),
-        Class::Permanent(Cause::Missing),
-        "the user has no warehouse: name one in `warehouse`",
+    permanent(
+        "001003",
+        Cause::Missing,
+        "a name in the settings is not valid in a statement",
     ),
-    rule(
-        On::Code("003001"),
-        Class::Permanent(Cause::Auth),
-        "this role may not insert into the table or select from it",
+    permanent(
+        "002003",
+        Cause::Missing,
+        "the database, schema or table does not exist, or the role may not see it",
     ),
-    rule(
-        On::Code("390189"),
-        Class::Permanent(Cause::Auth),
-        "there is no such role, or this user does not have it",
+    permanent(
+        "002023",
+        Cause::Missing,
+        "a column has a type that does not accept text, such as VARIANT",
     ),
-    rule(
-        On::Code("390100"),
-        Class::Permanent(Cause::Auth),
-        "Snowflake does not know this user",
+    permanent(
+        "002043",
+        Cause::Missing,
+        "an object does not exist, or the role may not use it",
     ),
-    rule(
-        On::Code("390144"),
-        Class::Permanent(Cause::Auth),
-        "Snowflake does not accept the key: it must be the user's `RSA_PUBLIC_KEY`",
+    permanent(
+        "390201",
+        Cause::Missing,
+        "the warehouse does not exist, or the role may not use it",
     ),
-    rule(
-        On::Code("001003"),
-        Class::Permanent(Cause::Missing),
-        "a name in the settings makes no statement",
+    permanent(
+        "003001",
+        Cause::Auth,
+        "the role may not insert into the table or select from it",
     ),
-    rule(
-        On::Code("100078"),
-        Class::Permanent(Cause::TooLarge),
-        "a value is longer than its column takes",
+    permanent("390100", Cause::Auth, "the user does not exist"),
+    permanent(
+        "390144",
+        Cause::Auth,
+        "the key does not match the user's `RSA_PUBLIC_KEY`",
     ),
-    rule(
-        On::Code(UNREADABLE),
-        Class::Transient(Cause::Server),
-        "something else than Snowflake answers",
+    permanent(
+        "390189",
+        Cause::Auth,
+        "the role does not exist, or is not granted to the user",
     ),
+    permanent("100078", Cause::TooLarge, "a value is too long for its column"),
     rule(
         On::Codes("3943"),
         Class::Permanent(Cause::Auth),
-        "Snowflake does not accept the key: it must be the user's `RSA_PUBLIC_KEY`",
+        "the key does not match the user's `RSA_PUBLIC_KEY`",
     ),
+    rule(
+        On::Codes("sqlState 02"),
+        Class::Permanent(Cause::Missing),
+        "an object does not exist",
+    ),
+    rule(
+        On::Codes("sqlState 08004"),
+        Class::Permanent(Cause::Auth),
+        "Snowflake rejected the connection",
+    ),
+    rule(
+        On::Codes("sqlState 08"),
+        Class::Transient(Cause::Network),
+        "a connection inside Snowflake failed",
+    ),
+    rule(
+        On::Codes("sqlState 0A"),
+        Class::Permanent(Cause::Missing),
+        "the table does not support the statement",
+    ),
+    rule(
+        On::Codes("sqlState 22001"),
+        Class::Permanent(Cause::TooLarge),
+        "a value is too long for its column",
+    ),
+    rule(
+        On::Codes("sqlState 22"),
+        Class::Permanent(Cause::Rejected),
+        "a value does not fit its column",
+    ),
+    rule(
+        On::Codes("sqlState 23"),
+        Class::Permanent(Cause::Rejected),
+        "a row violates a constraint of the table",
+    ),
+    rule(
+        On::Codes("sqlState 28"),
+        Class::Permanent(Cause::Auth),
+        "Snowflake rejected the user",
+    ),
+    rule(
+        On::Codes("sqlState 40"),
+        Class::Transient(Cause::Server),
+        "the transaction was rolled back",
+    ),
+    rule(
+        On::Codes("sqlState 42501"),
+        Class::Permanent(Cause::Auth),
+        "the role lacks a privilege",
+    ),
+    rule(
+        On::Codes("sqlState 42"),
+        Class::Permanent(Cause::Missing),
+        "the statement does not match the table",
+    ),
+    rule(
+        On::Codes("sqlState 53"),
+        Class::Transient(Cause::Server),
+        "Snowflake is short of resources",
+    ),
+    rule(
+        On::Codes("sqlState 54"),
+        Class::Permanent(Cause::TooLarge),
+        "the statement exceeds a limit",
+    ),
+    rule(
+        On::Codes("sqlState 57"),
+        Class::Transient(Cause::Server),
+        "the statement was cancelled, or the warehouse is unavailable",
+    ),
+    rule(
+        On::Codes("sqlState 58"),
+        Class::Transient(Cause::Server),
+        "a system error occurred inside Snowflake",
+    ),
+    // These apply only to a response without a state.
     rule(
         On::Codes("1000"),
         Class::Permanent(Cause::Rejected),

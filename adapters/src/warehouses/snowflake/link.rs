@@ -1,0 +1,86 @@
+//! Sends a batch to Snowflake, and polls a statement that is still running when Snowflake responds.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use http::Method;
+
+use super::{Configured, headers};
+use crate::adapter::{Dispatch, Link, Reply};
+use crate::http::shown::ShownRequest;
+use crate::http::{HttpKind as _, HttpLink};
+use crate::net::Request;
+use crate::spec::Batch;
+use crate::warehouses::within;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// A Snowflake destination, ready to send.
+pub(super) struct SnowflakeLink {
+    pub(super) http: HttpLink<Configured>,
+    pub(super) time_limit: Duration,
+}
+
+#[async_trait]
+impl Link for SnowflakeLink {
+    fn batch(&self) -> Batch {
+        self.http.batch()
+    }
+
+    async fn send(&self, batch: &[Dispatch<'_>]) -> Reply {
+        within(self.time_limit, self.write(batch)).await
+    }
+
+    fn show(&self, batch: &[Dispatch<'_>]) -> Option<ShownRequest> {
+        self.http.show(batch)
+    }
+
+    async fn probe(&self) -> Reply {
+        self.http.probe().await
+    }
+}
+
+impl SnowflakeLink {
+    async fn write(&self, batch: &[Dispatch<'_>]) -> Reply {
+        let request = match self.http.kind.request(batch) {
+            Ok(request) => request,
+            Err(fault) => return Reply::failed(fault, "the event cannot be encoded as a row"),
+        };
+        let now = batch.first().map(|dispatch| dispatch.now);
+        let (reply, body) = self.http.fetch(request, now, batch.len()).await;
+        // Snowflake responds with 202 after 45 seconds, however long the statement's timeout is.
+        let is_running = reply.observed.status == Some(202);
+        let Some(poll) = is_running.then(|| self.poll(&body)).flatten() else {
+            return reply;
+        };
+        loop {
+            tokio::time::sleep(POLL_INTERVAL).await;
+            let (polled, _) = self.http.fetch(poll.clone(), now, batch.len()).await;
+            match polled.observed.status {
+                Some(200 | 408 | 422) => return polled,
+                Some(202) => {}
+                // A failed poll says nothing about the statement, so it must not create a dead letter.
+                _ => return reply,
+            }
+        }
+    }
+
+    /// Returns the request for the status of the statement that a response names.
+    fn poll(&self, response: &[u8]) -> Option<Request> {
+        let response = pushrail_model::json::parse_object(response).ok()?;
+        let handle = response.get("statementHandle")?.as_str()?;
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
+        if !(1..=64).contains(&handle.len()) || !handle.bytes().all(is_allowed) {
+            return None;
+        }
+        let mut url = self.http.kind.url.clone();
+        url.path_segments_mut().ok()?.push(handle);
+        Some(Request {
+            method: Method::GET,
+            url,
+            headers: headers(),
+            body: Bytes::new(),
+        })
+    }
+}
