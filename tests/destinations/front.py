@@ -1,16 +1,16 @@
-"""Stands before a server that refuses too little, and refuses in its place what the real service would."""
+"""A proxy in front of an emulator. It rejects the requests that the real service would reject."""
 
 import http.client
 from collections.abc import Callable
 
 from receiver import Answer, Receiver, Request
 
-# Of one connection: each side has its own.
+# Headers that belong to one connection, and are not forwarded.
 OWN = {"connection", "content-length", "date", "keep-alive", "server", "transfer-encoding"}
 
 
 class Front(Receiver):
-    """Asks the server behind it whatever `refuse` has no answer to."""
+    """Forwards each request for which `refuse` returns no response."""
 
     def __init__(self, to: tuple[str, int], refuse: Callable[[Request], Answer | None]) -> None:
         self.to = to
@@ -18,7 +18,7 @@ class Front(Receiver):
         self.address = ("127.0.0.1", self.port)
 
     def beyond(self, request: Request) -> Answer:
-        """What the server says."""
+        """Returns the emulator's response."""
         connection = http.client.HTTPConnection(*self.to, timeout=20)
         try:
             connection.putrequest(request.method, request.path, skip_host=True, skip_accept_encoding=True)
@@ -26,8 +26,8 @@ class Front(Receiver):
                 if name != "connection":
                     connection.putheader(name, value)
             connection.endheaders(request.body)
-            said = connection.getresponse()
-            headers = {name.lower(): value for name, value in said.getheaders() if name.lower() not in OWN}
-            return Answer(said.status, said.read(), headers)
+            response = connection.getresponse()
+            headers = {name.lower(): value for name, value in response.getheaders() if name.lower() not in OWN}
+            return Answer(response.status, response.read(), headers)
         finally:
             connection.close()

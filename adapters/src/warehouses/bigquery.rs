@@ -1,4 +1,4 @@
-//! `bigquery`: events as rows of a BigQuery table, streamed with `tabledata.insertAll`.
+//! `bigquery`: streams events as rows of a BigQuery table with `tabledata.insertAll`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,43 +12,50 @@ use pushrail_model::outcome::Cause;
 use pushrail_model::time::Timestamp;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
+use sha2::{Digest as _, Sha256};
 use url::Url;
 
+use self::link::BigQueryLink;
 use crate::adapter::{Adapter, Dispatch, EventReply, Fault, Link};
 use crate::auth::google::{self, Account};
 use crate::auth::tokens;
 use crate::http::endpoint;
 use crate::http::{AGENT, HttpKind, HttpLink};
 use crate::net::{Answer, Failed, Net, Request};
-use crate::rules::{Class, On, Rule, rule};
+use crate::rules::{OTHER_CODE, Rule};
 use crate::settings::Invalid;
 use crate::settings::columns::Columns;
 use crate::settings::form::{Form, Text};
 use crate::settings::values::Given;
 use crate::settings::{batch, columns, template};
 use crate::spec::{Batch, Family, Field, Presence, Spec};
+use crate::warehouses::{permanent, shortened, transient, unless_status_decides};
 
+mod link;
 #[cfg(test)]
 mod tests;
 
 const HOST: &str = "https://bigquery.googleapis.com";
-const SCOPE: &str = "https://www.googleapis.com/auth/bigquery.insertdata";
-/// Bytes of an answer: it says of each row what is wrong with it.
-const ANSWER_BYTES: usize = 4 * 1024 * 1024;
-/// Google advises 500 rows; a request has at most 10 MB.
+/// The narrower `bigquery.insertdata` does not allow `tables.get`. The account's roles still limit what a token can do.
+const SCOPE: &str = "https://www.googleapis.com/auth/bigquery";
+/// The size limit of a response, which can have an error for every row.
+const RESPONSE_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// Google recommends 500 rows and allows 10 MB. Rows succeed or fail one by one, so a batch does not keep their order.
 const BATCH: Batch = Batch {
     events_max: 500,
     bytes_max: 4 * 1024 * 1024,
     wait: Duration::from_secs(1),
     by_type: false,
-    keeps_order: true,
+    keeps_order: false,
 };
-/// An answer that cannot be read.
+/// A response that cannot be parsed.
 const UNREADABLE: &str = "unreadable";
-/// How BigQuery begins to say that the table lacks a column. Its reason is the same as for a value that does not fit.
+/// The streaming API reports a table or column as missing, and `tables.get` does not confirm that.
+const NOT_READY: &str = "not ready";
+/// The start of the message about a missing column. Its reason is `invalid`, as for a bad value.
 const NO_COLUMN: &str = "no such field";
 
-/// The type.
+/// The destination type.
 pub struct BigQuery;
 
 const NAME: Text = Text {
@@ -88,21 +95,21 @@ static SPEC: Spec = Spec {
             name: "project",
             form: Form::Text(PROJECT),
             presence: Presence::Default(""),
-            docs: "Whose the dataset is. Left out, it is the key file's.",
+            docs: "The project that contains the dataset. The default is the key file's project.",
             example: "acme-prod",
         },
         Field {
             name: "dataset",
             form: Form::Text(NAME),
             presence: Presence::Required,
-            docs: "Where the table is.",
+            docs: "The dataset that contains the table.",
             example: "shop",
         },
         Field {
             name: "table",
             form: Form::Text(TABLE),
             presence: Presence::Required,
-            docs: "Where the rows go. It must be there: the statement above makes it.",
+            docs: "The table that receives the rows. It must already exist.",
             example: "events",
         },
         columns::FIELD,
@@ -110,7 +117,7 @@ static SPEC: Spec = Spec {
             name: "endpoint",
             form: Form::Url,
             presence: Presence::Default(""),
-            docs: "Of an emulator or a private endpoint. Left out, it is Google's.",
+            docs: "The URL of an emulator or a private endpoint. The default is Google's public endpoint.",
             example: "https://bigquery-acme.p.googleapis.com",
         },
         batch::field(r#"{"events":"500","bytes":"4MiB","wait":"1s"}"#),
@@ -119,55 +126,54 @@ static SPEC: Spec = Spec {
     credential: google::KEY_FILE,
     batch: BATCH,
     rate: 0,
-    repeat: "BigQuery recognises a repeat by the event's id for about a minute; the column `event_id` tells later ones",
-    own_rules: &[RULES, google::RULES, tokens::RULES],
+    repeat: "BigQuery drops an identical row for about a minute; the column `event_id` identifies later repeats",
+    own_rules: &[RULES, google::RULES, tokens::RULES, OTHER_CODE],
 };
 
+/// Google's Python client retries `rateLimitExceeded`, `backendError`, `internalError` and `badGateway`. The shared
+/// rules for Google and status 502 cover those.
 const RULES: &[Rule] = &[
-    rule(
-        On::Code("stopped"),
-        Class::Transient(Cause::FailedWithBatch),
-        "another row of the request was refused",
+    transient(
+        "stopped",
+        Cause::FailedWithBatch,
+        "another row of the request was rejected",
     ),
-    rule(
-        On::Code(NO_COLUMN),
-        Class::Permanent(Cause::Missing),
+    transient(
+        NOT_READY,
+        Cause::Server,
+        "the table or a column seems to be new, and does not accept streamed rows yet",
+    ),
+    transient(
+        "tableUnavailable",
+        Cause::Server,
+        "the table is temporarily unavailable",
+    ),
+    transient("timeout", Cause::Timeout, "BigQuery did not finish in time"),
+    transient(
+        UNREADABLE,
+        Cause::Server,
+        "the response does not say which rows were stored",
+    ),
+    permanent(
+        NO_COLUMN,
+        Cause::Missing,
         "the table lacks a column that `columns` names",
     ),
-    rule(
-        On::Code("invalid"),
-        Class::Permanent(Cause::Rejected),
-        "a value does not fit its column",
+    permanent("invalid", Cause::Rejected, "a value does not fit its column"),
+    permanent(
+        "notFound",
+        Cause::Missing,
+        "the project, dataset or table does not exist",
     ),
-    rule(
-        On::Code("notFound"),
-        Class::Permanent(Cause::Missing),
-        "there is no such project, dataset or table",
+    permanent(
+        "accessDenied",
+        Cause::Auth,
+        "the service account may not write to the table",
     ),
-    rule(
-        On::Code("accessDenied"),
-        Class::Permanent(Cause::Auth),
-        "the service account may not write into this table",
-    ),
-    rule(
-        On::Code("billingNotEnabled"),
-        Class::Permanent(Cause::Auth),
-        "the project has no billing account, and takes no streamed rows",
-    ),
-    rule(
-        On::Code("tableUnavailable"),
-        Class::Transient(Cause::Server),
-        "the table is not available for now",
-    ),
-    rule(
-        On::Code("timeout"),
-        Class::Transient(Cause::Timeout),
-        "BigQuery did not finish in time",
-    ),
-    rule(
-        On::Code(UNREADABLE),
-        Class::Transient(Cause::Server),
-        "the answer does not say what became of the rows",
+    permanent(
+        "billingNotEnabled",
+        Cause::Auth,
+        "the project has no billing account, which streaming requires",
     ),
 ];
 
@@ -183,7 +189,7 @@ impl Adapter for BigQuery {
             project => ("settings.project", project),
         };
         if project.is_empty() {
-            let why = "required, as the key file names none";
+            let why = "required, because the key file names no project";
             return Err(vec![Invalid::new("settings.project", why)]);
         }
         (PROJECT.check)(project).map_err(|why| vec![Invalid::new(field, why)])?;
@@ -192,7 +198,7 @@ impl Adapter for BigQuery {
         let tables = format!("bigquery/v2/projects/{project}/datasets/{dataset}/tables/");
         let tables = endpoint::below(endpoint.map_or(HOST, Url::as_str), &tables);
         let tables = tables.map_err(|why| vec![Invalid::new("settings.endpoint", why)])?;
-        Ok(Arc::new(HttpLink {
+        let http = HttpLink {
             kind: Configured {
                 tables,
                 table: settings.text("table").to_owned(),
@@ -201,11 +207,13 @@ impl Adapter for BigQuery {
                 batch: batch::of(settings, BATCH),
             },
             connections: net.connections(),
-        }))
+        };
+        let time_limit = net.streams().total_timeout;
+        Ok(Arc::new(BigQueryLink { http, time_limit }))
     }
 }
 
-/// A table, configured.
+/// The settings of one destination.
 struct Configured {
     /// Ends with a slash.
     tables: Url,
@@ -215,7 +223,7 @@ struct Configured {
     batch: Batch,
 }
 
-/// What BigQuery says of a request that it took.
+/// The response to an accepted `insertAll` request.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Inserted {
@@ -230,7 +238,7 @@ struct Row {
     errors: Vec<RowError>,
 }
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
 struct RowError {
     #[serde(default)]
     reason: String,
@@ -247,13 +255,27 @@ impl Configured {
         url
     }
 
+    /// Returns the request `tables.get`.
+    fn get(&self, table: &str) -> Request {
+        Request {
+            method: Method::GET,
+            url: self.url(table),
+            headers: HeaderMap::new(),
+            body: Bytes::new(),
+        }
+    }
+
     fn row(&self, dispatch: &Dispatch<'_>) -> Result<Value, Fault> {
         let mut row = Map::new();
         for (column, part) in &self.columns {
             let value = columns::value(part, dispatch, |at| at.to_string())?;
             row.insert(column.clone(), value.map_or(Value::Null, Value::String));
         }
-        Ok(json!({ "insertId": dispatch.event_id, "json": row }))
+        let row = Value::Object(row);
+        // BigQuery silently drops a row whose `insertId` it has seen, so other content needs another id.
+        let digest = Sha256::digest(row.to_string());
+        let digest: String = digest.iter().take(16).map(|byte| format!("{byte:02x}")).collect();
+        Ok(json!({ "insertId": format!("{}-{digest}", dispatch.event_id), "json": row }))
     }
 }
 
@@ -286,38 +308,40 @@ impl HttpKind for Configured {
     }
 
     fn probe(&self) -> Request {
-        Request {
-            method: Method::GET,
-            url: self.url(&self.table),
-            headers: HeaderMap::new(),
-            body: Bytes::new(),
-        }
+        self.get(&self.table)
     }
 
     fn answer_bytes(&self) -> usize {
-        ANSWER_BYTES
+        RESPONSE_BYTES_MAX
     }
 
-    fn code(&self, answer: &Answer) -> Option<String> {
-        let is_whole = || serde_json::from_slice::<Inserted>(&answer.excerpt).is_ok();
-        match answer.status.is_success() {
+    fn code(&self, response: &Answer) -> Option<String> {
+        let is_whole = || serde_json::from_slice::<Inserted>(&response.excerpt).is_ok();
+        match response.status.is_success() {
             true => (!is_whole()).then(|| UNREADABLE.to_owned()),
-            false => google::error_reason(answer),
+            false => unless_status_decides(&SPEC, &google::error_reason(response)?, response.status),
         }
     }
 
-    fn events(&self, answer: &Answer, events: usize) -> Vec<EventReply> {
-        let inserted = serde_json::from_slice::<Inserted>(&answer.excerpt).ok();
+    fn events(&self, response: &Answer, events: usize) -> Vec<EventReply> {
+        let inserted = serde_json::from_slice::<Inserted>(&response.excerpt).ok();
         let inserted =
-            inserted.filter(|inserted| answer.status.is_success() && !inserted.insert_errors.is_empty());
+            inserted.filter(|inserted| response.status.is_success() && !inserted.insert_errors.is_empty());
         let Some(inserted) = inserted else {
             return Vec::new();
         };
         let errors: BTreeMap<usize, RowError> = inserted
             .insert_errors
             .into_iter()
-            .filter_map(|row| Some((row.index, row.errors.into_iter().next()?)))
+            .map(|row| (row.index, row.errors.into_iter().next().unwrap_or_default()))
             .collect();
+        if errors.keys().any(|index| *index >= events) {
+            let unreadable = EventReply {
+                fault: Some(Fault::EventCode(UNREADABLE.to_owned())),
+                detail: "BigQuery rejected a row that is not in the request".to_owned(),
+            };
+            return vec![unreadable; events];
+        }
         let reply = |place| match errors.get(&place) {
             None => EventReply::default(),
             Some(RowError {
@@ -327,9 +351,9 @@ impl HttpKind for Configured {
             }) => EventReply {
                 fault: Some(Fault::EventCode(match message.starts_with(NO_COLUMN) {
                     true => NO_COLUMN.to_owned(),
-                    false => reason.clone(),
+                    false => shortened(reason),
                 })),
-                detail: format!("BigQuery refused the row: {reason} {location}: {message}"),
+                detail: format!("BigQuery rejected the row: {reason} {location}: {message}"),
             },
         };
         (0..events).map(reply).collect()

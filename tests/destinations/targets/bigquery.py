@@ -1,4 +1,4 @@
-"""BigQuery, which `local-bigquery` plays: its makers' own emulator. A front of ours checks the tokens."""
+"""BigQuery as emulated by `local-bigquery`, which is not from Google. Our own proxy in front of it checks tokens."""
 
 import base64
 import json
@@ -6,15 +6,17 @@ import subprocess
 import urllib.request
 from collections.abc import Iterator
 from contextlib import contextmanager
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
+import page
 from front import Front
 from google_account import Account, refusal
 from ports import free_ports
 from product import eventually
 from receiver import Answer, Request
-from target import Missing, Target, conda
+from target import Missing, Stored, Target, conda
 
 DUCKDB = "1.5.5"
 PACKAGES = [
@@ -23,7 +25,7 @@ PACKAGES = [
     f"duckdb-extension-ducklake=={DUCKDB}",
     f"duckdb-extension-spatial=={DUCKDB}",
 ]
-# Starts it with the extensions that are installed: it would fetch them otherwise, and fail without them.
+# Starts the emulator with the installed extensions, which it would otherwise try to download.
 LAUNCHER = """
 import pathlib, sysconfig
 import duckdb
@@ -47,7 +49,7 @@ from local_bigquery import cli
 
 cli.main()
 """
-# What a request to the table `small` has at most; ten megabytes, where it is Google's.
+# The size limit of a request to the table `small`. Google's limit is 10 MB.
 SMALL = 3000
 
 
@@ -62,14 +64,14 @@ HEAD = [
     column("accepted_at", "TIMESTAMP", "REQUIRED"),
 ]
 TABLES = {
-    "events": [*HEAD, column("payload", "STRING")],
+    "parts": [HEAD[0], column("happened", "TIMESTAMP"), column("attributes", "STRING"), column("payload", "STRING")],
     "small": [*HEAD, column("payload", "JSON")],
     "numbers": [column("event_id", "STRING", "REQUIRED"), column("number", "INT64")],
 }
 
 
 def installed(cache: Path) -> Path:
-    """Python with these packages: they need a newer one than Debian has."""
+    """Returns a Python with these packages, which need a newer version than Debian's."""
     folder = cache / "venv-bigquery"
     done = folder / "done"
     if not done.exists() or done.read_text() != " ".join(PACKAGES):
@@ -98,10 +100,13 @@ class Server(Target):
             self.process = subprocess.Popen(command, cwd=folder, stdout=log, stderr=log)
         eventually("the emulator answers", self.answers, 60)
         self.ask("/datasets", {"datasetReference": {"projectId": "acme-prod", "datasetId": "shop"}})
+        self.rows(page.block("bigquery", "CREATE TABLE"))
         for name, columns in TABLES.items():
             place = {"projectId": "acme-prod", "datasetId": "shop", "tableId": name}
             self.ask("/datasets/shop/tables", {"tableReference": place, "schema": {"fields": columns}})
         self.account = Account()
+        # Responses that replace those of the next inserts.
+        self.failures: list[Answer] = []
         self.busy = False
         self.away = False
         self.front = Front(self.emulator, self.refuses)
@@ -113,7 +118,7 @@ class Server(Target):
         self.process.wait()
 
     def ask(self, path: str, body: dict[str, Any] | None = None) -> Any:
-        """What the emulator itself answers."""
+        """Calls the emulator directly."""
         url = f"http://{self.emulator[0]}:{self.emulator[1]}/bigquery/v2/projects/acme-prod{path}"
         data = json.dumps(body).encode() if body else None
         with urllib.request.urlopen(
@@ -121,21 +126,31 @@ class Server(Target):
         ) as answer:
             return json.load(answer)
 
+    def rows(self, query: str) -> list[list[Any]]:
+        """Runs a statement, and returns its rows."""
+        result = self.ask("/queries", {"query": query, "useLegacySql": False, "maxResults": 100_000})
+        return [[cell["v"] for cell in row["f"]] for row in result.get("rows", [])]
+
     def answers(self) -> bool:
-        """Whether it does."""
+        """Whether the emulator responds."""
         try:
             return bool(self.ask("/datasets"))
         except OSError:
             return False
 
     def refuses(self, request: Request) -> Answer | None:
-        """What Google refuses, and the emulator does not."""
+        """Rejects what Google rejects and the emulator does not."""
         if self.away:
             raise ConnectionResetError
         if refused := self.account.refuses(request):
             return refused
+        if self.failures and request.method == "POST":
+            return self.failures.pop(0)
         if self.busy:
             return refusal(403, "rateLimitExceeded", "Exceeded rate limits: too many api requests per user per method")
+        # The emulator is too slow for the thousand requests of the check for leaks.
+        if "/tables/sink/" in request.path:
+            return Answer(200, b"{}")
         if "/tables/small/" in request.path and len(request.body) > SMALL:
             return refusal(413, "badRequest", f"Request payload size exceeds the limit: {SMALL} bytes.")
         return None
@@ -148,11 +163,8 @@ class Server(Target):
         return self.account.key_file()
 
     def arrived(self) -> dict[str, list[bytes]]:
-        query = "SELECT event_id, payload FROM shop.events"
-        said = self.ask("/queries", {"query": query, "useLegacySql": False, "maxResults": 100_000})
         found: dict[str, list[bytes]] = {}
-        for row in said.get("rows", []):
-            event, payload = (cell["v"] for cell in row["f"])
+        for event, payload in self.rows("SELECT event_id, payload FROM shop.events"):
             found.setdefault(event, []).append(payload.encode())
         return found
 
@@ -162,6 +174,24 @@ class Server(Target):
         except UnicodeDecodeError:
             return found == base64.b64encode(sent)
         return found == sent
+
+    def every_part(self, address: tuple[str, int]) -> dict[str, Any]:
+        columns = {"event_id": "id", "happened": "time", "attributes": "attributes", "payload": "payload"}
+        return {**self.settings(address), "table": "parts", "columns": columns}
+
+    def stored(self) -> dict[str, Stored]:
+        rows = self.rows("SELECT event_id, payload, attributes, UNIX_MICROS(happened) FROM shop.parts")
+        epoch = datetime.fromtimestamp(0, UTC)
+        return {
+            event: Stored(payload.encode(), json.loads(attributes), epoch + timedelta(microseconds=int(micros)))
+            for event, payload, attributes, micros in rows
+        }
+
+    def same_values(self, sent: bytes, found: bytes) -> bool:
+        return sent == found
+
+    def one_by_one(self, address: tuple[str, int]) -> dict[str, Any]:
+        return {**super().one_by_one(address), "table": "sink"}
 
     def picky(self, address: tuple[str, int]) -> tuple[dict[str, Any], bytes, bytes]:
         columns = {"event_id": "id", "number": "payload"}

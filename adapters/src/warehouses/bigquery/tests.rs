@@ -1,9 +1,10 @@
-//! The rows of a batch, and what BigQuery says of them.
+//! Tests the rows of a batch and the classification of responses.
 
-use http::{StatusCode, Version};
+use pushrail_model::outcome::FailureClass::{Permanent, Transient};
 
 use super::*;
 use crate::samples::{dispatch, golden_requests, google_key, opened_as};
+use crate::warehouses::{classified, response};
 
 fn configured() -> Configured {
     let given = google_key();
@@ -18,17 +19,6 @@ fn configured() -> Configured {
     }
 }
 
-fn answer(status: u16, body: &'static str) -> Answer {
-    Answer {
-        status: StatusCode::from_u16(status).unwrap(),
-        version: Version::HTTP_2,
-        headers: HeaderMap::new(),
-        excerpt: Bytes::from_static(body.as_bytes()),
-        excerpt_cut: false,
-        remote: String::new(),
-    }
-}
-
 #[test]
 fn a_batch_is_the_request_of_the_golden_file() {
     let batch = [
@@ -40,46 +30,83 @@ fn a_batch_is_the_request_of_the_golden_file() {
 }
 
 #[test]
-fn rows_that_were_refused_are_told_apart_from_the_others() {
+fn only_the_rejected_rows_fail() {
     let kind = configured();
-    let said = answer(
+    let rejected = response(
         200,
         r#"{"insertErrors":[{"index":1,"errors":[{"reason":"invalid","location":"payload","message":"no"}]}]}"#,
     );
 
-    let events = kind.events(&said, 3);
+    let events = kind.events(&rejected, 3);
 
-    assert_eq!(kind.code(&said), None);
+    assert_eq!(kind.code(&rejected), None);
     assert_eq!(events.len(), 3);
     assert_eq!((&events[0].fault, &events[2].fault), (&None, &None));
     assert_eq!(events[1].fault, Some(Fault::EventCode("invalid".to_owned())));
 }
 
 #[test]
-fn a_column_that_the_table_lacks_is_no_fault_of_the_event() {
-    let said = answer(
+fn a_column_that_the_table_lacks_is_not_the_fault_of_the_event() {
+    let rejected = response(
         200,
         r#"{"insertErrors":[{"index":0,"errors":[{"reason":"invalid","location":"a","message":"no such field: a."}]}]}"#,
     );
 
-    let events = configured().events(&said, 1);
+    let events = configured().events(&rejected, 1);
 
     assert_eq!(events[0].fault, Some(Fault::EventCode(NO_COLUMN.to_owned())));
 }
 
 #[test]
-fn an_answer_that_breaks_off_is_no_success() {
+fn a_truncated_response_is_not_a_success() {
     let kind = configured();
 
-    assert_eq!(kind.code(&answer(200, "{}")), None);
+    assert_eq!(kind.code(&response(200, "{}")), None);
     for odd in ["", "<p>sign in</p>", r#"{"insertErrors":[{"index":1,"#] {
-        assert_eq!(kind.code(&answer(200, odd)).as_deref(), Some(UNREADABLE), "{odd}");
+        assert_eq!(
+            kind.code(&response(200, odd)).as_deref(),
+            Some(UNREADABLE),
+            "{odd}"
+        );
     }
-    let missing = answer(404, r#"{"error":{"code":404,"errors":[{"reason":"notFound"}]}}"#);
+    let missing = response(404, r#"{"error":{"code":404,"errors":[{"reason":"notFound"}]}}"#);
     assert_eq!(kind.code(&missing).as_deref(), Some("notFound"));
 }
 
 #[test]
-fn the_project_may_stand_in_the_key_file() {
+fn an_unknown_reason_is_transient_unless_the_status_is_a_client_error() {
+    let kind = configured();
+    let whole = r#"{"error":{"errors":[{"reason":"new"}]}}"#;
+
+    for (status, body, expected) in [
+        (
+            200,
+            r#"{"insertErrors":[{"index":0,"errors":[{"reason":"new"}]}]}"#,
+            (Transient, Cause::Unknown),
+        ),
+        (
+            200,
+            r#"{"insertErrors":[{"index":0}]}"#,
+            (Transient, Cause::Unknown),
+        ),
+        (
+            200,
+            r#"{"insertErrors":[{"index":1,"errors":[{"reason":"invalid"}]}]}"#,
+            (Transient, Cause::Server),
+        ),
+        (503, whole, (Transient, Cause::Server)),
+        (403, whole, (Permanent, Cause::Auth)),
+        (400, whole, (Permanent, Cause::Rejected)),
+    ] {
+        assert_eq!(
+            classified(&SPEC, &kind, &response(status, body)),
+            Some(expected),
+            "{status} {body}"
+        );
+    }
+}
+
+#[test]
+fn the_project_may_come_from_the_key_file() {
     assert!(opened_as("bigquery", r#"{"dataset":"d","table":"t"}"#).is_ok());
 }
