@@ -100,7 +100,7 @@ async fn stalled_connections_are_closed_while_idle_channels_and_long_polls_stay(
     let browser = Browser::new(node.http, &node.acme);
     let long_poll = browser.ok("GET tenants/acme/events?order=oldest_first&wait=30s", "");
 
-    let closed = join_all(stalled.into_iter().map(async |(port, mut stream, bytes)| {
+    let closed = join_all(stalled.into_iter().map(|(port, mut stream, bytes)| async move {
         let closed = timeout(SOON, tokio::io::copy(&mut stream, &mut tokio::io::sink())).await;
         assert!(closed.is_ok(), "port {port}: {}", bytes.escape_ascii());
     }));

@@ -34,7 +34,7 @@ async fn fill(api: &ApiClient, index: u64) -> String {
     let mut last = String::new();
     while api.status().await.unwrap().committed_index < index {
         // Few at a time: those of many callers would share an entry.
-        let each = (0..8).map(async |_| {
+        let each = (0..8).map(|_| async {
             let mut last = String::new();
             for _ in 0..25 {
                 let receipt = api.publish(event("acme", "orders.paid", "{}")).await.unwrap();
