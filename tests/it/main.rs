@@ -46,6 +46,7 @@ mod members;
 mod metrics;
 mod moving;
 mod namesakes;
+mod new_settings;
 mod notices;
 mod offline;
 mod ordering;

@@ -1,0 +1,89 @@
+//! Destination settings that the release 9aaaee1 cannot use are rejected until the data format is raised.
+
+use harness::cluster::{Cluster, Shape};
+use harness::process::pushrail;
+use harness::released::program;
+use serde_json::{Value, json};
+
+use crate::terminal::{Terminal, has};
+use crate::world::SOON;
+
+/// The field that needs format 3, with a type, settings and credential that use it.
+fn examples() -> Vec<(&'static str, &'static str, Value, Value)> {
+    let key = json!({"access_key_id": "a", "secret_access_key": "b"});
+    let user = json!({"user": "pushrail", "password": "secret"});
+    let queue = json!({"url": "https://sqs.us-east-2.amazonaws.com/1/events"});
+    let token = json!({"access_key_id": "a", "secret_access_key": "b", "session_token": "t".repeat(4096)});
+    let kms = json!({"bucket": "events", "kms_key_id": "alias/events"});
+    let delayed = json!({"url": "amqps://rabbit.example.com", "exchange": "delayed", "mandatory": false});
+    let hosts = json!({"url": "postgres://a.example.com,b.example.com/shop", "table": "events"});
+    let signed = json!({"connection_string": "https://acme.blob.core.windows.net/events?sp=c&sig=abc"});
+    vec![
+        ("settings.kms_key_id", "s3", kms, key),
+        ("credential.session_token", "sqs", queue, token),
+        ("settings.mandatory", "rabbitmq", delayed, user.clone()),
+        ("settings.url", "postgres", hosts, user),
+        (
+            "credential.connection_string",
+            "azure_blob",
+            json!({"container": "events"}),
+            signed,
+        ),
+    ]
+}
+
+fn create(terminal: &Terminal, kind: &str, settings: &Value, credential: &Value) -> String {
+    std::fs::write(terminal.home.join("settings.json"), settings.to_string()).unwrap();
+    std::fs::write(terminal.home.join("credential.json"), credential.to_string()).unwrap();
+    format!(
+        "pushrail destinations create --kind {kind} --settings-file settings.json --credential-file credential.json"
+    )
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn settings_that_the_release_rejects_wait_for_format_3() {
+    let aside = tempfile::tempdir().unwrap();
+    let Some(old) = program("9aaaee1", aside.path()) else {
+        return;
+    };
+    let mut cluster = Cluster::start(Shape::three().nodes(1).program(&old)).await;
+    cluster.api(1).create_tenant("acme").await.unwrap();
+    let terminal = Terminal::at(&mut cluster, 1);
+    for (field, kind, settings, credential) in examples() {
+        has(
+            &terminal.fails(&create(&terminal, kind, &settings, &credential)),
+            field,
+        );
+    }
+    let (_, _, _, key) = examples().remove(0);
+    terminal.runs(&format!(
+        "{} archive",
+        create(&terminal, "s3", &json!({"bucket": "events"}), &key)
+    ));
+    std::fs::write(terminal.home.join("token.json"), examples()[1].3.to_string()).unwrap();
+    let changes = [
+        "pushrail destinations update archive --set kms_key_id=alias/events",
+        "pushrail destinations rotate archive --credential-file token.json",
+    ];
+
+    cluster.node(1).terminate(SOON).await;
+    cluster.node(1).run_with(&pushrail());
+    cluster.restart(1);
+    cluster.ready().await;
+
+    for (field, kind, settings, credential) in examples() {
+        let error = terminal.exits(5, &create(&terminal, kind, &settings, &credential));
+        has(&error, &format!("{field}: this value needs data format 3"));
+        has(&error, "pushrail cluster raise-format");
+    }
+    for change in changes {
+        has(&terminal.exits(5, change), "needs data format 3");
+    }
+    assert_eq!(cluster.api(1).raise_format().await.unwrap(), 3);
+    for (_, kind, settings, credential) in examples() {
+        terminal.runs(&create(&terminal, kind, &settings, &credential));
+    }
+    for change in changes {
+        terminal.runs(change);
+    }
+}
