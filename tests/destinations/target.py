@@ -44,8 +44,9 @@ class Target:
     # The precision of stored times.
     time_step: ClassVar[timedelta] = timedelta(microseconds=1)
     # Requests in the check for leaks, and how many connections or statements each concurrent request may leave open.
+    # A pool can open a second connection while the first becomes free.
     leak_events: ClassVar[int] = 1000
-    held_per_request: ClassVar[int] = 1
+    held_per_request: ClassVar[int] = 2
     # Whether events of one ordering key share a batch.
     batches_one_key: ClassVar[bool] = False
     # Whether `arrived` lists events in the order of their first arrival.

@@ -110,8 +110,6 @@ class Server(Target):
     kind = "mongodb"
     keeps_first_copy = True
     time_step = timedelta(milliseconds=1)
-    # The driver also has a connection that monitors the server.
-    held_per_request = 2
     reads_in_order = True
 
     def __init__(self, folder: Path, cache: Path) -> None:

@@ -45,8 +45,6 @@ class Server(Target):
     kind = "sqs"
     keeps_first_copy = True
     reads_in_order = True
-    # A request can start just before the previous one's connection is back in the pool, and then opens another.
-    held_per_request = 2
 
     def __init__(self, folder: Path, cache: Path) -> None:
         port = free_ports(1)[0]
