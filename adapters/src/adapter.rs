@@ -70,9 +70,8 @@ pub trait Link: Send + Sync {
         Duration::ZERO
     }
 
-    /// Exactly one exchange for these events, at most as many as [`Link::batch`] allows. No retry inside: retrying is
-    /// the core's ([`Net`] makes a request once more that its connection kept from an answer, and one whose token was refused
-    /// gets another). It ends within the time limits of [`Net`].
+    /// Makes one attempt for these events, at most as many as [`Link::batch`] allows, within the time limits of [`Net`].
+    /// It may take several requests, such as a lookup or a second upload, but the node schedules all retries.
     async fn send(&self, batch: &[Dispatch<'_>]) -> Reply;
 
     /// What [`Link::send`] would send, for a person to look at; `None`: this kind has nothing to show.
@@ -101,6 +100,8 @@ pub struct Dispatch<'a> {
     pub content_type: &'a str,
     /// The payload, or what a transform made of it.
     pub body: Bytes,
+    /// Whether the body is the result of a transform. Drivers in the child process do not get this.
+    pub is_transformed: bool,
     /// What a transform changed of a webhook's request.
     pub overrides: Option<&'a Overrides>,
     /// What its publisher said of it beside type and payload.

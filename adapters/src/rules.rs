@@ -16,7 +16,7 @@ pub fn unknown_kind() -> Failure {
         cause: Cause::Unknown,
         disables: false,
         slow_down: false,
-        why: "this node's version does not know the destination's kind".to_owned(),
+        why: "this node's version does not know the destination type".to_owned(),
     }
 }
 
@@ -116,7 +116,7 @@ pub const BASE: &[Rule] = &[
     rule(
         On::Status(200, 299),
         Class::Delivered,
-        "the receiver took it; what its body says is the receiver's",
+        "the receiver accepted the request; the response body is not inspected",
     ),
     rule(
         On::Status(401, 401),
@@ -131,27 +131,27 @@ pub const BASE: &[Rule] = &[
     rule(
         On::Status(404, 404),
         Class::Permanent(Cause::Missing),
-        "the destination's target is not there",
+        "the destination's target does not exist",
     ),
     rule(
         On::Status(408, 408),
         Class::Transient(Cause::Timeout),
-        "the receiver gave up waiting for the request",
+        "the receiver timed out waiting for the request",
     ),
     rule(
         On::Status(410, 410),
         Class::Permanent(Cause::Missing),
-        "the destination's target is gone",
+        "the destination's target no longer exists",
     ),
     rule(
         On::Status(413, 413),
         Class::Permanent(Cause::TooLarge),
-        "the event is larger than the receiver takes",
+        "the event exceeds the receiver's size limit",
     ),
     rule(
         On::Status(425, 425),
         Class::Transient(Cause::Server),
-        "the receiver takes the request later (Too Early)",
+        "the receiver will accept the request later (Too Early)",
     ),
     Rule {
         on: On::Status(429, 429),
@@ -169,18 +169,18 @@ pub const BASE: &[Rule] = &[
     Rule {
         on: On::Status(520, 529),
         class: Class::Transient(Cause::Server),
-        why: "the receiver's proxy got no answer from it, or it is overloaded",
+        why: "the receiver's proxy got no response from it, or it is overloaded",
         effects: Effects::Floors,
     },
     rule(
         On::Status(500, 599),
         Class::Transient(Cause::Server),
-        "the receiver failed",
+        "the receiver reported an internal error",
     ),
     rule(
         On::Status(300, 399),
         Class::Permanent(Cause::Rejected),
-        "the receiver points elsewhere, and redirects are never followed; change the destination's address",
+        "the receiver sent a redirect, which is never followed; change the destination's URL",
     ),
     rule(
         On::Dns,
@@ -190,46 +190,46 @@ pub const BASE: &[Rule] = &[
     rule(
         On::Connect,
         Class::Transient(Cause::Network),
-        "no connection to the destination",
+        "the connection to the destination failed",
     ),
     Rule {
         on: On::ConnectTimeout,
         class: Class::Transient(Cause::Timeout),
-        why: "no connection to the destination in time",
+        why: "the connection to the destination timed out",
         effects: Effects::Floors,
     },
     rule(
         On::Tls,
         Class::Transient(Cause::Network),
-        "no secure connection to the destination",
+        "the TLS handshake with the destination failed",
     ),
     Rule {
         on: On::Timeout,
         class: Class::Transient(Cause::Timeout),
-        why: "the receiver did not answer in time",
+        why: "the receiver did not respond in time",
         effects: Effects::Floors,
     },
     rule(
         On::Broken,
         Class::Transient(Cause::Network),
-        "the connection broke before an answer was there",
+        "the connection closed before a response arrived",
     ),
     // Whose name has no public address is no receiver that could recover, and the whole destination is wrong, not
     // this event: hence permanent, and *missing*, whose scope is the destination.
     rule(
         On::AddressRefused,
         Class::Permanent(Cause::Missing),
-        "the destination's address is not public, or this cluster's configuration refuses it",
+        "the destination's address is not public, or this cluster's configuration blocks it",
     ),
     rule(
         On::Unsendable,
         Class::Permanent(Cause::Rejected),
-        "the event cannot be put into a request of this kind",
+        "this destination type cannot represent the event",
     ),
     rule(
         On::Expired,
         Class::Permanent(Cause::Expired),
-        "its time was over before it could be sent",
+        "the event expired before it could be sent",
     ),
     // Settings were checked when they were made: this is an older node, or one that is misled; another may succeed.
     rule(
@@ -240,12 +240,12 @@ pub const BASE: &[Rule] = &[
     rule(
         On::Panicked,
         Class::Transient(Cause::Unknown),
-        "the adapter failed inside, which is a defect of Pushrail",
+        "an internal error occurred, which is a bug in Pushrail",
     ),
     rule(
         On::Else,
         Class::Permanent(Cause::Rejected),
-        "the receiver refused the event",
+        "the receiver rejected the event",
     ),
 ];
 

@@ -29,6 +29,7 @@ pub(crate) fn dispatch(event_id: &str, body: &'static [u8]) -> Dispatch<'static>
         details: Box::leak(Box::default()),
         created: Timestamp(1_614_265_330_999_999),
         now: Timestamp(1_614_265_331_000_000),
+        is_transformed: false,
         overrides: None,
     }
 }

@@ -83,6 +83,7 @@ mod tests {
             details: Box::leak(Box::default()),
             created: Timestamp(1),
             now: Timestamp(2),
+            is_transformed: false,
             overrides: None,
         }
     }

@@ -194,6 +194,7 @@ impl Event {
             event_type: &self.event_type,
             content_type: &self.content_type,
             body: self.body.clone(),
+            is_transformed: false,
             overrides: None,
             details,
             created: Timestamp(self.created),

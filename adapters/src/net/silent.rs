@@ -55,6 +55,12 @@ impl Tcp {
         let awaited = list.map(|list| (list.clone(), address));
         Self { stream, awaited }
     }
+
+    /// Waits for data without consuming it.
+    #[cfg(feature = "queues")]
+    pub(crate) async fn peek(&self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.stream.peek(buffer).await
+    }
 }
 
 impl Drop for Tcp {

@@ -24,7 +24,7 @@ pub(crate) const CA_CERTIFICATE: Field = Field {
         check: |text| certificates(text).map(drop),
     }),
     presence: Presence::Default(""),
-    docs: "Trusted beside the public authorities: that of a private authority, or the server's own. On a command line \
+    docs: "A private authority's or the server's own certificate, trusted in addition to the public authorities. Use \
            `--set ca_certificate=\"$(cat ca.pem)\"`.",
     example: "-----BEGIN CERTIFICATE-----",
 };

@@ -36,14 +36,14 @@ const MEMBERS: &[Field] = &[
         name: "bytes",
         form: Form::Size { max: BYTES_MAX },
         presence: Presence::Default(""),
-        docs: "Bytes of their payloads together; one event may have more.",
+        docs: "Total bytes of their payloads. A larger event is sent alone.",
         example: "1MiB",
     },
     Field {
         name: "wait",
         form: Form::Duration { max: WAIT_MAX },
         presence: Presence::Default(""),
-        docs: "For how long an event waits for others.",
+        docs: "How long an event waits for its batch to fill.",
         example: "2s",
     },
 ];
@@ -54,8 +54,7 @@ pub(crate) const fn field(default: &'static str) -> Field {
         name: "batch",
         form: Form::Group(MEMBERS),
         presence: Presence::Default(default),
-        docs: "One request takes so many events or bytes of payloads at most. Events wait for others for `wait`, unless \
-               enough are there.",
+        docs: "The most events and payload bytes in one request. An event waits up to `wait` for its batch to fill.",
         example: r#"{"events":"500","bytes":"1MiB","wait":"2s"}"#,
     }
 }

@@ -85,12 +85,12 @@ pub type MembersCheck = fn(&Map<String, Value>) -> Result<(), Vec<Invalid>>;
 impl Form {
     /// Names, tokens and the like: visible ASCII without spaces.
     pub const WORD: Text = Text {
-        words: "1 to 256 letters of visible ASCII without spaces",
+        words: "1 to 256 visible ASCII characters, without spaces",
         check: word,
     };
     /// User names and passwords.
     pub const PHRASE: Text = Text {
-        words: "at most 1024 letters of any kind, none of them a control character",
+        words: "a string of up to 1,024 bytes, without control characters",
         check: phrase,
     };
     /// Names of databases, tables and the like.
@@ -102,7 +102,7 @@ impl Form {
 
 fn word(text: &str) -> Result<(), String> {
     let fits = (1..=256).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_graphic());
-    let wrong = || "must be 1 to 256 letters of visible ASCII without spaces".to_owned();
+    let wrong = || "must be 1 to 256 visible ASCII characters, without spaces".to_owned();
     fits.then_some(()).ok_or_else(wrong)
 }
 

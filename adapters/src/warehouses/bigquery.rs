@@ -271,11 +271,14 @@ impl Configured {
             let value = columns::value(part, dispatch, |at| at.to_string())?;
             row.insert(column.clone(), value.map_or(Value::Null, Value::String));
         }
-        let row = Value::Object(row);
+        let mut id = dispatch.event_id.clone();
         // BigQuery silently drops a row whose `insertId` it has seen, so other content needs another id.
-        let digest = Sha256::digest(row.to_string());
-        let digest: String = digest.iter().take(16).map(|byte| format!("{byte:02x}")).collect();
-        Ok(json!({ "insertId": format!("{}-{digest}", dispatch.event_id), "json": row }))
+        if dispatch.is_transformed {
+            let digest = Sha256::digest(&dispatch.body);
+            id.push('-');
+            id.extend(digest.iter().take(16).map(|byte| format!("{byte:02x}")));
+        }
+        Ok(json!({ "insertId": id, "json": row }))
     }
 }
 

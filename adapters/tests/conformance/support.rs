@@ -305,6 +305,7 @@ pub(crate) fn dispatch(body: &'static [u8]) -> Dispatch<'static> {
         details: Box::leak(Box::default()),
         created: Timestamp::ZERO,
         now: Timestamp(u64::try_from(now.as_micros()).unwrap()),
+        is_transformed: false,
         overrides: None,
     }
 }

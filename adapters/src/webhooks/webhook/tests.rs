@@ -68,6 +68,7 @@ fn request_of(given: &str) -> String {
     };
     let (_, body) = given.split_once("\nbody\n").unwrap();
     let dispatch = Dispatch {
+        is_transformed: false,
         event_id: event.to_string(),
         delivery: DeliveryId { event, place: 0 },
         number: AttemptNumber(1),

@@ -28,7 +28,7 @@ use crate::times;
 /// The shared flags.
 #[derive(Debug, Args)]
 pub(super) struct FieldArgs {
-    /// Attempts at a time, 1 to 256 [default: 16]
+    /// Attempts at a time, 1 to 256 [default: 16, which is 2 for snowflake]
     #[arg(long, value_name = "NUMBER", value_parser = number(1, limits::DESTINATION_CONCURRENCY_MAX))]
     concurrency: Option<u32>,
     /// Events a second, on average; 0: as many as its kind allows

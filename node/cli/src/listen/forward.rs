@@ -119,6 +119,7 @@ impl Forwarder {
             details: &details,
             created: event.accepted.as_ref().map_or(now, convert::moment_of),
             now,
+            is_transformed: false,
             overrides: None,
         };
         send(self.link.as_ref(), &[dispatch], self.time_limit + GRACE).await

@@ -353,6 +353,7 @@ fn dispatch<'a>(
         event_type: event.new.event_type.as_str(),
         content_type: &outgoing.content_type,
         body: outgoing.body.clone(),
+        is_transformed: outgoing.transformed.is_some() || due.transformed.is_some(),
         overrides: outgoing.overrides.as_ref(),
         details: &event.new.details,
         created: event.accepted,

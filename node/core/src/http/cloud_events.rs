@@ -185,7 +185,11 @@ mod tests {
                 "image/png",
             ),
             (r#""data": null"#, "", JSON),
-            (r#""datacontenttype":"Application/JSON","data":"hi""#, r#""hi""#, "Application/JSON"),
+            (
+                r#""datacontenttype":"Application/JSON","data":"hi""#,
+                r#""hi""#,
+                "Application/JSON",
+            ),
         ] {
             let body = format!(
                 r#"{{"specversion":"1.0","id":"7","source":"/shop","type":"order.paid","n":1,{fields}}}"#

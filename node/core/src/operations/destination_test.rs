@@ -201,6 +201,7 @@ impl Operations {
             details: &details,
             created: now,
             now,
+            is_transformed: false,
             overrides: None,
         };
         let request = link.show(std::slice::from_ref(&dispatch));
