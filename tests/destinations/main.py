@@ -91,6 +91,14 @@ def outcome(product: Product, target: Target, name: str, check: Check) -> str:
     return result
 
 
+def nodes(stack: ExitStack) -> Product:
+    """Starts a node and its impatient twin. Each type has its own, so that no type's leftovers disturb another."""
+    binary = os.environ["PUSHRAIL"]
+    product = stack.enter_context(started(binary))
+    product.twin = stack.enter_context(started(binary, overrides={"PUSHRAIL_DELIVERY__ATTEMPT_TIMEOUT": "2s"}))
+    return product
+
+
 def row(product: Product, target: Target, kind: str, only: str) -> dict[str, str]:
     """The result of each check. The type's own cases share one column."""
 
@@ -106,7 +114,7 @@ def row(product: Product, target: Target, kind: str, only: str) -> dict[str, str
     return results
 
 
-def served(product: Product, kind: str, only: str) -> dict[str, str]:
+def served(kind: str, only: str) -> dict[str, str]:
     """Starts a type's server and checks it. The row is empty if the server is missing."""
     with ExitStack() as stack:
         try:
@@ -114,7 +122,7 @@ def served(product: Product, kind: str, only: str) -> dict[str, str]:
         except Missing as why:
             print(f"{kind}: skipped: {why}", file=sys.stderr)
             return {}
-        return row(product, target, kind, only)
+        return row(nodes(stack), target, kind, only)
 
 
 def show(rows: dict[str, dict[str, str]]) -> None:
@@ -141,16 +149,14 @@ def main() -> int:
     if args.settings and len(args.types) != 1:
         parser.error("--settings goes with one type")
     kinds = args.types or TYPES
-    binary = os.environ["PUSHRAIL"]
-    with started(binary) as product, started(binary, overrides={"PUSHRAIL_DELIVERY__ATTEMPT_TIMEOUT": "2s"}) as twin:
-        product.twin = twin
-        if args.settings:
-            credential = json.loads(args.credential_file.read_text()) if args.credential_file else {}
-            target = Named(kinds[0], json.loads(args.settings.read_text()), credential)
-            rows = {kinds[0]: row(product, target, kinds[0], args.check)}
-        else:
-            with ThreadPoolExecutor(JOBS) as pool:
-                rows = dict(zip(kinds, pool.map(lambda kind: served(product, kind, args.check), kinds), strict=True))
+    if args.settings:
+        credential = json.loads(args.credential_file.read_text()) if args.credential_file else {}
+        target = Named(kinds[0], json.loads(args.settings.read_text()), credential)
+        with ExitStack() as stack:
+            rows = {kinds[0]: row(nodes(stack), target, kinds[0], args.check)}
+    else:
+        with ThreadPoolExecutor(JOBS) as pool:
+            rows = dict(zip(kinds, pool.map(lambda kind: served(kind, args.check), kinds), strict=True))
     show(rows)
     missing = sum(not row for row in rows.values())
     missing += sum(said == "skipped" for row in rows.values() for said in row.values())
