@@ -211,3 +211,38 @@ async fn an_unknown_code_that_repeats_splits_the_batch_and_keeps_the_order_of_a_
     let stored = server.ask("SELECT event_id FROM events ORDER BY arrival");
     assert_eq!(stored.lines().collect::<Vec<_>>(), events);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_trigger_or_policy_affects_only_its_own_row_and_the_attempt_says_what_happened() {
+    let server = Postgres::start().await;
+    server.ask(TABLE);
+    server.ask(
+        "CREATE FUNCTION picky() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN \
+         IF NEW.payload = '1' THEN RETURN NULL; END IF; \
+         IF NEW.payload = '2' THEN PERFORM no_such_function(); END IF; RETURN NEW; END $$; \
+         CREATE TRIGGER picky BEFORE INSERT ON events FOR EACH ROW EXECUTE FUNCTION picky(); \
+         ALTER TABLE events ENABLE ROW LEVEL SECURITY; \
+         CREATE POLICY picky ON events USING (true) WITH CHECK (payload <> '3')",
+    );
+    let cluster = Cluster::three().await;
+    let api = cluster.api(1);
+    let url = server.url("?sslmode=disable");
+    destination(
+        &api,
+        "postgres",
+        format!(r#"{{"url":"{url}","table":"events"}}"#),
+        CREDENTIAL,
+    )
+    .await;
+
+    let events = publish(&api, (0..20).map(|number| number.to_string())).await;
+
+    assert_eq!(settled(&api).await, (18, 2));
+    assert_eq!(server.ask("SELECT count(*) FROM events"), "17");
+    let attempts = attempts(&api).await;
+    let skipped = attempts
+        .iter()
+        .find(|attempt| attempt.event == events[1])
+        .unwrap();
+    assert!(skipped.detail.contains("not in the table"), "{skipped:?}");
+}

@@ -12,7 +12,7 @@ use url::Url;
 use crate::adapter::{Adapter, Dispatch, EXISTED, EventReply, Link, Reply};
 use crate::databases;
 use crate::databases::postgres::hosts::{Connection, Hosts};
-use crate::databases::postgres::table::Insert;
+use crate::databases::postgres::table::{Insert, Stored};
 use crate::http::shown::ShownRequest;
 use crate::net::idle::Idle;
 use crate::net::{Failed, Net, trust};
@@ -139,16 +139,16 @@ impl Table {
     async fn reply(&self, insert: Option<&Insert<'_>>) -> Reply {
         let began = std::time::Instant::now();
         let (remote, result) = self.exchange(insert).await;
-        let event = |existed: &bool| EventReply {
+        let event = |stored: &Stored| EventReply {
             fault: None,
-            detail: if *existed {
-                format!("the row {EXISTED}")
-            } else {
-                String::new()
+            detail: match stored {
+                Stored::Inserted => String::new(),
+                Stored::Existed => format!("the row {EXISTED}"),
+                Stored::Skipped => "the row is not in the table: a trigger discarded or moved it".to_owned(),
             },
         };
         let events = match &result {
-            Ok(existed) if existed.contains(&true) => existed.iter().map(event).collect(),
+            Ok(rows) if rows.iter().any(|row| *row != Stored::Inserted) => rows.iter().map(event).collect(),
             Ok(_) | Err(_) => Vec::new(),
         };
         Reply {
@@ -157,7 +157,7 @@ impl Table {
         }
     }
 
-    async fn exchange(&self, insert: Option<&Insert<'_>>) -> (String, Result<Vec<bool>, Failed>) {
+    async fn exchange(&self, insert: Option<&Insert<'_>>) -> (String, Result<Vec<Stored>, Failed>) {
         let until = Instant::now() + self.limit;
         let mut idle = self.idle.take(|connection| !connection.client.is_closed());
         loop {
@@ -192,7 +192,7 @@ impl Table {
         &self,
         connection: &mut Connection,
         insert: Option<&Insert<'_>>,
-    ) -> Result<Vec<bool>, Error> {
+    ) -> Result<Vec<Stored>, Error> {
         if let Some(insert) = insert {
             return insert.run(&connection.client, &mut connection.shapes).await;
         }

@@ -219,13 +219,17 @@ impl Connection {
 pub(super) fn failed(server: &str, error: &Error) -> Failed {
     let message = innermost(error);
     let fault = match error.as_db_error() {
-        Some(error) => Fault::Code(rules::code(error.code().code(), error.message()).to_owned()),
+        Some(error) => Fault::Code(rules::code_of(error)),
         None if message.contains("certificate") || error.to_string().contains("TLS") => Fault::Tls,
         None => Fault::Broken,
     };
+    let hint = match message.contains("does not support TLS") {
+        true => "; add `?sslmode=disable` to the URL to send the password and events unencrypted",
+        false => "",
+    };
     Failed {
         fault,
-        detail: format!("{server}: {message}"),
+        detail: format!("{server}: {message}{hint}"),
     }
 }
 

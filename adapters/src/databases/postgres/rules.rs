@@ -2,16 +2,31 @@
 //! `errcodes.txt` of PostgreSQL 18, and the pooler's messages follow PgBouncer 1.18.
 
 use pushrail_model::outcome::Cause;
+use tokio_postgres::error::DbError;
 
 use crate::rules::{Class, Effects, On, Rule, rule};
 
 pub(super) const READ_ONLY: &str = "25006";
 pub(super) const WRONG_PASSWORD: [&str; 2] = ["28P01", POOLER_LOGIN];
+const ROW: &str = "row ";
 const POOLER_LOGIN: &str = "08P01 (login rejected)";
 const POOLER_DATABASE: &str = "08P01 (unknown database)";
 const POOLER_FULL: &str = "08P01 (too many clients)";
 
-/// Returns the code that the rules match. PgBouncer gives all of its own errors 08P01, so their messages decide.
+/// Returns the code that the rules match. An error inside a trigger or from a row policy may concern one row only, even
+/// if its code otherwise concerns the table or the server.
+pub(super) fn code_of(error: &DbError) -> String {
+    let state = error.code().code();
+    let is_about_row = error.where_().is_some() || error.routine() == Some("ExecWithCheckOptions");
+    match state.get(..2) {
+        Some("28" | "3D" | "3F" | "42") if is_about_row => format!("{ROW}{state}"),
+        // No rule lists this, so the batch is split if it repeats.
+        Some("55" | "58") if is_about_row && state != "55P03" => format!("trigger {state}"),
+        _ => code(state, error.message()).to_owned(),
+    }
+}
+
+/// Returns the code for a SQLSTATE. PgBouncer gives all of its own errors 08P01, so their messages decide.
 pub(super) fn code<'a>(state: &'a str, message: &str) -> &'a str {
     const MESSAGES: [(&str, &str); 7] = [
         ("authentication failed", POOLER_LOGIN),
@@ -149,6 +164,11 @@ pub(super) const RULES: &[Rule] = &[
         On::Codes("54"),
         Cause::TooLarge,
         "a row exceeds a limit of the server",
+    ),
+    permanent(
+        On::Codes(ROW),
+        Cause::Rejected,
+        "a row security policy rejected a row, or a trigger failed for it",
     ),
     permanent(On::Codes("P0"), Cause::Rejected, "a trigger rejected a row"),
     rule(On::Done, Class::Delivered, "the rows are stored"),

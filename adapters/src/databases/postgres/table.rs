@@ -49,6 +49,15 @@ enum Repeats {
     LookUpFirst,
 }
 
+/// What an insert did with an event's row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Stored {
+    Inserted,
+    Existed,
+    /// The server reported no error, and the table has no such row.
+    Skipped,
+}
+
 /// A batch as rows of a table.
 pub(super) struct Insert<'a> {
     /// The quoted name.
@@ -80,15 +89,15 @@ impl<'a> Insert<'a> {
         self.statement(self.rows.len(), &self.shape(HashMap::new(), Vec::new()))
     }
 
-    /// Inserts the rows, and returns for each event whether its row already existed.
-    pub(super) async fn run(&self, client: &Client, shapes: &mut Shapes) -> Result<Vec<bool>, Error> {
+    /// Inserts the rows, and returns what became of each.
+    pub(super) async fn run(&self, client: &Client, shapes: &mut Shapes) -> Result<Vec<Stored>, Error> {
         let remembered = shapes.remove(&self.table);
         let may_be_outdated = remembered.is_some();
         let mut shape = match remembered {
             Some(shape) => shape,
             None => self.describe(client).await?,
         };
-        let existed = match self.run_as(client, &shape).await {
+        let stored = match self.run_as(client, &shape).await {
             Err(error) if may_be_outdated && error.code().is_some() => match self.describe(client).await {
                 Ok(current) if current != shape => {
                     shape = current;
@@ -102,7 +111,7 @@ impl<'a> Insert<'a> {
             shapes.clear();
         }
         shapes.insert(self.table.clone(), shape);
-        Ok(existed)
+        Ok(stored)
     }
 
     async fn describe(&self, client: &Client) -> Result<Shape, Error> {
@@ -150,7 +159,7 @@ impl<'a> Insert<'a> {
         Shape { encodings, repeats }
     }
 
-    async fn run_as(&self, client: &Client, shape: &Shape) -> Result<Vec<bool>, Error> {
+    async fn run_as(&self, client: &Client, shape: &Shape) -> Result<Vec<Stored>, Error> {
         let mut existed = match shape.repeats {
             Repeats::LookUpFirst => self.look_up(client, shape).await?,
             Repeats::OnConflict(_) | Repeats::LookUpOnViolation => vec![false; self.rows.len()],
@@ -162,12 +171,24 @@ impl<'a> Insert<'a> {
             let parameters = self.parameters(shape, &existed);
             let result = client.query_typed(&statement, &typed(&parameters)).await;
             match (&shape.repeats, result) {
-                (Repeats::OnConflict(key), Ok(new)) if !key.is_empty() && new.len() < self.rows.len() => {
-                    return Ok(self.among(&new)?.into_iter().map(|is_new| !is_new).collect());
+                (Repeats::OnConflict(key), Ok(new)) if !key.is_empty() && new.len() < count(&existed) => {
+                    // `RETURNING` also omits a row for which a trigger returned NULL.
+                    let rows = self
+                        .among(&new)?
+                        .into_iter()
+                        .zip(self.look_up(client, shape).await?);
+                    let stored = rows.map(|row| match row {
+                        (true, _) => Stored::Inserted,
+                        (false, true) => Stored::Existed,
+                        (false, false) => Stored::Skipped,
+                    });
+                    return Ok(stored.collect());
                 }
                 (_, Ok(_)) => break,
-                (Repeats::LookUpOnViolation | Repeats::LookUpFirst, Err(error))
-                    if error.code() == Some(&SqlState::UNIQUE_VIOLATION) =>
+                // `ON CONFLICT` does not cover the child table to which a trigger sends a row.
+                (_, Err(error))
+                    if error.code() == Some(&SqlState::UNIQUE_VIOLATION)
+                        && columns::id_column(self.columns).is_some() =>
                 {
                     let found = self.look_up(client, shape).await?;
                     if count(&found) >= count(&existed) {
@@ -178,7 +199,14 @@ impl<'a> Insert<'a> {
                 (_, Err(error)) => return Err(error),
             }
         }
-        Ok(existed)
+        let stored = |existed| {
+            if existed {
+                Stored::Existed
+            } else {
+                Stored::Inserted
+            }
+        };
+        Ok(existed.into_iter().map(stored).collect())
     }
 
     /// Returns for each event whether the table has a row with its id.
