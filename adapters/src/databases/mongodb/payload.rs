@@ -85,8 +85,15 @@ fn double(literal: &str) -> Option<f64> {
     let significant = mantissa.trim_matches(['-', '0', '.']);
     let digits = significant.bytes().filter(u8::is_ascii_digit).count();
     let double: f64 = literal.parse().ok()?;
-    let is_in_range = double.is_finite() && (double != 0.0 || digits == 0);
-    (digits <= DOUBLE_DIGITS && is_in_range).then_some(double)
+    // The literal must be a way to print this double: the shortest one, or one rounded to its own length.
+    let same_digits = |printed: String| {
+        let printed = printed.split('e').next().unwrap_or_default();
+        let printed = printed.trim_matches(['-', '0', '.']).replace('.', "");
+        printed == significant.replace('.', "")
+    };
+    let precision = digits.saturating_sub(1);
+    let is_exact = || same_digits(format!("{double:e}")) || same_digits(format!("{double:.precision$e}"));
+    (digits <= DOUBLE_DIGITS && double.is_finite() && is_exact()).then_some(double)
 }
 
 #[cfg(test)]
@@ -110,6 +117,10 @@ mod tests {
             ("0.500000000000000000000", Bson::Double(0.5)),
             ("0.0", Bson::Double(0.0)),
             ("0.123456789012345678", decimal("0.123456789012345678")),
+            ("0.10000000000000001", Bson::Double(0.1)),
+            ("9007199254740993.0", decimal("9007199254740993.0")),
+            ("8.0000000000000001", decimal("8.0000000000000001")),
+            ("4e-324", decimal("4e-324")),
             ("1e400", decimal("1e400")),
             ("1e-400", decimal("1e-400")),
             ("1e9999", "1e9999".into()),
