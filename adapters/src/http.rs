@@ -57,6 +57,11 @@ pub(crate) trait HttpKind: Send + Sync {
         0
     }
 
+    /// Whether the receiver is the tenant's own program, which may respond with anything.
+    fn accepts_any_body(&self) -> bool {
+        false
+    }
+
     /// The provider's own code in an answer, where the type's protocol has one. Pure.
     fn code(&self, _answer: &Answer) -> Option<String> {
         None
@@ -124,11 +129,17 @@ impl<K: HttpKind> HttpLink<K> {
                 echo.hide(&mut answer);
                 let code = self.kind.code(&answer);
                 let events = self.kind.events(&answer, events);
+                let is_foreign = code.is_none() && !self.kind.accepts_any_body() && is_web_page(&answer);
                 excerpt::shorten(&mut answer);
-                Reply {
-                    events,
-                    ..read(answer, code, began.map(|began| began.plus(took)))
+                let mut reply = read(answer, code, began.map(|began| began.plus(took)));
+                if is_foreign {
+                    reply.fault = Some(Fault::Broken);
+                    reply.observed.detail =
+                        "the response is a web page, so it is not from the service".to_owned();
+                } else {
+                    reply.events = events;
                 }
+                reply
             }
             Err(Failed { fault, detail }) => Reply::failed(fault, &detail),
         };
@@ -147,6 +158,16 @@ impl<K: HttpKind> HttpLink<K> {
         }
         Ok((Echo::of(&request.headers), answer))
     }
+}
+
+/// Whether a success has an HTML body, as a proxy's maintenance or sign-in page does.
+fn is_web_page(answer: &Answer) -> bool {
+    let body = answer.excerpt.trim_ascii_start();
+    let starts_with = |tag: &[u8]| {
+        body.get(..tag.len())
+            .is_some_and(|start| start.eq_ignore_ascii_case(tag))
+    };
+    answer.status.is_success() && (starts_with(b"<!doctype html") || starts_with(b"<html"))
 }
 
 /// For requests that stand for no event.

@@ -208,9 +208,10 @@ impl Store for Configured {
 }
 
 /// Returns whether a 403 from Google's JSON or XML API names a hold, or the permission that only an overwrite needs.
+/// The phrases have spaces, so the name of an object, which an error may repeat, cannot contain them.
 pub(super) fn forbids_only_replacing(body: &str) -> bool {
     body.contains("cannot be deleted, overwritten")
-        || (body.contains("storage.objects.delete") && !body.contains("storage.objects.create"))
+        || (body.contains(" storage.objects.delete access") && !body.contains(" storage.objects.create "))
 }
 
 #[cfg(test)]

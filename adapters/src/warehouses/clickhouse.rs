@@ -249,6 +249,9 @@ impl HttpKind for Configured {
             .get(EXCEPTION)
             .and_then(|code| code.to_str().ok());
         let code = in_header.or_else(in_body).filter(|code| !code.is_empty())?;
+        if code == "252" && text.contains("Too many partitions") {
+            return Some(rules::PARTITIONS.to_owned());
+        }
         unless_status_decides(&SPEC, code, response.status)
     }
 }

@@ -382,8 +382,9 @@ impl HttpKind for Configured {
         let (code, state) = (text("code"), text("sqlState"));
         // The classes 00 and 01 are success and warning.
         let state_is_error = !matches!(state.get(..2), None | Some("00" | "01"));
+        let is_error = state_is_error || body.get("success") == Some(&Value::Bool(false));
         let statement_failed =
-            status == StatusCode::UNPROCESSABLE_ENTITY || (status.is_success() && state_is_error);
+            status == StatusCode::UNPROCESSABLE_ENTITY || (status.is_success() && is_error);
         let has_rule = || {
             SPEC.rules()
                 .any(|rule| matches!(rule.on, On::Code(known) if known == code))

@@ -299,6 +299,10 @@ fn extension(name: &str) -> String {
 }
 
 impl HttpKind for Configured {
+    fn accepts_any_body(&self) -> bool {
+        true
+    }
+
     fn batch(&self) -> Batch {
         self.batch
     }

@@ -170,6 +170,10 @@ struct Configured {
 }
 
 impl HttpKind for Configured {
+    fn accepts_any_body(&self) -> bool {
+        true
+    }
+
     fn request(&self, batch: &[Dispatch<'_>]) -> Result<Request, Fault> {
         let [dispatch] = batch else {
             return Err(Fault::Unsendable);

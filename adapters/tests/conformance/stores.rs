@@ -80,3 +80,38 @@ fn a_payload_cannot_contain_the_boundary_of_its_gcs_upload() {
 
     assert!(!payload.contains(&boundary(&payload)));
 }
+
+/// Returns the fault of an upload to `s3` that gets this response.
+async fn fault_after(status: u16, body: &'static str) -> Option<Fault> {
+    let receiver = Receiver::start(move |_| Answer::Whole(response(status, "", body.as_bytes()))).await;
+    let settings = json!({ "endpoint": receiver.url(), "bucket": "events" });
+    let link = registry::open(
+        &destination("s3", &settings.to_string(), &credential("s3")),
+        &net(),
+    )
+    .unwrap();
+    send(&*link).await.fault
+}
+
+#[tokio::test]
+async fn a_name_that_an_error_repeats_is_no_evidence() {
+    let denied =
+        "<Error><Code>AccessDenied</Code><Message>No.</Message><Key>storage.objects.delete/a</Key></Error>";
+    let policy =
+        "<Error><Code>PreconditionFailed</Code><Message>No.</Message><Key>if-none-match/a</Key></Error>";
+
+    for (status, body, code) in [(403, denied, "AccessDenied"), (412, policy, "PreconditionFailed")] {
+        assert_eq!(
+            fault_after(status, body).await,
+            Some(Fault::Code(code.to_owned()))
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_web_page_is_no_confirmation() {
+    assert_eq!(
+        fault_after(200, "\n<HTML>Maintenance</HTML>").await,
+        Some(Fault::Broken)
+    );
+}

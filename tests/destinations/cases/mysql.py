@@ -134,7 +134,7 @@ def case_generated_certificate(product: Product, server: Server) -> None:
             name = product.destination(server.kind, {**verified, **change}, server.credential())
             product.publish(name, [b"{}"])
             failed = first_failure(product, name)
-            holds("ssl-mode" in failed["detail"] and "secure" in failed["failure"]["why"], str(failed))
+            holds("ssl-mode" in failed["detail"] and "TLS" in failed["failure"]["why"], str(failed))
             product.ask("destinations", "pause", name)
     finally:
         server.query(use.format(certificate(), server.certificate, server.certificate))

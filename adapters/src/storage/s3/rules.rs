@@ -113,7 +113,15 @@ pub(super) const RULES: &[Rule] = &[
 
 /// Reads why a store rejected an upload.
 pub(super) fn rejection(status: u16, code: &str, body: &str) -> Option<Rejection> {
-    let names_condition = body.to_ascii_lowercase().contains("if-none-match");
+    // The other elements may repeat the object's name.
+    let names_condition = ["Message", "Condition", "Header", "ArgumentName"]
+        .iter()
+        .any(|element| {
+            let text = body
+                .split_once(&format!("<{element}>"))
+                .and_then(|(_, rest)| rest.split('<').next());
+            text.is_some_and(|text| text.to_ascii_lowercase().contains("if-none-match"))
+        });
     // Ceph sends no message. Google's XML API uses the same code for policies, and explains those.
     let is_unexplained = !body.contains("<Message>") || body.contains("<Message></Message>");
     let means_condition = (body.contains(CONDITION_FAILED) || is_unexplained) && !body.contains("<Details>");

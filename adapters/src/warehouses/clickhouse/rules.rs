@@ -7,6 +7,8 @@ use crate::warehouses::{permanent, throttled, transient};
 
 /// An HTML page with a success status, probably from a proxy.
 pub(super) const UNREADABLE: &str = "unreadable";
+/// ClickHouse has one code for too many parts in a table and too many partitions in an insert.
+pub(super) const PARTITIONS: &str = "252 (too many partitions)";
 /// A query with the same id is running.
 pub(super) const STILL_RUNNING: &str = "216";
 /// The user lacks a grant.
@@ -40,6 +42,11 @@ pub(super) const RULES: &[Rule] = &[
     ),
     transient("243", Cause::Server, "the server's disk is full"),
     throttled("252", "the table has too many parts; send larger batches"),
+    permanent(
+        PARTITIONS,
+        Cause::TooLarge,
+        "the batch spans more partitions than `max_partitions_per_insert_block` allows",
+    ),
     transient("279", Cause::Server, "no replica could be reached"),
     transient("285", Cause::Server, "too few replicas are available"),
     transient(

@@ -97,6 +97,16 @@ fn a_code_decides_unless_it_is_unknown_and_the_status_says_more() {
             "Code: 9876. DB::Exception",
             Some((Transient, Cause::Unknown)),
         ),
+        (
+            500,
+            "Code: 252. DB::Exception: Too many parts",
+            Some((Transient, Cause::Throttle)),
+        ),
+        (
+            500,
+            "Code: 252. DB::Exception: Too many partitions for single INSERT block",
+            Some((Permanent, Cause::TooLarge)),
+        ),
         (503, "Code: 9876. DB::Exception", Some((Transient, Cause::Server))),
         (403, "Code: 9876. DB::Exception", Some((Permanent, Cause::Auth))),
     ] {
