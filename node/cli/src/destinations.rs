@@ -171,8 +171,11 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
 async fn make(session: &Session, create: &create::Create) -> Result<(), CliError> {
     let request = create.request()?;
     let tried = || {
-        let id = create.destination.as_deref().unwrap_or("one");
-        format!("create destination {id} of {}", create.tenant.tenant)
+        let tenant = &create.tenant.tenant;
+        match &create.destination {
+            Some(id) => format!("create destination {id} of {tenant}"),
+            None => format!("create a destination of {tenant}"),
+        }
     };
     let make = |request_id| {
         session.client.create_destination(CreateDestinationRequest {
