@@ -115,8 +115,8 @@ async fn batches_of_one_key_first_arrive_in_order_over_failures_and_the_death_of
     .await;
     let owner = world.api().destination("acme", "rows").await.unwrap().owner_node;
     world.cluster.kill(owner);
-    let api = world.cluster.api(world.cluster.leader().await);
-    assert_eq!(settled(&api).await, (1000, 0));
+    let leader = world.cluster.leader().await;
+    assert_eq!(settled(&world.cluster.api(leader)).await, (1000, 0));
 
     let stored = requests(&world, 200);
     let mut seen = BTreeSet::new();
@@ -127,7 +127,7 @@ async fn batches_of_one_key_first_arrive_in_order_over_failures_and_the_death_of
         .collect();
     assert_eq!(first, (0..1000).collect::<Vec<_>>());
     assert!(stored.iter().all(|batch| batch.len() == 100), "{stored:?}");
-    let failed = Terminal::of(&mut world).json("pushrail attempts list --all");
+    let failed = Terminal::at(&mut world.cluster, leader).json("pushrail attempts list --all");
     let failed = failed["attempts"].as_array().unwrap().iter();
     assert_eq!(failed.filter(|attempt| attempt["status"] == 500).count(), 2);
 }
@@ -186,19 +186,49 @@ async fn the_wait_of_a_batch_counts_from_acceptance() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_permanent_failure_of_a_batch_ends_only_its_first_event_and_shrinks_the_next_batch() {
+async fn an_event_becomes_a_dead_letter_only_if_it_fails_without_its_followers() {
     let mut world = World::three().await;
     batches(
         &mut world,
         r#"{"events":80,"wait":"0s"}"#,
-        Behaviour::first(1, 403),
+        Behaviour::first(2, 403),
     )
     .await;
 
     publish_events(&world.api(), numbered("a", 0..80)).await;
 
     assert_eq!(settled(&world.api()).await, (79, 1));
+    assert_eq!(requests(&world, 403), [(0..80).collect(), vec![0]]);
     let stored = requests(&world, 200);
     assert_eq!(stored.concat(), (1..80).collect::<Vec<_>>());
     assert_eq!(stored[0].len(), 10);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn after_two_failures_an_event_is_retried_alone_and_its_followers_stay_together() {
+    let mut world = World::three().await;
+    batches(
+        &mut world,
+        r#"{"events":80,"wait":"0s"}"#,
+        Behaviour::first(3, 500),
+    )
+    .await;
+
+    publish_events(&world.api(), numbered("a", 0..80)).await;
+
+    assert_eq!(settled(&world.api()).await, (80, 0));
+    let sizes = |status| requests(&world, status).iter().map(Vec::len).collect::<Vec<_>>();
+    assert_eq!((sizes(500), sizes(200)), (vec![80, 80, 1], vec![1, 79]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_batch_does_not_wait_until_its_event_expires() {
+    let mut world = World::three().await;
+    batches(&mut world, r#"{"wait":"5m"}"#, Behaviour::default()).await;
+    let mut events = numbered("", 0..2);
+    events[1].expires_at = Some((SystemTime::now() + Duration::from_secs(20)).into());
+
+    publish_events(&world.api(), events).await;
+
+    assert_eq!(settled(&world.api()).await, (2, 0));
 }

@@ -75,7 +75,8 @@ pub(crate) async fn failed(api: &ApiClient, most: usize) {
 /// Waits until nothing is scheduled; returns the numbers of delivered and dead ones.
 pub(crate) async fn settled(api: &ApiClient) -> (u64, u64) {
     eventually("everything ends", SOON, || async {
-        let destination = api.destination("acme", "rows").await.unwrap();
+        let destination = api.destination("acme", "rows").await;
+        let destination = destination.map_err(|status| status.to_string())?;
         let counts = destination.counts.unwrap_or_default();
         let done = counts.scheduled == 0 && counts.delivered + counts.dead > 0;
         done.then_some((counts.delivered, counts.dead))

@@ -47,6 +47,7 @@ mod queue;
 mod recorder;
 mod round_robin;
 mod sealing;
+mod unknown_code;
 mod unrecorded;
 mod verdict;
 

@@ -18,7 +18,7 @@ use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::destination::Destination;
 use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::{AttemptNumber, DeliveryId, Epoch, EventSeq, NodeId, Run};
-use pushrail_model::outcome::{Cause, Failure, FailureClass, Observed, Outcome};
+use pushrail_model::outcome::{Failure, FailureClass, Observed, Outcome};
 use pushrail_model::retry::Jitter;
 use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::verdict::{DeathReason, Verdict};
@@ -32,6 +32,7 @@ use crate::delivery::message::ReturnedDelivery;
 use crate::delivery::order;
 use crate::delivery::outgoing::{self, Outgoing, Withheld};
 use crate::delivery::sealing::Sealing;
+use crate::delivery::unknown_code;
 use crate::delivery::verdict::{self, VerdictInput};
 use crate::keyring::Keyring;
 use crate::metrics::{ATTEMPT_DURATION_SECONDS, ATTEMPTS_TOTAL, PUBLISH_TO_RECEIVER_SECONDS};
@@ -69,7 +70,7 @@ impl Job {
         registry::adapter(&self.due.first()?.destination.spec.kind)
     }
 
-    fn key(&self, due: &DueDelivery) -> DeliveryKey {
+    pub(super) fn key(&self, due: &DueDelivery) -> DeliveryKey {
         DeliveryKey {
             partition: self.queue.shard.partition(),
             tenant: self.queue.tenant,
@@ -188,7 +189,8 @@ async fn exchange(
         start,
         took: Span::from_duration(began.elapsed()),
     };
-    let repeats = unknown_code_repeats(context, job, &reply, &sent_batch.sent).await;
+    let repeats = (reply.fault.is_some() || !reply.events.is_empty())
+        && splits_on_unknown_code(context, job, &reply, &sent_batch).await;
     let SplitReply { own, mut returned } = sent_batch.split(&reply, repeats, |reply| classify(job, reply));
     let mut all = unsent;
     for (due, reply) in own {
@@ -243,42 +245,32 @@ async fn exchange(
     (all, returned)
 }
 
-/// Whether several events failed with an unknown code, and one of them did so in its last attempt or batch as well.
-async fn unknown_code_repeats(
+/// Whether several events failed with an unknown code, and it repeats or one of them has no retry left.
+async fn splits_on_unknown_code(
     context: &AttemptContext,
     job: &Job,
     reply: &Reply,
-    sent: &[&DueDelivery],
+    batch: &SentBatch<'_>,
 ) -> bool {
-    let is_unknown = |place: &usize| {
-        let reply = reply.of(*place);
-        reply.fault.is_some()
-            && matches!(classify(job, &reply), Outcome::Failed(failure) if is_unknown_code(&reply, &failure))
-    };
-    let failed = (0..sent.len())
-        .filter(is_unknown)
-        .filter_map(|place| sent.get(place));
-    let failed: Vec<&DueDelivery> = failed.copied().collect();
-    if failed.len() < 2 {
-        return false;
+    let (mut failed, mut is_final) = (Vec::new(), false);
+    for (place, due) in batch.sent.iter().copied().enumerate() {
+        let reply = reply.of(place);
+        let outcome = classify(job, &reply);
+        if matches!(&outcome, Outcome::Failed(failure) if is_unknown_code(&reply, failure)) {
+            let attempt = conclude(
+                context,
+                job,
+                due,
+                batch.start,
+                batch.took,
+                outcome,
+                reply.observed,
+            );
+            is_final |= matches!(attempt.verdict, Verdict::DeadLetter(_));
+            failed.push(due);
+        }
     }
-    let mut refusals = failed
-        .iter()
-        .filter_map(|due| job.refusals.get(&due.event.id.seq)?.last());
-    if refusals.any(|refusal| refusal.failure.cause == Cause::Unknown) {
-        return true;
-    }
-    let retried = failed.iter().filter(|due| due.delivery.attempts_made > 0);
-    let retried: Vec<_> = retried.map(|due| (job.key(due), due.delivery.clone())).collect();
-    let view = context.replica.view();
-    let found = tokio::task::spawn_blocking(move || {
-        let last = retried
-            .iter()
-            .filter_map(|(key, delivery)| query::attempts::of_delivery(&view, key, delivery, 1).ok()?.pop());
-        last.map(|record| record.attempt.outcome)
-            .any(|outcome| matches!(outcome, Outcome::Failed(failure) if failure.cause == Cause::Unknown))
-    });
-    found.await.unwrap_or(false)
+    failed.len() > 1 && (is_final || unknown_code::repeats(context, job, &failed).await)
 }
 
 /// The attempt of a delivery for which nothing is sent.

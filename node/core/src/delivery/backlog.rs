@@ -37,8 +37,8 @@ pub(crate) struct Gathered {
     pub(crate) first: Row,
     /// The last row that was read.
     pub(crate) last: Option<Row>,
-    /// Since when the oldest event has waited.
-    pub(crate) since: Timestamp,
+    /// When the batch is sent at the latest.
+    pub(crate) until: Timestamp,
     /// The order groups whose followers may join, each with the last event that was counted.
     pub(crate) groups: Vec<(u64, EventSeq)>,
     /// The number of followers.
@@ -49,11 +49,11 @@ pub(crate) struct Gathered {
 
 impl Gathered {
     /// Starts a batch at this row.
-    pub(crate) fn at(first: Row) -> Self {
+    pub(crate) fn at(first: Row, until: Timestamp) -> Self {
         Self {
             first,
             last: None,
-            since: first.0,
+            until,
             groups: Vec::new(),
             followers: 0,
             bytes: 0,

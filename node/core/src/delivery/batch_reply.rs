@@ -88,6 +88,7 @@ impl<'a> SentBatch<'a> {
                 seq: due.event.id.seq,
                 batch_max: Some(batch_max),
                 refusal: Some(refusal),
+                behind: None,
             }
         });
         SplitReply {

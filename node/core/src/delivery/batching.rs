@@ -15,11 +15,15 @@ use pushrail_model::time::{Span, Timestamp};
 use crate::delivery::backlog::{Gathered, Row};
 use crate::delivery::inspect::{Inspection, inspect};
 use crate::delivery::queue::Queue;
+use crate::delivery::verdict;
 
 /// How often a waiting batch is checked for being full.
 const RECHECK: Span = Span::from_secs(1);
 /// Payload bytes of one slot: those of a usual large event.
 const SLOT_BYTES: usize = 256 * 1024;
+
+/// After this many failed attempts a delivery is sent without followers, so that they cannot use up its retries.
+const ATTEMPTS_WITH_FOLLOWERS: u32 = 2;
 
 /// The deliveries of one batch.
 pub(crate) struct DueBatch {
@@ -154,19 +158,18 @@ impl Collector<'_> {
 
     /// Makes the destination wait, unless the batch is full or one of its events has waited long enough.
     fn waits(&mut self, first: Row, rows: &[Row]) -> Result<bool, StoreError> {
-        let wait = Span::from_duration(self.limits.wait);
-        if first.0.plus(wait) <= self.now {
+        let until = first.0.plus(Span::from_duration(self.limits.wait));
+        if until <= self.now {
             return Ok(false);
         }
         let before = self.queue.take_gathered(self.key, first);
-        let gathered = self.gather(before.unwrap_or_else(|| Gathered::at(first)), rows)?;
-        let over = gathered.since.plus(wait);
+        let gathered = self.gather(before.unwrap_or_else(|| Gathered::at(first, until)), rows)?;
         let is_full = rows.len() + gathered.followers >= self.limits.events_max
             || gathered.bytes >= self.limits.bytes_max;
-        if is_full || over <= self.now {
+        if is_full || gathered.until <= self.now {
             return Ok(false);
         }
-        let until = over.min(self.now.plus(RECHECK));
+        let until = gathered.until.min(self.now.plus(RECHECK));
         self.queue.wait_for_batch(self.key, gathered, until, self.now);
         Ok(true)
     }
@@ -181,34 +184,47 @@ impl Collector<'_> {
             let Some(due) = query::due::dispatch(self.view, self.key, row.1)? else {
                 continue;
             };
-            gathered.bytes = gathered.bytes.saturating_add(payload_bytes(&due));
+            self.count(&mut gathered, &due);
             gathered.groups.extend(self.group_of(&due));
-            // Its row is due from its turn on, but it has waited since it was accepted.
-            if due.delivery.order_group.is_some() {
-                let published = due.event.new.details.deliver_at.unwrap_or(due.event.accepted);
-                gathered.since = gathered.since.min(published.max(due.event.accepted));
+        }
+        let mut groups = std::mem::take(&mut gathered.groups);
+        for (group, last) in &mut groups {
+            if gathered.until <= self.now {
+                break;
             }
-        }
-        if gathered.since.plus(Span::from_duration(self.limits.wait)) <= self.now {
-            return Ok(gathered);
-        }
-        for (group, last) in &mut gathered.groups {
             let room = self.limits.events_max.saturating_sub(gathered.followers);
             for seq in query::due::group(self.view, self.key, *group, Some(*last), room)? {
-                let bytes = query::due::payload_bytes(self.view, self.key, seq)?;
-                gathered.bytes = gathered
-                    .bytes
-                    .saturating_add(usize::try_from(bytes).unwrap_or(usize::MAX));
+                if let Some(due) = query::due::dispatch(self.view, self.key, seq)? {
+                    self.count(&mut gathered, &due);
+                }
                 gathered.followers += 1;
                 *last = seq;
             }
         }
-        Ok(gathered)
+        Ok(Gathered { groups, ..gathered })
+    }
+
+    /// Adds an event's bytes to a waiting batch, and shortens the wait to what the event allows.
+    fn count(&self, gathered: &mut Gathered, due: &DueDelivery) {
+        gathered.bytes = gathered.bytes.saturating_add(payload_bytes(due));
+        let (accepted, details) = (due.event.accepted, &due.event.new.details);
+        // Its row is due from its turn on, but it has waited since it was accepted.
+        if due.delivery.order_group.is_some() {
+            let since = details.deliver_at.unwrap_or(accepted).max(accepted);
+            let until = since.plus(Span::from_duration(self.limits.wait));
+            gathered.until = gathered.until.min(until);
+        }
+        // Half of the time that it has left stays for attempts.
+        if let Some(expiry) = verdict::expiry(due) {
+            let half = Span(expiry.since(self.now).0 / 2);
+            gathered.until = gathered.until.min(self.now.plus(half));
+        }
     }
 
     /// The order group and event of a due delivery whose followers may share its batch.
     fn group_of(&self, due: &DueDelivery) -> Option<(u64, EventSeq)> {
-        let group = due.delivery.order_group.filter(|_| self.limits.keeps_order)?;
+        let leads = self.limits.keeps_order && due.delivery.attempts_made < ATTEMPTS_WITH_FOLLOWERS;
+        let group = due.delivery.order_group.filter(|_| leads)?;
         Some((group, due.event.id.seq))
     }
 

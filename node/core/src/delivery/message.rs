@@ -37,6 +37,9 @@ pub(crate) struct ReturnedDelivery {
     pub(crate) batch_max: Option<usize>,
     /// The rejection, which is recorded with its next attempt.
     pub(crate) refusal: Option<Refusal>,
+    /// The event with its ordering key that will be retried first, and the largest batch if that has happened before
+    /// with another event.
+    pub(crate) behind: Option<(EventSeq, usize)>,
 }
 
 impl ReturnedDelivery {
@@ -46,6 +49,7 @@ impl ReturnedDelivery {
             seq,
             batch_max: None,
             refusal: None,
+            behind: None,
         }
     }
 }

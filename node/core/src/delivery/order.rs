@@ -6,8 +6,9 @@
 use std::collections::HashMap;
 
 use pushrail_machine::query::due::DueDelivery;
-use pushrail_model::attempt::Attempt;
-use pushrail_model::outcome::{Cause, FailureClass, Outcome};
+use pushrail_model::attempt::{Attempt, Refusal};
+use pushrail_model::ids::EventSeq;
+use pushrail_model::outcome::{Cause, Outcome};
 use pushrail_model::verdict::Verdict;
 
 use crate::delivery::batch_reply::smaller;
@@ -15,7 +16,7 @@ use crate::delivery::message::ReturnedDelivery;
 
 /// Whether the next delivery with the same ordering key may follow this attempt in the same batch.
 ///
-/// A cancelled, expired or unscriptable event was never sent, and is no failure of the destination.
+/// An event that was cancelled, had expired or failed in a script was never sent, so it does not stop the batch.
 pub(crate) fn passes_turn(due: &DueDelivery, attempt: &Attempt) -> bool {
     match (&attempt.verdict, &attempt.outcome) {
         (Verdict::Settle | Verdict::Cancel, _) => true,
@@ -35,8 +36,13 @@ pub(crate) fn in_turn(
     let mut kept = Vec::with_capacity(attempts.len());
     let attempts = attempts.into_iter().map(|one| (one.delivery.seq, one));
     let mut attempts: HashMap<_, _> = attempts.collect();
-    // The groups that have stopped, and whether a retry delays their next batch.
-    let mut stopped: HashMap<u64, bool> = HashMap::new();
+    // For each group that has stopped, the event whose transient failure stopped it, if there is one.
+    let mut stopped: HashMap<u64, Option<EventSeq>> = HashMap::new();
+    let last_of_group: HashMap<_, _> = batch
+        .iter()
+        .filter(|due| attempts.contains_key(&due.event.id.seq))
+        .map(|due| (due.delivery.order_group, due.event.id.seq))
+        .collect();
     for due in batch {
         let seq = due.event.id.seq;
         let attempt = attempts.remove(&seq);
@@ -44,27 +50,61 @@ pub(crate) fn in_turn(
             kept.extend(attempt);
             continue;
         };
-        match (stopped.get(&group), attempt) {
-            (None, None) => {
-                stopped.insert(group, false);
-            }
-            (None, Some(attempt)) => {
-                if !passes_turn(due, &attempt) {
-                    stopped.insert(group, is_transient(&attempt));
+        let Some(attempt) = attempt else {
+            stopped.entry(group).or_default();
+            continue;
+        };
+        let passes = passes_turn(due, &attempt);
+        match stopped.get(&group) {
+            None if passes => kept.push(attempt),
+            None => {
+                let has_followers = last_of_group.get(&Some(group)) != Some(&seq);
+                let second_chance = has_followers.then(|| alone(due, &attempt, batch.len())).flatten();
+                stopped.insert(
+                    group,
+                    matches!(attempt.verdict, Verdict::Retry { .. }).then_some(seq),
+                );
+                match second_chance {
+                    Some(again) => returned.push(again),
+                    None => kept.push(attempt),
                 }
-                kept.push(attempt);
             }
-            // Without a delay, the same large batch would fail again at once, for each of its events.
-            (Some(delayed), Some(attempt)) => returned.push(ReturnedDelivery {
-                batch_max: (!delayed && !passes_turn(due, &attempt)).then(|| smaller(batch.len())),
+            Some(_) if passes => returned.push(ReturnedDelivery::unsent(seq)),
+            Some(Some(head)) => returned.push(ReturnedDelivery {
+                behind: Some((*head, smaller(batch.len()))),
                 ..ReturnedDelivery::unsent(seq)
             }),
-            (Some(_), None) => {}
+            // No retry delays the next batch. At this size, it would fail again at once for each of its events.
+            Some(None) => returned.push(ReturnedDelivery {
+                batch_max: Some(smaller(batch.len())),
+                ..ReturnedDelivery::unsent(seq)
+            }),
         }
     }
     kept
 }
 
-fn is_transient(attempt: &Attempt) -> bool {
-    matches!(&attempt.outcome, Outcome::Failed(failure) if failure.class == FailureClass::Transient)
+/// Returns a delivery to be sent alone, if this attempt would end it although a follower may be the cause.
+fn alone(due: &DueDelivery, attempt: &Attempt, events: usize) -> Option<ReturnedDelivery> {
+    let (Verdict::DeadLetter(_), Outcome::Failed(failure)) = (&attempt.verdict, &attempt.outcome) else {
+        return None;
+    };
+    if matches!(failure.cause, Cause::Network | Cause::Timeout | Cause::Throttle) {
+        return None;
+    }
+    let seq = due.event.id.seq;
+    let refusal = Refusal {
+        first: seq,
+        place: due.delivery.place,
+        start: attempt.start,
+        took: attempt.took,
+        events: u32::try_from(events).unwrap_or(u32::MAX),
+        failure: failure.clone(),
+        observed: attempt.observed.clone(),
+    };
+    Some(ReturnedDelivery {
+        batch_max: Some(1),
+        refusal: Some(refusal),
+        ..ReturnedDelivery::unsent(seq)
+    })
 }

@@ -74,8 +74,10 @@ pub(crate) struct Queue {
 #[derive(Debug, Default)]
 struct RefusedDelivery {
     /// Largest batch for its next attempt. It shrinks with each refusal until the rejected event is alone.
-    batch_max: usize,
+    batch_max: Option<usize>,
     refusals: Vec<Refusal>,
+    /// The event with its ordering key behind which it last failed.
+    behind: Option<EventSeq>,
 }
 
 impl Queue {
@@ -254,7 +256,7 @@ impl Queue {
     /// unrecorded deliveries.
     pub(crate) fn batch_max(&self, queue: QueueKey, seq: EventSeq, batch: usize) -> usize {
         let refused = self.refused.get(&(queue, seq));
-        let narrowed = refused.map_or(batch, |refused| refused.batch_max);
+        let narrowed = refused.and_then(|refused| refused.batch_max).unwrap_or(batch);
         let room = self.bounds.unrecorded.saturating_sub(self.unrecorded.count());
         narrowed.min(batch).min(room).max(1)
     }
@@ -334,8 +336,15 @@ impl Queue {
     pub(crate) fn returned(&mut self, queue: QueueKey, returned: ReturnedDelivery) {
         if let Some(batch_max) = returned.batch_max {
             let before = self.refused.entry((queue, returned.seq)).or_default();
-            before.batch_max = batch_max;
+            before.batch_max = Some(batch_max);
             before.refusals.extend(returned.refusal);
+        }
+        if let Some((head, batch_max)) = returned.behind {
+            let before = self.refused.entry((queue, returned.seq)).or_default();
+            // In an outage the same event stays first. If it got through and the next fails too, the batch is the cause.
+            if before.behind.replace(head).is_some_and(|earlier| earlier != head) {
+                before.batch_max = Some(batch_max);
+            }
         }
         if let Some(Unrecorded { due, seen_again, .. }) = self.unrecorded.remove(queue, returned.seq) {
             // A follower's turn may have come meanwhile.

@@ -123,16 +123,6 @@ pub fn group(
     Ok(members)
 }
 
-/// Returns the published size of an event's payload, or 0 if the event is deleted.
-pub fn payload_bytes(read: &dyn Read, queue: QueueKey, seq: EventSeq) -> Result<u64, StoreError> {
-    let id = EventId {
-        partition: queue.shard.partition(),
-        seq,
-    };
-    let event = events::get(read, queue.tenant, id)?;
-    Ok(event.map_or(0, |event| event.new.payload.plain_bytes.into()))
-}
-
 pub(crate) fn delivery_key(queue: QueueKey, seq: EventSeq) -> DeliveryKey {
     DeliveryKey {
         partition: queue.shard.partition(),

@@ -25,7 +25,7 @@ fn rows_that_gather_are_not_started_before_their_time() {
 
     let gathered = Gathered {
         bytes: 7,
-        ..Gathered::at(row(900, 1))
+        ..Gathered::at(row(900, 1), Timestamp(1900))
     };
     world
         .queue
@@ -95,6 +95,7 @@ fn what_was_refused_with_its_batch_goes_with_fewer_until_it_is_recorded() {
         seq,
         batch_max: Some(7),
         refusal: Some(refusal.clone()),
+        behind: None,
     };
     world.queue.returned(queue, returned);
 
@@ -118,4 +119,20 @@ fn a_returned_follower_starts_if_its_turn_came_while_it_was_in_flight() {
     world.queue.returned(queue, ReturnedDelivery::unsent(follower.1));
 
     assert_eq!(world.start(9), [(queue, follower)]);
+}
+
+#[test]
+fn a_follower_gets_smaller_batches_only_after_failing_behind_two_events() {
+    let mut world = World::new(64, 16);
+    let (queue, seq) = (key(0, 1, 1), row(900, 9).1);
+    let mut fails_behind = |head| {
+        let returned = ReturnedDelivery {
+            behind: Some((row(900, head).1, 5)),
+            ..ReturnedDelivery::unsent(seq)
+        };
+        world.queue.returned(queue, returned);
+        world.queue.batch_max(queue, seq, 40)
+    };
+
+    assert_eq!([1, 1, 1, 2].map(&mut fails_behind), [40, 40, 40, 5]);
 }

@@ -1,0 +1,29 @@
+//! Decides whether an unknown error code is reason to split a batch. The first time it is not, because most such codes
+//! are about the server. If it repeats, one bad event may be using up the retries of the others.
+
+use pushrail_machine::query;
+use pushrail_machine::query::due::DueDelivery;
+use pushrail_model::outcome::{Cause, Outcome};
+
+use crate::delivery::attempt::{AttemptContext, Job};
+
+/// Whether one of these deliveries, which all failed with an unknown code, also did so in its last attempt or batch.
+pub(super) async fn repeats(context: &AttemptContext, job: &Job, failed: &[&DueDelivery]) -> bool {
+    let mut refusals = failed
+        .iter()
+        .filter_map(|due| job.refusals.get(&due.event.id.seq)?.last());
+    if refusals.any(|refusal| refusal.failure.cause == Cause::Unknown) {
+        return true;
+    }
+    let retried = failed.iter().filter(|due| due.delivery.attempts_made > 0);
+    let retried: Vec<_> = retried.map(|due| (job.key(due), due.delivery.clone())).collect();
+    let view = context.replica.view();
+    let found = tokio::task::spawn_blocking(move || {
+        let last = retried
+            .iter()
+            .filter_map(|(key, delivery)| query::attempts::of_delivery(&view, key, delivery, 1).ok()?.pop());
+        last.map(|record| record.attempt.outcome)
+            .any(|outcome| matches!(outcome, Outcome::Failed(failure) if failure.cause == Cause::Unknown))
+    });
+    found.await.unwrap_or(false)
+}
