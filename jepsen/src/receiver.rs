@@ -12,7 +12,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::Bytes;
 use axum::extract::{ConnectInfo, DefaultBodyLimit, State};
-use axum::http::{HeaderMap, StatusCode, Uri};
+use axum::http::{HeaderMap, Method, StatusCode, Uri};
 use axum::response::{IntoResponse as _, Response};
 use tokio::net::TcpListener;
 use tokio_util::task::AbortOnDropHandle;
@@ -213,10 +213,15 @@ impl Drop for Open {
 async fn receive(
     State(shared): State<Arc<Shared>>,
     ConnectInfo(caller): ConnectInfo<Caller>,
+    method: Method,
     uri: Uri,
     headers: HeaderMap,
     body: Bytes,
 ) -> Response {
+    // Only `clickhouse` sends a GET, to read the table's columns.
+    if method == Method::GET {
+        return table::DESCRIPTION.into_response();
+    }
     let at = shared.recorder.now();
     shared.came.fetch_add(1, Ordering::Relaxed);
     let Some(place) = shared.places.get(uri.path()) else {

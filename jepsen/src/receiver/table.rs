@@ -7,6 +7,13 @@ use serde::Deserialize;
 
 use crate::plan::UNFIT;
 
+/// The response to `DESCRIBE TABLE`.
+pub(super) const DESCRIPTION: &str = r#"{"name":"event_id","type":"String"}
+{"name":"event_type","type":"String"}
+{"name":"accepted_at","type":"DateTime64(6, 'UTC')"}
+{"name":"payload","type":"String"}
+"#;
+
 /// The columns of a row that the checks need.
 #[derive(Debug, Default, PartialEq, Eq, Deserialize)]
 pub(super) struct Row {
