@@ -124,5 +124,5 @@ async fn a_cluster_of_the_first_release_is_backed_up_through_its_first_new_node(
 
     assert!(world.arrived(&hook, 1).await.contains_key(&before));
     assert!(terminal.publish("3") > after);
-    assert_eq!(terminal.json("pushrail cluster status")["format"], 3);
+    assert_eq!(terminal.json("pushrail cluster status")["format"], 2);
 }
