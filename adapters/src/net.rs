@@ -1,6 +1,6 @@
-//! The way out: connections, time limits, size limits and the guard on addresses, for every kind alike. One exchange
-//! is one request and one answer; nothing is followed, and nothing repeated but a request that its connection kept from
-//! an answer, once.
+//! Outbound connections for all destination types, with timeouts, size limits and the address guard. An exchange is one
+//! request and its response. Redirects are never followed. A request is retried at most once, and only if a connection
+//! problem prevented the response.
 
 pub(crate) mod connector;
 pub(crate) mod dial;
@@ -50,27 +50,30 @@ use crate::shares::Shares;
 
 pub use crate::net::names::{Answers, Names};
 
-/// Bytes of a response read beyond the excerpt, so that its connection can be used again; past them it is dropped.
+/// How much of a response is read beyond the excerpt so that its connection can be reused. If the response is longer,
+/// the connection is closed.
 const DRAIN_BYTES_MAX: usize = 64 * 1024;
-/// How long a response's body may take: the status has decided already, only the excerpt is still wanted.
+/// The time limit for reading a response body. It is short, because the status has arrived and only the excerpt is
+/// missing.
 const BODY_TIME_MAX: Duration = Duration::from_secs(5);
 
-/// What a node's configuration says about the way out.
+/// A node's configuration for outbound connections.
 #[derive(Clone, Debug)]
 pub struct NetConfig {
-    /// Networks that may be dialled beside public addresses.
+    /// The networks that are allowed in addition to public addresses.
     pub allowed_networks: Vec<IpNet>,
-    /// Networks that are never dialled: they win over public addresses and allowed networks.
+    /// The networks that are always blocked, even if they are public or in `allowed_networks`.
     pub refused_networks: Vec<IpNet>,
-    /// For name, connection and TLS together.
+    /// The time limit for name resolution, connecting and the TLS handshake together.
     pub connect_timeout: Duration,
-    /// For the whole exchange.
+    /// The time limit for a whole exchange.
     pub total_timeout: Duration,
-    /// Where names are looked up.
+    /// How host names are resolved.
     pub names: Names,
-    /// Certificates trusted beside the public authorities', in DER: further authorities' and receivers' own.
+    /// Certificates in DER that are trusted in addition to the public authorities. Each belongs to a private authority
+    /// or to a receiver.
     pub extra_roots: Vec<Vec<u8>>,
-    /// Through which every connection goes; `None`: direct.
+    /// The proxy for all connections, or `None` to connect directly.
     pub proxy: Option<Proxy>,
     /// The processes for [third-party drivers](crate::drivers). Without them, drivers run in this process, unconfined.
     pub drivers: Option<DriverConfig>,
@@ -91,18 +94,18 @@ impl Default for NetConfig {
     }
 }
 
-/// The way out could not be set up.
+/// An error in setting up outbound connections.
 #[derive(Debug, thiserror::Error)]
 pub enum NetError {
-    /// No TLS.
+    /// The TLS configuration could not be built.
     #[error("set up TLS")]
     Tls(#[source] rustls::Error),
-    /// A network that may not be meant as it is written.
+    /// A configured network is ambiguous.
     #[error(transparent)]
     Network(#[from] Unclear),
 }
 
-/// The way out. Clones are of the same one.
+/// The shared client for outbound connections. Clones share its resolver and limits.
 #[derive(Clone)]
 pub struct Net {
     connector: Connector,
@@ -113,14 +116,14 @@ pub struct Net {
     parent: Option<RelayClient>,
 }
 
-/// A link's connections: nobody else's exchanges are on them, so that a receiver which hangs holds up its own alone.
-/// They end with this, but for those that are in use.
+/// The HTTP connections of one link. Links do not share connections, so a receiver that hangs delays only its own
+/// requests. Dropping this closes the connections that are not in use.
 pub(crate) struct Connections {
     asking: Asking,
     total_timeout: Duration,
 }
 
-/// One request, whole.
+/// An HTTP request with its complete body.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Request {
     pub(crate) method: Method,
@@ -129,7 +132,7 @@ pub(crate) struct Request {
     pub(crate) body: Bytes,
 }
 
-/// One answer, as much of it as is kept.
+/// An HTTP response, with as much of its body as is kept.
 #[derive(Debug)]
 pub(crate) struct Answer {
     pub(crate) status: StatusCode,
@@ -140,7 +143,7 @@ pub(crate) struct Answer {
     pub(crate) remote: String,
 }
 
-/// An exchange without an answer.
+/// The error of an exchange that produced no usable response.
 #[derive(Debug)]
 pub(crate) struct Failed {
     pub(crate) fault: Fault,
@@ -148,12 +151,12 @@ pub(crate) struct Failed {
 }
 
 impl Net {
-    /// Sets up names, guard and TLS; connects nowhere.
+    /// Sets up the resolver, the address guard and TLS, without connecting.
     pub fn new(config: NetConfig) -> Result<Self, NetError> {
         Self::keeping(open_files::idle_http_max(), config)
     }
 
-    /// With another bound of open connections beyond which no more are kept; for tests.
+    /// Like `new`, but stops pooling connections once `kept_max` are open. Tests use this to set a low limit.
     pub fn keeping(kept_max: usize, config: NetConfig) -> Result<Self, NetError> {
         let guard = Guard::new(config.allowed_networks)?.refusing(config.refused_networks)?;
         let dialler = Dialler {
@@ -180,7 +183,7 @@ impl Net {
         })
     }
 
-    /// The same way out, where these certificates are trusted, too.
+    /// Returns a copy that also trusts these certificates.
     pub(crate) fn trusting(&self, certificates: Vec<Vec<u8>>) -> Result<Self, rustls::Error> {
         let mut streams = self.streams.clone();
         streams.extra_roots.extend(certificates);
@@ -211,12 +214,12 @@ impl Net {
         self.drivers.clone()
     }
 
-    /// For links that do not speak HTTP.
+    /// Returns the connector for links that use a protocol other than HTTP.
     pub(crate) fn streams(&self) -> Streams {
         self.streams.clone()
     }
 
-    /// For one link.
+    /// Creates the HTTP connection pool for one link.
     pub(crate) fn connections(&self) -> Connections {
         Connections {
             asking: Asking::over(self.connector.for_a_link()),
@@ -226,8 +229,9 @@ impl Net {
 }
 
 impl Connections {
-    /// One request and its answer, within the time limits. An answer whose head came counts, whatever its body does; of
-    /// that, as much is kept as is shown, or `needed` bytes.
+    /// Sends a request and reads its response within the time limits. Once the headers have arrived, the response is
+    /// returned even if reading its body fails. The body is kept up to the excerpt limit or `needed` bytes, whichever
+    /// is larger.
     pub(crate) async fn exchange(&self, request: Request, needed: usize) -> Result<Answer, Failed> {
         let deadline = Instant::now() + self.total_timeout;
         let target = target(&request.url);
@@ -255,7 +259,7 @@ fn wire(request: Request) -> Result<Wanted, Failed> {
     *wire.method_mut() = request.method;
     *wire.uri_mut() = uri;
     *wire.headers_mut() = request.headers;
-    // Of an empty body too: many servers answer 411 to a POST that does not say how long it is.
+    // Set the length of an empty body too, because many servers respond with 411 to a POST without it.
     if let Some(length) = length {
         wire.headers_mut().insert(CONTENT_LENGTH, length.into());
     }
@@ -277,13 +281,13 @@ async fn read(response: Answered, deadline: Instant, needed: usize) -> Answer {
         let frame = match timeout_at(deadline, body.frame()).await {
             Ok(Some(Ok(frame))) => frame,
             Ok(None) => break,
-            // It broke off or takes too long; dropping the body closes its connection.
+            // The body failed or timed out. Dropping it closes its connection.
             Ok(Some(Err(_))) | Err(_) => {
                 excerpt_cut = true;
                 break;
             }
         };
-        // Trailers say nothing to us.
+        // Trailers are ignored.
         let Ok(chunk) = frame.into_data() else { continue };
         let room = keep - excerpt.len();
         let (kept, rest) = chunk.split_at(room.min(chunk.len()));
@@ -304,7 +308,7 @@ async fn read(response: Answered, deadline: Instant, needed: usize) -> Answer {
     }
 }
 
-/// Reads the client's error: what failed, and how it says so.
+/// Converts the client's error to a fault and a message.
 fn failed(target: &str, error: &ClientError) -> Failed {
     let fault = match find::<DialError>(error) {
         Some(error) => fault_of(error),
@@ -313,11 +317,11 @@ fn failed(target: &str, error: &ClientError) -> Failed {
         None => Fault::Broken,
     };
     let words = match find::<DialError>(error) {
-        // It says itself all there is to say.
+        // A connect error's own message is already complete.
         Some(dial) => dial.to_string(),
         None => innermost(error),
     };
-    // An address that was given as one names itself.
+    // If the target is an IP address, the message already starts with it.
     let named = words.starts_with(&format!("{target}: "));
     Failed {
         fault,
@@ -329,7 +333,7 @@ fn failed(target: &str, error: &ClientError) -> Failed {
     }
 }
 
-/// What it means that there is no connection.
+/// Returns the fault for a failure to connect.
 pub(crate) fn fault_of(error: &DialError) -> Fault {
     match error {
         DialError::NoAddress(NoAddress::Refused(_)) => Fault::AddressRefused,
@@ -339,7 +343,7 @@ pub(crate) fn fault_of(error: &DialError) -> Fault {
     }
 }
 
-/// The last words of a chain: the layers above only say that something below failed.
+/// Returns the message of the innermost source of an error. The outer errors only say that an inner operation failed.
 pub(crate) fn innermost(error: &dyn Error) -> String {
     let mut last = error.to_string();
     let mut next = error.source();
@@ -350,7 +354,7 @@ pub(crate) fn innermost(error: &dyn Error) -> String {
     last
 }
 
-/// Host and port: paths and queries of webhook URLs hold secrets, so they never reach a detail.
+/// Returns the host and port for error details. The path and query are omitted, because they may contain secrets.
 fn target(url: &Url) -> String {
     let host = url.host_str().unwrap_or_default();
     match url.port_or_known_default() {

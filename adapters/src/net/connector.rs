@@ -19,16 +19,17 @@ use crate::net::dial::{DialError, Dialled, Dialler};
 use crate::net::wire::{Life, Watched};
 
 tokio::task_local! {
-    /// Whether the request that is polled has a connection.
+    /// Whether the request that is being polled has been given a connection.
     static SERVED: Arc<AtomicBool>;
 }
 
-/// Polls the client for a request; `served` says whether it has a connection.
+/// Polls a request's future, and makes `served` available to any connection that the poll starts. `served` says whether
+/// the request has been given a connection.
 pub(crate) fn poll_for<T>(served: &Arc<AtomicBool>, poll: impl FnOnce() -> T) -> T {
     SERVED.sync_scope(Arc::clone(served), poll)
 }
 
-/// Makes connections. Clones are of the same link.
+/// Opens HTTP connections for a link. Clones belong to the same link.
 #[derive(Clone)]
 pub(crate) struct Connector {
     shared: Arc<Shared>,
@@ -36,23 +37,23 @@ pub(crate) struct Connector {
     life: Life,
 }
 
-/// What all links share.
+/// The state that all links share.
 struct Shared {
-    /// The receiver chooses the protocol, by ALPN.
+    /// Offers HTTP/2 and HTTP/1.1, and lets the receiver choose through ALPN.
     any: TlsConnector,
     http1: TlsConnector,
     dialler: Dialler,
-    /// Open connections beyond which no more are kept for later.
+    /// Once this many connections are open, new ones are not pooled.
     kept_max: usize,
-    /// Every open connection holds a clone.
+    /// Counts the open connections, each of which holds a clone.
     open: Arc<()>,
 }
 
-/// What is known of a link's receiver.
+/// What a link has learned about its receiver.
 #[derive(Default)]
 struct Known {
     speaks_http1: AtomicBool,
-    /// Every open connection that may be kept holds a clone.
+    /// Counts the link's open connections that may be pooled, each of which holds a clone.
     open: Arc<()>,
 }
 
@@ -61,7 +62,7 @@ impl Connector {
         Self::counting(dialler, tls, kept_max, Arc::default())
     }
 
-    /// With other certificates trusted.
+    /// Returns a connector with another TLS configuration, which shares this one's connection limit.
     pub(crate) fn with_tls(&self, dialler: Dialler, tls: &rustls::ClientConfig) -> Self {
         Self::counting(dialler, tls, self.shared.kept_max, Arc::clone(&self.shared.open))
     }
@@ -86,7 +87,7 @@ impl Connector {
         }
     }
 
-    /// Another link's, which knows nothing of its receiver yet.
+    /// Returns a connector for a new link, which knows nothing about its receiver yet.
     pub(crate) fn for_a_link(&self) -> Self {
         Self {
             link: Arc::default(),
@@ -94,7 +95,7 @@ impl Connector {
         }
     }
 
-    /// The same link's, for connections that are not kept.
+    /// Returns a connector for the same link whose connections are not pooled.
     pub(crate) fn for_one_exchange(&self) -> Self {
         Self {
             life: Life::Once,
@@ -102,19 +103,19 @@ impl Connector {
         }
     }
 
-    /// For one exchange over HTTP/1.1, whatever the link speaks.
+    /// Returns a connector for one exchange over HTTP/1.1, regardless of the link's protocol.
     pub(crate) fn for_one_over_http1(&self) -> Self {
         let one = self.for_a_link().for_one_exchange();
         one.speak_http1();
         one
     }
 
-    /// From now on this link's connections are made for HTTP/1.1.
+    /// Makes this link's future connections use HTTP/1.1.
     pub(crate) fn speak_http1(&self) {
         self.link.speaks_http1.store(true, Ordering::Relaxed);
     }
 
-    /// Whether this link is to ask over connections that are kept: it has one already, or there is room for one.
+    /// Returns whether this link should use its pool: it already has a pooled connection, or the limit allows another.
     pub(crate) fn keeps(&self) -> bool {
         Arc::strong_count(&self.link.open) > 1 || self.shared.has_room()
     }
@@ -147,7 +148,7 @@ impl Shared {
     }
 
     fn has_room(&self) -> bool {
-        // One clone is ours.
+        // The count includes the reference in `self`.
         Arc::strong_count(&self.open) <= self.kept_max
     }
 }
@@ -160,7 +161,7 @@ impl Service<Uri> for Connector {
     type Error = BoxError;
     type Future = BoxFuture<'static, Result<Connected, BoxError>>;
 
-    /// Always: nobody waits to begin a connection.
+    /// The connector is always ready, because connecting is never queued.
     fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), BoxError>> {
         Poll::Ready(Ok(()))
     }
@@ -172,14 +173,15 @@ impl Service<Uri> for Connector {
             let speaks_http1 = link.speaks_http1.load(Ordering::Relaxed);
             let tls = if speaks_http1 { &shared.http1 } else { &shared.any };
             let stream = shared.open(&uri, tls).await?;
-            // Order: asked before this one counts.
+            // Order: check the limit before counting this connection.
             let has_room = shared.has_room();
             let mut counted = vec![Arc::clone(&shared.open)];
             if life == Life::Kept {
                 counted.push(Arc::clone(&link.open));
             }
-            // The client also finishes a connection whose request went out on another meanwhile. It would lie idle without
-            // ever having brought an answer, and a receiver whose queue was full does not even know of it.
+            // The client finishes connecting even if the request has meanwhile been sent on another connection. Do not
+            // pool such a connection: it has never carried a response, and a receiver whose accept queue was full does
+            // not even know about it.
             let is_wanted = !served.load(Ordering::Relaxed);
             let life = if has_room && is_wanted { life } else { Life::Once };
             Ok(Watched::over(stream, life, counted))

@@ -21,11 +21,11 @@ use crate::net::names::{NoAddress, Resolver};
 use crate::net::proxy::{Proxy, TunnelError};
 use crate::net::silent::{SilentAddresses, Tcp};
 
-/// Addresses of one name that are tried at most, of both families where it has both.
+/// The maximum number of addresses that are tried for one name. They include both IPv4 and IPv6 if the name has both.
 const ADDRESSES_MAX: usize = 8;
 /// How long an address has to accept a connection before the next one is tried as well.
 const HEAD_START: Duration = Duration::from_millis(250);
-/// The same for a TLS handshake, which needs more round trips.
+/// How long a TLS handshake may stall before the next address is tried as well. It needs more round trips than TCP.
 const HANDSHAKE_HEAD_START: Duration = Duration::from_secs(1);
 
 /// A connection could not be opened.
@@ -44,22 +44,22 @@ pub(crate) enum DialError {
     /// The proxy cannot be reached.
     #[error("the proxy {proxy} cannot be reached: {why}")]
     NoProxy { proxy: String, why: String },
-    /// The proxy gave no tunnel.
+    /// The proxy did not open a tunnel.
     #[error(transparent)]
     NoTunnel(#[from] TunnelError),
-    /// Not within the time for name, connection and TLS together.
+    /// Name resolution, connecting and the TLS handshake together exceeded the time limit.
     #[error("no connection within {0:?}")]
     TimedOut(Duration),
 }
 
-/// Makes connections.
+/// Opens TCP connections, directly or through the proxy.
 #[derive(Clone)]
 pub(crate) struct Dialler {
     pub(crate) resolver: Resolver,
     pub(crate) proxy: Option<Proxy>,
-    /// For name, connection and TLS together, as [`crate::net::connector`] holds it.
+    /// The time limit for name resolution, connecting and TLS together. [`crate::net::connector`] enforces it for HTTP.
     pub(crate) limit: Duration,
-    /// How long the other end may take nothing of what is sent before the connection is ended.
+    /// How long the peer may accept no data before the connection is closed.
     pub(crate) stuck_max: Duration,
     pub(crate) silent: SilentAddresses,
 }
@@ -119,8 +119,8 @@ impl Dialler {
         Ok((Tcp::new(stream, address, silent), format!("{address}{through}")))
     }
 
-    /// Where the proxy is, looked up once a dial and like any other name, so that it has its bounds. The proxy is the
-    /// operator's own, and stands where the guard would let no destination be.
+    /// Resolves the proxy's addresses, once per connection and with the usual lookup limits. The address guard does not
+    /// apply, because the proxy belongs to the operator and is usually on a private network.
     async fn proxies(&self, proxy: &Proxy) -> Result<Vec<SocketAddr>, DialError> {
         let (host, port) = proxy.host();
         let found = self.resolver.all(host).await;
@@ -129,8 +129,8 @@ impl Dialler {
     }
 }
 
-/// Where to connect to, in the order in which it is tried. IPv6 and IPv4 take turns, beginning with the family of the
-/// first address (RFC 8305), so that a broken route of one family does not hide the other.
+/// Returns the addresses in the order in which they are tried. IPv6 and IPv4 alternate, starting with the family of the
+/// first address (RFC 8305), so that a broken route for one family does not block the other.
 fn in_order(addresses: &[IpAddr], port: u16) -> Vec<SocketAddr> {
     let ipv6_first = addresses.first().is_some_and(IpAddr::is_ipv6);
     let of = |ipv6: bool| addresses.iter().filter(move |address| address.is_ipv6() == ipv6);
@@ -142,9 +142,8 @@ fn in_order(addresses: &[IpAddr], port: u16) -> Vec<SocketAddr> {
         .collect()
 }
 
-/// Has the kernel end a connection whose other end takes nothing (`TCP_USER_TIMEOUT`, RFC 5482). What an attempt had
-/// begun to write is still under way when its time is over, and a receiver that never reads would keep that socket for
-/// as long as it likes.
+/// Makes the kernel close a connection whose peer accepts no data (`TCP_USER_TIMEOUT`, RFC 5482). Data can still be
+/// queued when an attempt times out, so a receiver that never reads could otherwise keep the socket open indefinitely.
 fn end_when_stuck(stream: &TcpStream, after: Duration) {
     let millis = u32::try_from(after.as_millis()).unwrap_or(u32::MAX);
     #[cfg(target_os = "linux")]
@@ -183,9 +182,9 @@ async fn connect(address: SocketAddr) -> Result<(TcpStream, SocketAddr), DialErr
         .map_err(|source| DialError::Connect { address, source })
 }
 
-/// One tunnel after another: a proxy that is asked for several at once would open several. Each try has its share of
-/// the time that is left, so that an address to which the proxy finds no way does not use up the others' time; the last
-/// one has all of it, and whoever called ends it.
+/// Requests a tunnel to each address in turn, because concurrent requests would make the proxy open several tunnels.
+/// Each try gets an equal share of the remaining time, so that an unreachable address leaves time for the others. The
+/// last try is limited only by the caller's timeout.
 async fn first_tunnel(
     proxy: &Proxy,
     proxies: &[SocketAddr],
@@ -228,7 +227,7 @@ fn no_proxy(proxy: &Proxy, why: String) -> DialError {
     }
 }
 
-/// Who is at the other end, for the record.
+/// The peer's address, for the attempt log.
 #[derive(Clone, Debug)]
 pub(crate) struct Remote(pub(crate) String);
 

@@ -7,34 +7,34 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 
-/// The guard, with what the configuration refuses and allows.
+/// The address guard, with the networks that the configuration blocks and allows.
 #[derive(Clone, Debug, Default)]
 pub struct Guard {
     refused: Vec<IpNet>,
     allowed: Vec<IpNet>,
 }
 
-/// An address that may not be dialled.
+/// Why connecting to an address is not allowed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refused {
-    /// The configuration refuses its network.
+    /// The configuration blocks the address's network.
     #[error("{0} is in refused_networks")]
     Listed(IpAddr),
-    /// It is not public, and the configuration does not allow its network.
+    /// The address is not public, and the configuration does not allow its network.
     #[error("{address} is not a public address ({what}) and not in allowed_networks")]
     NotPublic {
         /// The address.
         address: IpAddr,
-        /// What it is instead.
+        /// The category of the address, such as loopback.
         what: What,
     },
 }
 
-/// What an address is that is not public.
+/// A description of a non-public address, for error messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct What {
     words: &'static str,
-    /// Where a translator or tunnel sends what goes to an IPv6 address.
+    /// The IPv4 address to which a NAT64 gateway or 6to4 tunnel forwards this IPv6 address.
     leads_to: Option<Ipv4Addr>,
 }
 
@@ -47,7 +47,7 @@ impl fmt::Display for What {
     }
 }
 
-/// A network that cannot have been meant as it is written.
+/// An IPv4-mapped network whose prefix is shorter than 96 bits, which is almost certainly a mistake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "network {0}: its prefix reaches beyond the IPv4 addresses inside IPv6, so it would hold others and not these; write it as \
@@ -56,7 +56,7 @@ impl fmt::Display for What {
 pub struct Unclear(pub IpNet);
 
 impl Guard {
-    /// Allows public addresses and these networks.
+    /// Creates a guard that allows public addresses and these networks.
     pub fn new(allowed: Vec<IpNet>) -> Result<Self, Unclear> {
         Ok(Self {
             refused: Vec::new(),
@@ -64,15 +64,15 @@ impl Guard {
         })
     }
 
-    /// Refuses these networks, whatever is allowed.
+    /// Blocks these networks, even where they would otherwise be allowed.
     pub fn refusing(self, refused: Vec<IpNet>) -> Result<Self, Unclear> {
         let refused = canonical(refused)?;
         Ok(Self { refused, ..self })
     }
 
-    /// Whether `address` may be dialled.
+    /// Checks whether connecting to `address` is allowed.
     pub fn check(&self, address: IpAddr) -> Result<(), Refused> {
-        // The kernel sends what goes to a mapped address (`::ffff:a.b.c.d`) to the IPv4 host itself.
+        // The kernel routes an IPv4-mapped address (`::ffff:a.b.c.d`) to the IPv4 host.
         let meant = address.to_canonical();
         let leads_to = match meant {
             IpAddr::V4(_) => None,
@@ -104,7 +104,7 @@ impl Guard {
     }
 }
 
-/// The IPv4 address to which the network sends what goes to this IPv6 address.
+/// Returns the IPv4 address that a NAT64 or 6to4 address is forwarded to.
 fn translated(address: Ipv6Addr) -> Option<Ipv4Addr> {
     let [.., a, b, c, d] = address.octets();
     if NAT64.iter().any(|prefix| prefix.contains(&address)) {
@@ -114,13 +114,13 @@ fn translated(address: Ipv6Addr) -> Option<Ipv4Addr> {
     SIX_TO_FOUR.contains(&address).then(|| Ipv4Addr::new(a, b, c, d))
 }
 
-/// Prefixes of translators to IPv4, whose addresses end in the IPv4 address (RFC 6052 and RFC 8215). Elsewhere in
-/// `64:ff9b:1::/48` it may stand in several places, and only the operator knows where: none of that is public.
+/// The NAT64 prefixes whose addresses end in the IPv4 address (RFC 6052 and RFC 8215). The rest of `64:ff9b:1::/48` is
+/// treated as not public, because only the operator knows where the IPv4 address is embedded there.
 const NAT64: [Ipv6Net; 2] = [v6([0x0064, 0xff9b, 0], 96), v6([0x0064, 0xff9b, 1], 96)];
-/// Networks behind a tunnel to the IPv4 address that follows the prefix (RFC 3056).
+/// The 6to4 prefix. Its addresses are tunnelled to the IPv4 address that follows the prefix (RFC 3056).
 const SIX_TO_FOUR: Ipv6Net = v6([0x2002, 0, 0], 16);
 
-/// Networks in the form in which addresses are judged: an IPv4-mapped one would never match.
+/// Converts IPv4-mapped networks to IPv4. Addresses are checked in that form, so a mapped network would never match.
 fn canonical(networks: Vec<IpNet>) -> Result<Vec<IpNet>, Unclear> {
     let canonical = |network: IpNet| {
         let IpNet::V6(v6) = network else {
@@ -139,10 +139,10 @@ fn canonical(networks: Vec<IpNet>) -> Result<Vec<IpNet>, Unclear> {
     networks.into_iter().map(canonical).collect()
 }
 
-/// Bits before the IPv4 address in `::ffff:a.b.c.d`.
+/// The number of bits before the IPv4 address in `::ffff:a.b.c.d`.
 const MAPPED_PREFIX: u8 = 96;
 
-/// IPv4: public unless listed (IANA's special-purpose registry, and what clouds put beside it).
+/// The IPv4 networks that are not public: IANA's special-purpose registry, and addresses that cloud providers reserve.
 const NOT_PUBLIC_V4: &[(Ipv4Net, &str)] = &[
     (v4(0, 0, 0, 0, 8), "this network"),
     (v4(10, 0, 0, 0, 8), "private"),
@@ -162,14 +162,14 @@ const NOT_PUBLIC_V4: &[(Ipv4Net, &str)] = &[
     (v4(240, 0, 0, 0, 4), "reserved, broadcast"),
 ];
 
-/// IPv6: only global unicast is public, and not all of it.
+/// An IPv6 address is public only if it is global unicast and is not in `NOT_PUBLIC_V6`.
 const GLOBAL_UNICAST_V6: Ipv6Net = v6([0x2000, 0, 0], 3);
 const NOT_PUBLIC_V6: &[(Ipv6Net, &str)] = &[
     (v6([0x2001, 0, 0], 23), "protocol assignments, Teredo"),
     (v6([0x2001, 0x0db8, 0], 32), "documentation"),
     (v6([0x3fff, 0, 0], 20), "documentation"),
 ];
-/// Words for some of what is not global unicast; the rest is refused just the same.
+/// Names for some networks outside global unicast, for error messages. Unlisted ones are blocked too.
 const NAMED_V6: &[(Ipv6Net, &str)] = &[
     (v6([0x0064, 0xff9b, 1], 48), "a translator's own prefix"),
     (v6([0x0100, 0, 0], 64), "discard"),

@@ -11,14 +11,14 @@ use crate::net::open_files;
 
 /// How long an unused connection is kept.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(30);
-/// Unused connections of one destination: one for each request at its highest concurrency. A Kafka cluster could
-/// otherwise add more by naming new brokers.
+/// The maximum number of idle connections for one destination: one for each request at the highest concurrency. Without
+/// this limit, a Kafka cluster could add more by announcing new brokers.
 const KEPT_MAX: usize = limits::DESTINATION_CONCURRENCY_MAX as usize;
 
 /// Limits the idle connections of all destinations together.
 static SLOTS: LazyLock<Semaphore> = LazyLock::new(|| Semaphore::new(open_files::idle_streams_max()));
 
-/// Connections of one destination.
+/// The idle connections of one destination.
 pub(crate) struct Idle<T>(Mutex<Vec<(T, Instant, SemaphorePermit<'static>)>>);
 
 impl<T> Default for Idle<T> {
@@ -28,7 +28,7 @@ impl<T> Default for Idle<T> {
 }
 
 impl<T: Send + 'static> Idle<T> {
-    /// One that fits, the last used first.
+    /// Takes the most recently used connection for which `fits` returns true.
     pub(crate) fn take(&self, fits: impl Fn(&T) -> bool) -> Option<T> {
         let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         kept.retain(|(_, since, _)| since.elapsed() < IDLE_TIME_MAX);

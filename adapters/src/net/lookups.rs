@@ -15,14 +15,14 @@ use tokio::sync::{AcquireError, OwnedSemaphorePermit, Semaphore, watch};
 /// state use them, too. Names that were slow last time use the small limit, all others the large one.
 const PROMPT_LOOKUPS_MAX: usize = 48;
 const SLOW_LOOKUPS_MAX: usize = 16;
-/// Limit for fast lookups in one zone, because a zone's owner can create any number of new names. A zone is the
-/// last two labels. Below a suffix like `co.uk` strangers share this limit, but slow names leave it after their
-/// first lookup.
+/// The limit for fast lookups in one zone, because a zone's owner can create any number of new names. A zone is the
+/// last two labels. Unrelated domains under a suffix such as `co.uk` share this limit, but slow names stop using it
+/// after their first lookup.
 const ZONE_LOOKUPS_MAX: usize = 12;
-/// From this duration on a lookup counts as slow. A working resolver answers faster, even for names that do not
-/// exist.
+/// A lookup that takes longer than this is slow. A working resolver responds faster, even for names that do not exist.
 const SLOW_AFTER: Duration = Duration::from_secs(1);
-/// How long a slow name is remembered: short, because name servers recover and a name may be slow by chance.
+/// How long a slow name is remembered. This is short, because name servers recover and one slow lookup may be an
+/// outlier.
 const SLOW_FOR: Duration = Duration::from_secs(120);
 /// Largest number of remembered slow names: a megabyte at most, because names have up to 255 bytes. A forgotten
 /// name counts as unknown again.

@@ -16,7 +16,7 @@ pub enum Names {
     System,
     /// A fixed table, for tests; other names do not resolve.
     Only(BTreeMap<String, Vec<IpAddr>>),
-    /// A function, for tests with changing answers.
+    /// A function, for tests in which the addresses change.
     Asked(Answers),
 }
 

@@ -13,10 +13,10 @@ use url::{Host, Url};
 
 use crate::http::endpoint::check_name;
 
-/// Bytes of the head of a proxy's answer.
+/// The maximum size of the status line and headers in a proxy's response.
 const HEAD_BYTES_MAX: usize = 16 * 1024;
 
-/// Where the proxy is, and how this node proves itself to it.
+/// The proxy's address, and this node's credentials for it.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Proxy {
     host: String,
@@ -36,13 +36,13 @@ impl fmt::Display for Proxy {
     }
 }
 
-/// What a proxy's URL must look like.
+/// The required format of a proxy's URL, for error messages.
 pub const PROXY_FORM: &str = "http://host:port, without user name, password, path and query (credentials stand in a file of their own)";
-/// What its credentials must look like.
+/// The required format of a proxy's credentials, for error messages.
 pub const CREDENTIALS_FORM: &str = "one line, user:password, at most 1024 bytes";
 
 impl Proxy {
-    /// Reads `http://host:port`; `None`: it is not of [`PROXY_FORM`].
+    /// Parses `http://host:port`. Returns `None` if the text does not match [`PROXY_FORM`].
     pub fn parse(text: &str) -> Option<Self> {
         let url = Url::parse(text).ok()?;
         let bare = url.username().is_empty()
@@ -66,7 +66,8 @@ impl Proxy {
         })
     }
 
-    /// With a user name and a password, as they stand in their file; `None`: they are not of [`CREDENTIALS_FORM`].
+    /// Adds the user name and password from the contents of their file. Returns `None` if the text does not match
+    /// [`CREDENTIALS_FORM`].
     #[must_use]
     pub fn with_credentials(mut self, text: &str) -> Option<Self> {
         let line = text.trim_end_matches(['\r', '\n']);
@@ -84,7 +85,7 @@ impl Proxy {
         (self.host.trim_matches(['[', ']']), self.port)
     }
 
-    /// Asks for a tunnel to this address. From then on the stream's other end is the destination.
+    /// Requests a tunnel to this address. On success, the stream is connected to the destination.
     pub(crate) async fn tunnel(&self, stream: &mut TcpStream, to: SocketAddr) -> Result<(), TunnelError> {
         let mut request = format!("CONNECT {to} HTTP/1.1\r\nhost: {to}\r\n");
         if let Some(authorization) = &self.authorization {
@@ -101,24 +102,24 @@ impl Proxy {
     }
 }
 
-/// There is no tunnel.
+/// Why a tunnel could not be opened.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TunnelError {
     /// The connection to the proxy broke.
     #[error("the connection to the proxy broke: {0}")]
     Broken(#[from] std::io::Error),
-    /// It does not want to.
+    /// The proxy rejected the request.
     #[error("the proxy answered {status} to CONNECT {to}")]
     Refused { status: u16, to: SocketAddr },
-    /// It does not say whether it wants to.
+    /// The proxy did not respond in time.
     #[error("no tunnel to {to} from the proxy in the time for one address")]
     Silent { to: SocketAddr },
-    /// It speaks something else.
+    /// The proxy's response is not HTTP.
     #[error("what answered at the proxy's address does not speak HTTP")]
     NotHttp,
 }
 
-/// Everything up to the empty line, and not a byte of what follows: that is the destination's.
+/// Reads the response up to the empty line. It reads no further, because the following bytes come from the destination.
 async fn head(stream: &mut (impl AsyncRead + Unpin)) -> Result<Vec<u8>, TunnelError> {
     let mut head = Vec::new();
     let mut byte = [0];

@@ -16,7 +16,7 @@ const RECORDS_MAX: usize = 100;
 /// A service in the DNS.
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct Service {
-    /// Such as `mongodb`.
+    /// The service's name, such as `mongodb`.
     #[prost(string, tag = "1")]
     pub(crate) name: String,
     /// The name that has the TXT records, and the SRV records below it.

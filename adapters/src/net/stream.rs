@@ -16,23 +16,23 @@ use crate::net::trust;
 use crate::net::{Failed, fault_of};
 use crate::shares::Shares;
 
-/// What a connection is, with TLS or without.
+/// A connection, with or without TLS.
 pub(crate) trait Io: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Io for T {}
 
-/// Whether a connection is encrypted, and whom it believes.
+/// Whether a connection is encrypted, and whether the server's certificate is verified.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
 pub(crate) enum Tls {
-    /// It is not.
+    /// The connection is not encrypted.
     Off = 0,
-    /// The other end shows a certificate for its name.
+    /// The connection is encrypted, and the server must present a trusted certificate for its name.
     Verified = 1,
-    /// Whoever answers is believed.
+    /// The connection is encrypted, but the certificate is not verified.
     Unchecked = 2,
 }
 
-/// An open connection, and who is at its other end.
+/// An open connection and its peer's address.
 pub(crate) struct Stream {
     pub(crate) tcp: Tcp,
     pub(crate) remote: String,
@@ -43,16 +43,17 @@ pub(crate) struct Stream {
 pub(crate) struct Streams {
     pub(crate) dialler: Dialler,
     pub(crate) tls: rustls::ClientConfig,
-    /// Certificates trusted beside the public authorities' (DER), for drivers that have TLS of their own.
+    /// Certificates in DER that are trusted in addition to the public authorities, for drivers that implement TLS
+    /// themselves.
     pub(crate) extra_roots: Vec<Vec<u8>>,
-    /// For the whole exchange.
+    /// The time limit for a whole exchange.
     pub(crate) total_timeout: Duration,
-    /// The connections that the node's relays may have together.
+    /// The connection limit that all of the node's relays share.
     pub(crate) relayed: Shares,
 }
 
 impl Streams {
-    /// To this host and port, by then at the latest.
+    /// Opens a TCP connection to this host and port before the deadline `until`.
     pub(crate) async fn open(&self, host: &str, port: u16, until: Instant) -> Result<Stream, Failed> {
         let plain = |tcp, remote| async { Ok(Stream { tcp, remote }) };
         self.open_with(host, port, until, plain).await
@@ -73,7 +74,7 @@ impl Streams {
         })?
     }
 
-    /// The same, encrypted from its first byte where that is wanted; and who is at its other end.
+    /// Opens a connection, and starts TLS immediately unless `tls` is `Off`. Also returns the peer's address.
     pub(crate) async fn open_as(
         &self,
         tls: Tls,
@@ -91,7 +92,7 @@ impl Streams {
         self.open_with(host, port, until, handshake).await
     }
 
-    /// TLS over an open connection, for protocols that begin without.
+    /// Starts TLS on an open connection, for protocols that begin in plaintext.
     pub(crate) async fn encrypt<S: Io + 'static>(
         &self,
         stream: S,

@@ -119,7 +119,7 @@ impl ServerCertVerifier for Anybody {
     }
 }
 
-/// Verifies a server's certificate. Invariant: a certificate is accepted only within its dates.
+/// Verifies a server's certificate. Invariant: a certificate is accepted only within its validity period.
 #[derive(Debug)]
 struct Verifier {
     by_authority: Arc<WebPkiServerVerifier>,
@@ -165,8 +165,8 @@ impl ServerCertVerifier for Verifier {
             self.by_authority
                 .verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now);
         match verified {
-            // Order: the dates are checked before all of these. `Other` is a certificate that may sign others, as
-            // `openssl req -x509` makes it.
+            // Order: the validity period is checked before any of these errors can occur. `Other` is the error for a CA
+            // certificate, which `openssl req -x509` creates by default.
             Err(Error::InvalidCertificate(
                 CertificateError::UnknownIssuer
                 | CertificateError::Other(_)
@@ -233,7 +233,7 @@ fn check_name(certificate: &CertificateDer<'_>, server: &ServerName<'_>) -> Resu
 }
 
 fn common_name(certificate: &CertificateDer<'_>) -> Option<Vec<u8>> {
-    /// Its object identifier, 2.5.4.3, in DER. The type and length of the name follow.
+    /// The object identifier of the common name, 2.5.4.3, in DER. The type and length of the name follow it.
     const COMMON_NAME: [u8; 5] = [0x06, 0x03, 0x55, 0x04, 0x03];
     let mut parsed = RootCertStore::empty();
     parsed.add(certificate.clone().into_owned()).ok()?;
@@ -285,7 +285,8 @@ mod tests {
     #[test]
     fn a_listed_certificate_is_valid_within_its_dates_and_by_default_only_for_its_names() {
         let other = include_bytes!("../../tests/conformance/data/hooks.example.crt.der");
-        // As `openssl req -x509` makes it with and without names, and one whose authority nobody knows.
+        // Two certificates from `openssl req -x509`, with and without alternative names, and one from an unknown
+        // authority.
         let certificates: [&[u8]; 3] = [
             include_bytes!("../../tests/conformance/data/authority.crt.der"),
             include_bytes!("../../tests/conformance/data/common-name.crt.der"),

@@ -15,10 +15,10 @@ use hyper_util::client::legacy::connect::{Connected, Connection};
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// Bytes that are remembered of an answer until the client has read its head.
+/// How much of a response is buffered until the client has parsed its headers.
 const ANSWER_BYTES_MAX: usize = 4 * 1024;
 
-/// What is known of one open connection. Clones are of the same one; the pool hands it out with every answer.
+/// The observed state of one open connection. Clones share that state, and the pool attaches one to every response.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Wire(Arc<Known>);
 
@@ -27,9 +27,10 @@ struct Known {
     opened: Instant,
     answered: AtomicBool,
     bytes_read: AtomicU64,
-    /// The beginning of the answer that is awaited over HTTP/1.
+    /// The start of the pending HTTP/1 response.
     ///
-    /// Invariant: `None` from when the client has read its head until the next request, whose answer it is not.
+    /// Invariant: this is `None` from when the client has parsed the headers until the next request, so that the rest
+    /// of one response is never mistaken for the next.
     answer: Mutex<Option<Vec<u8>>>,
 }
 
@@ -65,18 +66,18 @@ impl Wire {
     }
 }
 
-/// One exchange's turn on a connection, from the moment on when the pool gave it out.
+/// One exchange's use of a connection, starting when the pool hands the connection out.
 #[derive(Debug)]
 pub(crate) struct Turn {
     wire: Wire,
     http2: bool,
-    /// The connection had brought an answer before, or lain idle without one.
+    /// Whether the connection had already carried a response, or was opened before this exchange began.
     reused: bool,
     bytes_read_before: u64,
 }
 
 impl Turn {
-    /// Of an exchange that `began` then.
+    /// Starts tracking an exchange on this connection. `began` is the exchange's start time.
     pub(crate) fn begin(connected: &Connected, began: Instant) -> Option<Self> {
         let wire = Wire::of(connected)?;
         let http2 = connected.is_negotiated_h2();
@@ -93,60 +94,63 @@ impl Turn {
         Wire::of(connected).is_some_and(|wire| Arc::ptr_eq(&wire.0, &self.wire.0))
     }
 
-    /// Others may be on this connection at the same time.
+    /// Returns whether other exchanges may be using this connection concurrently.
     pub(crate) fn shares(&self) -> bool {
         self.http2
     }
 
-    /// An answer's head came.
+    /// Records that the response headers have arrived.
     pub(crate) fn answered(&self) {
         self.wire.0.answered.store(true, Ordering::Relaxed);
         *self.wire.answer() = None;
     }
 
-    /// The beginning of an answer whose head the client has not read; nothing over HTTP/2.
+    /// Returns the start of a response whose headers the client has not parsed. It is empty over HTTP/2.
     pub(crate) fn answer(&self) -> Vec<u8> {
         self.wire.answer().clone().unwrap_or_default()
     }
 
-    /// How much came since.
+    /// Returns the number of bytes received since this turn began.
     pub(crate) fn bytes_read(&self) -> u64 {
         self.wire.0.bytes_read.load(Ordering::Relaxed) - self.bytes_read_before
     }
 
-    /// The connection was there before this exchange, and brought it not a byte of an answer.
+    /// Returns whether the connection was reused and delivered no part of this exchange's response.
     pub(crate) fn was_on_a_used_connection_in_vain(&self) -> bool {
         if self.http2 {
-            // Its connection carries others' bytes and its own housekeeping too, so their number says nothing. That
-            // an exchange failed at all means that the head of its answer did not come. It counts as on a used
-            // connection as soon as anybody beside it was answered there.
+            // The byte count means nothing over HTTP/2, because it includes other streams and control frames. A failed
+            // exchange has not received its response headers. The connection counts as reused once any other request
+            // has received a response on it.
             return self.wire.0.answered.load(Ordering::Relaxed);
         }
         self.reused && self.bytes_read() == 0
     }
 }
 
-/// For how much a connection is there.
+/// Whether a connection may be reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Life {
-    /// For one exchange after another.
+    /// The connection is pooled and reused.
     Kept,
-    /// For its first exchange.
+    /// The connection is used only for its first exchange.
     Once,
 }
 
-/// A connection that remembers what comes in. Where its other end takes no more, it is still read to its end: a receiver may
-/// answer and close before it has read the whole request, and the client would see the closing alone.
+/// A connection that records the bytes it receives.
+///
+/// It is read to the end even if the peer no longer accepts writes. A receiver may respond and close before it has read
+/// the whole request, and the client would otherwise report only the write error.
 pub(crate) struct Watched<S> {
     io: TokioIo<S>,
     wire: Wire,
     life: Life,
-    /// By these it is counted as long as it is open.
+    /// References that keep this connection in the connection counts while it is open.
     _counted: Vec<Arc<()>>,
 }
 
 impl<S> Watched<S> {
-    /// For hyper, whose own buffers do not say how much was read into them; tokio's do.
+    /// Wraps a hyper connection. It uses tokio's I/O traits internally, because hyper's buffers do not expose how much
+    /// was read.
     pub(crate) fn over(io: S, life: Life, counted: Vec<Arc<()>>) -> TokioIo<Self> {
         TokioIo::new(Self {
             io: TokioIo::new(io),
@@ -160,7 +164,8 @@ impl<S> Watched<S> {
 impl<S: Connection> Connection for Watched<S> {
     fn connected(&self) -> Connected {
         let connected = self.io.inner().connected().extra(self.wire.clone());
-        // An HTTP/2 connection is the only one of its link, and others may be waiting for it: the client would fail them.
+        // Never poison an HTTP/2 connection. It is the link's only one, so the client would fail other requests that
+        // are waiting for it.
         if self.life == Life::Once && !connected.is_negotiated_h2() {
             connected.poison();
         }
@@ -208,7 +213,7 @@ impl<S: Write + Unpin> AsyncWrite for Watched<S> {
     }
 }
 
-/// What was written, or `all` where the other end has closed: whoever reads learns of it.
+/// Returns the result of a write, or `all` if the peer has closed the connection. The next read detects the closure.
 fn sent<T>(written: Poll<io::Result<T>>, all: T) -> Poll<io::Result<T>> {
     let closed = |error: &io::Error| {
         matches!(

@@ -10,7 +10,7 @@ use tokio::time::timeout;
 
 use super::*;
 
-/// Servers of some names that are silent until they are let go.
+/// Mock name servers that do not respond for some names until the test releases them.
 #[derive(Clone, Default)]
 struct Servers(Arc<(Mutex<Silence>, Condvar)>);
 
@@ -20,7 +20,7 @@ struct Silence {
     asked: Vec<String>,
 }
 
-/// Lets them go at the end, also of a test that failed: the runtime waits for its threads.
+/// Releases the name servers when dropped, even if the test fails, because the runtime waits for its blocked threads.
 struct Silent(Servers);
 
 impl Drop for Silent {
@@ -150,7 +150,7 @@ async fn one_zones_names_leave_places_to_others() {
 #[tokio::test]
 async fn names_that_were_slow_leave_places_to_others() {
     let servers = Servers::default();
-    // Every lookup is slow, so each name that was looked up once.
+    // With a threshold of zero, every name counts as slow after its first lookup.
     let lookups = servers.lookups(Duration::ZERO);
     let names = || (0..200).map(|n| format!("hooks.dead-{n}.example"));
     futures::future::join_all(looking_up(&lookups, names())).await;
