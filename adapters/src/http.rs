@@ -1,5 +1,5 @@
-//! What all HTTP kinds share. Such a kind is a pure way from events to a request and a pure reading of the answer;
-//! the exchange between them is the same for all.
+//! Shared code for HTTP destination types. Each type provides pure functions that build a request from events and
+//! interpret the response. This module performs the exchange for all of them.
 
 pub(crate) mod body;
 pub(crate) mod echo;
@@ -25,34 +25,35 @@ use crate::http::shown::{Head, ShownRequest};
 use crate::net::{Answer, Connections, Failed, Request};
 use crate::spec::Batch;
 
-/// What requests say of who sends them.
+/// The `User-Agent` header of outbound requests.
 pub(crate) const AGENT: &str = concat!("Pushrail/", env!("CARGO_PKG_VERSION"));
 
-/// An HTTP kind, configured.
+/// An HTTP destination type, configured for one destination.
 pub(crate) trait HttpKind: Send + Sync {
-    /// How many events go together.
+    /// Returns the destination's batch limits.
     fn batch(&self) -> Batch {
         Batch::SINGLE
     }
 
-    /// The one request for these events. Pure.
+    /// Builds the single request for these events, without I/O.
     fn request(&self, batch: &[Dispatch<'_>]) -> Result<Request, Fault>;
 
-    /// The request of a probe. Pure.
+    /// Builds the request for a probe, without I/O.
     fn probe(&self) -> Request;
 
-    /// Adds what proves the sender where that takes the time of day or a token that ends. `now` is when the request goes
-    /// out, by the clock that counts here.
+    /// Adds authentication that depends on the current time or on an expiring token. `now` is the time of sending, by
+    /// the caller's clock.
     fn authorize(&self, request: Request, _now: Timestamp) -> BoxFuture<'_, Result<Request, Failed>> {
         Box::pin(ready(Ok(request)))
     }
 
-    /// Whether a request that was refused with status 401 may go out once more, because another token can be had.
+    /// Returns whether a request that was rejected with status 401 can be resent with a new token.
     fn replaces_token(&self, _refused: &Request) -> bool {
         false
     }
 
-    /// Bytes of an answer's body that [`HttpKind::code`] and [`HttpKind::events`] need; zero: its beginning will do.
+    /// Returns how many bytes of the response body [`HttpKind::code`] and [`HttpKind::events`] need. Zero means that
+    /// the usual excerpt is enough.
     fn answer_bytes(&self) -> usize {
         0
     }
@@ -62,18 +63,19 @@ pub(crate) trait HttpKind: Send + Sync {
         false
     }
 
-    /// The provider's own code in an answer, where the type's protocol has one. Pure.
+    /// Extracts the provider's error code from a response, if the type's protocol has one. Performs no I/O.
     fn code(&self, _answer: &Answer) -> Option<String> {
         None
     }
 
-    /// What an answer says of single events, where it does; empty: the same of all. Pure.
+    /// Extracts the result of each event from a response, without I/O. An empty list means that all have the same
+    /// result.
     fn events(&self, _answer: &Answer, _events: usize) -> Vec<EventReply> {
         Vec::new()
     }
 }
 
-/// An HTTP kind on the wire.
+/// The link of an HTTP destination type, which sends its requests over its own connections.
 pub(crate) struct HttpLink<K> {
     pub(crate) kind: K,
     pub(crate) connections: Connections,
@@ -104,7 +106,8 @@ impl<K: HttpKind> Link for HttpLink<K> {
 }
 
 impl<K: HttpKind> HttpLink<K> {
-    /// `began` is when, by the clock that counts here: this machine's own may be wrong. `None`: nobody looked.
+    /// Sends a request and returns the reply. `began` is the attempt's start time, which is preferred because this
+    /// machine's clock may be wrong. It is `None` if the caller has no such time, as for a probe.
     pub(crate) async fn exchange(&self, request: Request, began: Option<Timestamp>, events: usize) -> Reply {
         self.fetch(request, began, events).await.0
     }
@@ -123,7 +126,7 @@ impl<K: HttpKind> HttpLink<K> {
         let took = Span::from_duration(start.elapsed());
         let reply = match seen {
             Ok((echo, mut answer)) => {
-                // Order: what a compressed answer repeats of the credential is found once it is text.
+                // Order: decompress before masking, because a secret cannot be found in a compressed body.
                 excerpt::make_readable(&mut answer, self.kind.answer_bytes());
                 body = answer.excerpt.clone();
                 echo.hide(&mut answer);
@@ -146,8 +149,9 @@ impl<K: HttpKind> HttpLink<K> {
         (Reply { took, ..reply }, body)
     }
 
-    /// One request and its answer, and what of the request nobody may read there. Where the token was refused and another one can
-    /// be had, the request goes out with that: whoever refuses a token has not looked at the events.
+    /// Sends a request, and returns the secrets to mask together with the response. If the token is rejected and a new
+    /// one is available, the request is resent. That is safe, because a server that rejects the token has not processed
+    /// the events.
     async fn ask(&self, request: Request, now: Timestamp) -> Result<(Echo, Answer), Failed> {
         let answer_bytes = self.kind.answer_bytes();
         let mut request = self.kind.authorize(request, now).await?;
@@ -170,14 +174,14 @@ fn is_web_page(answer: &Answer) -> bool {
     answer.status.is_success() && (starts_with(b"<!doctype html") || starts_with(b"<html"))
 }
 
-/// For requests that stand for no event.
+/// Returns this machine's time, for requests that carry no event.
 fn wall_clock() -> Timestamp {
     let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
     let micros = since.map_or(0, |since| since.as_micros());
     Timestamp(u64::try_from(micros).unwrap_or(u64::MAX))
 }
 
-/// An answer as it is reported.
+/// Converts a response to a reply.
 fn read(answer: Answer, code: Option<String>, now: Option<Timestamp>) -> Reply {
     let delivered = answer.status.is_success() && code.is_none();
     let detail = match (&code, delivered) {

@@ -10,15 +10,15 @@ use std::task::{Context, Poll};
 use bytes::Bytes;
 use hyper::body::{Frame, SizeHint};
 
-/// Handed out at once and whole, as long as its exchange is under way.
+/// A body that is returned as a single frame, but only while its exchange is in progress.
 pub(crate) struct Body {
-    /// `None`: none, or no more.
+    /// `None` if the request has no body, or if the body has already been returned.
     bytes: Option<Bytes>,
     exchange: Weak<()>,
 }
 
 impl Body {
-    /// For the exchange that holds `exchange` until it ends.
+    /// Creates a body. The caller must hold `exchange` until the exchange ends.
     pub(crate) fn of(exchange: &Arc<()>, bytes: Option<Bytes>) -> Self {
         Self {
             bytes,
@@ -35,14 +35,15 @@ impl hyper::body::Body for Body {
         mut self: Pin<&mut Self>,
         _: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, h2::Error>>> {
-        // The client resets the stream for this reason: what the receiver has by then is a head without its body.
+        // This error makes the client reset the stream, so the receiver gets at most the headers without the body.
         if self.exchange.strong_count() == 0 {
             return Poll::Ready(Some(Err(h2::Reason::CANCEL.into())));
         }
         Poll::Ready(self.bytes.take().map(|bytes| Ok(Frame::data(bytes))))
     }
 
-    /// Not so while an empty body waits to be handed out: a head that ends its stream would be the whole request.
+    /// Returns `false` even for an empty body that is still pending. Otherwise the headers would end the stream, and
+    /// the request could no longer be cancelled.
     fn is_end_stream(&self) -> bool {
         self.bytes.is_none()
     }

@@ -17,11 +17,11 @@ use crate::net::Answer;
 
 /// Replaces a secret. It is no longer than any secret, so a response never grows.
 const HIDDEN: &[u8] = b"***";
-/// Shorter secrets are not masked, because they would be found everywhere.
+/// Shorter secrets are not masked, because they would match too much unrelated text.
 const LENGTH_MIN: usize = 6;
-/// Layers of escapes that are decoded, such as a percent-encoded URL within JSON.
+/// The number of nested encodings that are decoded, such as a percent-encoded URL within JSON.
 const LAYERS_MAX: usize = 3;
-/// Bytes of the longest escape, `&#x10FFFF;`.
+/// The length of the longest escape, `&#x10FFFF;`.
 const ESCAPE_BYTES_MAX: usize = 10;
 
 /// The secrets to mask, in all forms in which they are searched for.
@@ -135,7 +135,7 @@ fn in_base64(secret: &[u8]) -> impl Iterator<Item = Vec<u8>> {
 /// A decoded text, with the position of each of its bytes in the original.
 struct Text<'a> {
     bytes: Cow<'a, [u8]>,
-    /// Has one more entry for the end. It is empty for the original itself.
+    /// The positions, with an extra entry for the end. The list is empty for the original text.
     starts: Vec<usize>,
 }
 
@@ -235,7 +235,7 @@ fn is_incomplete_escape(end: &[u8]) -> bool {
             .all(|byte| byte.is_ascii_alphanumeric() || *byte == b'#')
 }
 
-/// The user name and password that basic authentication sends in base64 (RFC 7617): receivers answer with them as they are.
+/// Decodes the password from a Basic authentication header (RFC 7617), because receivers may echo it in decoded form.
 fn basic(value: &str) -> Option<String> {
     let (scheme, encoded) = value.split_once(' ')?;
     let decoded = STANDARD.decode(encoded.trim()).ok()?;
@@ -244,12 +244,12 @@ fn basic(value: &str) -> Option<String> {
     scheme.eq_ignore_ascii_case("basic").then(|| password.to_owned())
 }
 
-/// What is secret in a header: all of it, what follows the name of a scheme (`Bearer …`), and the values of a list
-/// (`session=…; pin=…`). Names and schemes are not: they stand in every other answer.
+/// Returns the secret parts of a header: the whole value, the part after a scheme (`Bearer …`), and the values of a
+/// list (`session=…; pin=…`). Names and schemes are not masked on their own, because many responses contain them.
 fn secrets(value: &str) -> impl Iterator<Item = &str> {
     let credentials = value.split_once(' ').map(|(_, rest)| rest.trim());
     let parts = value.split([';', ',']).filter_map(|part| part.split_once('='));
-    // What is only the padding of base64 was no list.
+    // An `=` may be base64 padding instead of a separator. Trimming then leaves an empty value, which is ignored.
     let values = parts.map(|(_, value)| value.trim_matches(['"', ' ', '=']));
     [value].into_iter().chain(credentials).chain(values)
 }

@@ -5,15 +5,15 @@ use http::Uri;
 use rustls::pki_types::ServerName;
 use url::{Host, ParseError, Url};
 
-/// Bytes of a URL: what receivers' servers commonly take.
+/// The maximum length of a URL, which servers commonly accept.
 const URL_BYTES_MAX: usize = 2048;
-/// Servers of one setting.
+/// The maximum number of servers in one setting.
 const SERVERS_MAX: usize = 20;
-/// Bytes of a host name and of each part of it (RFC 1035).
+/// The maximum lengths of a host name and of each of its labels (RFC 1035).
 const NAME_BYTES_MAX: usize = 253;
 const LABEL_BYTES_MAX: usize = 63;
 
-/// Reads a URL, or says why it cannot work. The text may hold secrets, so an error repeats nothing of it but the host.
+/// Parses and validates an HTTP URL. The input may contain secrets, so an error includes no part of it except the host.
 pub(crate) fn parse(text: &str) -> Result<Url, String> {
     if text.len() > URL_BYTES_MAX {
         return Err(format!("must not be longer than {URL_BYTES_MAX} bytes"));
@@ -53,7 +53,7 @@ pub(crate) fn below(base: &str, path: &str) -> Result<Url, String> {
     parse(&format!("{}/{path}", base.trim_end_matches('/')))
 }
 
-/// Reads where a server is that does not speak HTTP, or says why it cannot work.
+/// Parses and validates the URL of a server that uses a protocol other than HTTP.
 pub(crate) fn server(text: &str, schemes: &[&str], port: u16) -> Result<Url, String> {
     if text.len() > URL_BYTES_MAX {
         return Err(format!("must not be longer than {URL_BYTES_MAX} bytes"));
@@ -86,8 +86,8 @@ pub(crate) fn server(text: &str, schemes: &[&str], port: u16) -> Result<Url, Str
     }
 }
 
-/// Reads where several servers are that serve the same: `nats://a:4222,b:4222`, or as NATS' own clients write it,
-/// `nats://a:4222,nats://b:4222`.
+/// Parses a list of equivalent servers: `nats://a:4222,b:4222`, or `nats://a:4222,nats://b:4222` as NATS clients write
+/// it.
 pub(crate) fn servers(text: &str, schemes: &[&str], port: u16) -> Result<Vec<Url>, String> {
     let Some((scheme, rest)) = text.split_once("://") else {
         return server(text, schemes, port).map(|url| vec![url]);
@@ -107,7 +107,7 @@ pub(crate) fn servers(text: &str, schemes: &[&str], port: u16) -> Result<Vec<Url
     urls.map(|url| server(&url, schemes, port)).collect()
 }
 
-/// Refuses options that name files, as the servers' own clients take them: they are on another machine.
+/// Rejects URL options that name files. The servers' own clients accept them, but the files are not on this machine.
 pub(crate) fn check_options(query: &str) -> Result<(), String> {
     const AUTHORITIES: [&str; 5] = ["sslrootcert", "tlscafile", "ssl-ca", "ssl_ca", "cacertfile"];
     const OWN: [&str; 8] = [
@@ -137,11 +137,11 @@ pub(crate) fn check_options(query: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// What a request to this URL is made with.
+/// Converts a URL to the URI of a request.
 pub(crate) fn uri(url: &Url) -> Result<Uri, String> {
     if let Some(Host::Domain(name)) = url.host() {
         check_name(name)?;
-        // TLS takes fewer names than DNS.
+        // TLS has stricter rules for names than DNS.
         if url.scheme() == "https" && ServerName::try_from(name).is_err() {
             return Err("over https no part of a host name begins or ends with a hyphen".to_owned());
         }
@@ -149,7 +149,7 @@ pub(crate) fn uri(url: &Url) -> Result<Uri, String> {
     url.as_str().parse().map_err(|error| format!("{error}"))
 }
 
-/// Whether a name server could know this name.
+/// Checks that this is a valid DNS name.
 pub(crate) fn check_name(name: &str) -> Result<(), String> {
     let name = name.strip_suffix('.').unwrap_or(name);
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
@@ -164,8 +164,8 @@ pub(crate) fn check_name(name: &str) -> Result<(), String> {
     ))
 }
 
-/// `http://$HOST/hook` without a value for `HOST` is `http:///hook`, and the parser takes `hook` for the host, like
-/// browsers and curl. A full name in that place is left alone: it works.
+/// Detects a URL whose host is missing. If `HOST` is unset, `http://$HOST/hook` becomes `http:///hook`, and the parser
+/// treats `hook` as the host, as browsers and curl do. A name with a dot is still accepted there, because it works.
 fn is_path_for_host(text: &str, url: &Url) -> bool {
     let (_, rest) = text.split_once("://").unwrap_or_default();
     rest.starts_with('/') && matches!(url.host(), Some(Host::Domain(name)) if !name.contains('.'))

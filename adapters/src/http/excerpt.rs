@@ -11,7 +11,7 @@ use pushrail_model::limits;
 
 use crate::net::Answer;
 
-/// Bytes that are kept of a body, compressed or not.
+/// Returns how many bytes of a body are kept, whether or not it is compressed.
 pub(crate) fn bytes_max(status: StatusCode) -> usize {
     if status.is_success() {
         limits::EXCERPT_DELIVERED_BYTES_MAX
@@ -20,7 +20,7 @@ pub(crate) fn bytes_max(status: StatusCode) -> usize {
     }
 }
 
-/// Cuts what was read only to understand the answer.
+/// Truncates the excerpt to its limit, dropping the bytes that were only read to interpret the response.
 pub(crate) fn shorten(answer: &mut Answer) {
     let max = bytes_max(answer.status);
     if answer.excerpt.len() > max {
@@ -29,8 +29,8 @@ pub(crate) fn shorten(answer: &mut Answer) {
     }
 }
 
-/// Undoes the compression of the answer's excerpt, of which so many bytes are needed. Where that cannot be done, and of
-/// images and the like, it says so.
+/// Decompresses the response's excerpt, up to `needed` bytes or the usual limit, whichever is larger. A body that is
+/// binary or cannot be decompressed is replaced with `(not text)`.
 pub(crate) fn make_readable(answer: &mut Answer, needed: usize) {
     let max = bytes_max(answer.status).max(needed);
     let packed = &answer.excerpt;
@@ -38,10 +38,10 @@ pub(crate) fn make_readable(answer: &mut Answer, needed: usize) {
     let coding = coding.map(|coding| coding.as_bytes().to_ascii_lowercase());
     let plain = match coding.as_deref().unwrap_or_default() {
         b"" | b"identity" => Some((packed.clone(), false)),
-        // Some receivers name a coding that they did not apply.
+        // Some receivers declare an encoding that they did not apply.
         _ if str::from_utf8(packed).is_ok() => Some((packed.clone(), false)),
         b"gzip" | b"x-gzip" => beginning(MultiGzDecoder::new(&packed[..]), max),
-        // With zlib's header, says the standard; many send it without.
+        // The standard requires a zlib header, but many servers omit it.
         b"deflate" => beginning(ZlibDecoder::new(&packed[..]), max)
             .or_else(|| beginning(DeflateDecoder::new(&packed[..]), max)),
         _ => None,
@@ -58,7 +58,8 @@ pub(crate) fn make_readable(answer: &mut Answer, needed: usize) {
     }
 }
 
-/// At most `max` bytes, and whether there are more. Of a body that is cut, what can be read of it; `None`: nothing.
+/// Reads up to `max` bytes, and returns them with a flag that is set if the result is incomplete. A truncated body
+/// yields its readable part. Returns `None` if nothing can be read.
 fn beginning(plain: impl Read, max: usize) -> Option<(Bytes, bool)> {
     let mut bytes = Vec::new();
     let is_whole = plain.take(max as u64 + 1).read_to_end(&mut bytes).is_ok();
@@ -67,7 +68,7 @@ fn beginning(plain: impl Read, max: usize) -> Option<(Bytes, bool)> {
     (is_whole || !bytes.is_empty()).then(|| (bytes.into(), cut))
 }
 
-/// Whether it reads as text, if need be with a few odd letters: in another charset than UTF-8, or cut within a letter.
+/// Returns whether the bytes look like text. They may use a charset other than UTF-8, or end within a character.
 fn is_text(bytes: &[u8]) -> bool {
     let is_odd = |byte: &u8| byte.is_ascii_control() && !byte.is_ascii_whitespace();
     str::from_utf8(bytes).is_ok() || !bytes.iter().any(is_odd)
@@ -89,7 +90,7 @@ mod tests {
         packed.finish().unwrap()
     }
 
-    /// What is kept of a 500 with this body, and whether there was more.
+    /// Returns the excerpt of a 500 response with this body, and whether it was truncated.
     fn kept(coding: &str, body: &[u8]) -> (Bytes, bool) {
         let mut headers = HeaderMap::new();
         headers.insert(CONTENT_ENCODING, coding.parse().unwrap());
@@ -118,7 +119,7 @@ mod tests {
             ("deflate", zlib.finish().unwrap()),
             ("deflate", deflate.finish().unwrap()),
             ("identity", said.to_vec()),
-            // Not as it says.
+            // These bodies do not have the declared encoding.
             ("gzip", said.to_vec()),
             ("br", said.to_vec()),
         ] {

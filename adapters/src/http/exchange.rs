@@ -25,35 +25,36 @@ use crate::net::wire::Turn;
 
 /// How long an unused connection is kept.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(30);
-/// Unused connections kept for one link; [`crate::net::connector`] bounds those of all.
+/// The maximum number of idle connections for one link. [`crate::net::connector`] limits the total for all links.
 const IDLE_PER_LINK_MAX: usize = 32;
-/// What an HTTP/2 receiver may send before we have read it: per stream, and per connection.
+/// The HTTP/2 flow control windows for responses, per stream and per connection.
 const STREAM_WINDOW_BYTES: u32 = 64 * 1024;
 const CONNECTION_WINDOW_BYTES: u32 = 1024 * 1024;
-/// Headers of an answer over HTTP/2: as many as the client takes over HTTP/1.
+/// The maximum size of the response headers over HTTP/2. It matches the client's limit for HTTP/1.
 const HEADERS_BYTES_MAX: u32 = 400 * 1024;
-/// Header lines of an answer over HTTP/1. Room for so many is made for each answer; of one with more the status still counts.
+/// The maximum number of response headers over HTTP/1. The client allocates this many slots for each response. If a
+/// response has more, its status is still used.
 const HEADERS_MAX: usize = 1000;
-/// A silent HTTP/2 connection is asked after the first, and dropped after the second.
+/// A silent HTTP/2 connection is pinged after `PING_AFTER`, and closed if it does not respond within `PING_TIME_MAX`.
 const PING_AFTER: Duration = Duration::from_secs(10);
 const PING_TIME_MAX: Duration = Duration::from_secs(5);
 
-/// A request; without a body where its method has none.
+/// A request. The body is `None` if the method has no body.
 pub(crate) type Wanted = http::Request<Option<Bytes>>;
-/// An answer; its body is there already where the client could not read its head.
+/// A response. The body is already buffered if the client rejected the response and the lenient parser read it.
 pub(crate) type Answered = Response<Either<Incoming, Full<Bytes>>>;
 type Pooling = Client<Connector, Body>;
 
-/// A link's connections, and the way to ask over them.
+/// The HTTP client of one link, with its connection pool.
 pub(crate) struct Asking {
     connector: Connector,
     kept: Pooling,
-    /// Keeps no connection, so that each of its exchanges has a fresh one.
+    /// A client without a pool, so each of its exchanges uses a new connection.
     once: Pooling,
 }
 
 impl Asking {
-    /// Connects nowhere yet.
+    /// Creates the client without connecting.
     pub(crate) fn over(connector: Connector) -> Self {
         Self {
             kept: pooling(connector.clone(), IDLE_PER_LINK_MAX),
@@ -62,11 +63,13 @@ impl Asking {
         }
     }
 
-    /// Asks, and asks once more where it was the connection that kept the request from its answer. RFC 9110, section
-    /// 9.2.2, lets a client repeat by itself a request that it knows to be idempotent, which ours are: delivery is at
-    /// least once, and receivers know a repeat by its id. Byte for byte the same, it is still the same attempt.
+    /// Sends a request, and retries it once if a connection problem prevented the response.
     ///
-    /// Invariant: nothing is asked a third time.
+    /// RFC 9110, section 9.2.2, allows a client to retry an idempotent request automatically. These requests qualify,
+    /// because delivery is at least once and receivers detect duplicates by their id. The retry is identical to the
+    /// first request, and belongs to the same attempt.
+    ///
+    /// Invariant: a request is never sent a third time.
     pub(crate) async fn ask(&self, request: Wanted) -> Result<Answered, ClientError> {
         let client = if self.connector.keeps() {
             &self.kept
@@ -79,9 +82,10 @@ impl Asking {
         };
         let again = match flaw {
             Flaw::None => return Err(error),
-            // The pool may hold more connections as stale as this one.
+            // Bypass the pool, because its other connections may be stale too.
             Flaw::Stale => &self.once,
-            // The pool holds one for all, and would make a new one: all that were on the old one wait for the same.
+            // All requests share the pool's single HTTP/2 connection. Retrying through the pool lets them share its
+            // replacement too.
             Flaw::SharedAndStale => {
                 leave(&error);
                 &self.kept
@@ -89,7 +93,7 @@ impl Asking {
             Flaw::Http2 => {
                 let over_http1 = pooling(self.connector.for_one_over_http1(), 0);
                 let answer = ask_once(&over_http1, request).await;
-                // Only an answer shows that it is the better way to this receiver.
+                // Switch the link to HTTP/1.1 only if the receiver responded over it.
                 if answer.is_ok() {
                     self.connector.speak_http1();
                     leave(&error);
@@ -107,7 +111,7 @@ fn pooling(connector: Connector, idle_max: usize) -> Pooling {
         .pool_timer(TokioTimer::new())
         .pool_idle_timeout(IDLE_TIME_MAX)
         .pool_max_idle_per_host(idle_max)
-        // What curl and browsers read as an answer counts as one, such as a PHP warning between its headers.
+        // Accept the responses that curl and browsers accept, such as one with a PHP warning between its headers.
         .http1_max_headers(HEADERS_MAX)
         .http1_allow_spaces_after_header_name_in_responses(true)
         .http1_allow_obsolete_multiline_headers_in_responses(true)
@@ -120,30 +124,30 @@ fn pooling(connector: Connector, idle_max: usize) -> Pooling {
         .build(connector)
 }
 
-/// Has the pool give out the connection of this failure no more.
+/// Prevents the pool from reusing the connection on which this error occurred.
 fn leave(failed: &ClientError) {
     if let Some(connected) = failed.connect_info() {
         connected.poison();
     }
 }
 
-/// What was wrong with the connection of an exchange that failed.
+/// The connection problem that caused an exchange to fail.
 #[derive(Clone, Copy)]
 enum Flaw {
-    /// Nothing that we know of: the failure is the receiver's answer.
+    /// There is no known connection problem, so the failure is the result of the exchange.
     None,
-    /// It had been used before and was at its end: receivers close connections that they kept alive whenever they like,
-    /// also in the moment in which a request is under way to them.
+    /// A reused connection was closed. Receivers can close a keep-alive connection at any time, even while a request is
+    /// on its way.
     Stale,
-    /// The same of an HTTP/2 connection, which others use too.
+    /// Like `Stale`, but for an HTTP/2 connection, which other requests share.
     SharedAndStale,
-    /// It is an HTTP/2 connection, and this receiver is better asked over HTTP/1.1.
+    /// HTTP/2 does not work with this receiver, so the request should be retried over HTTP/1.1.
     Http2,
 }
 
-/// One request over one connection; of an error, what was wrong with that connection.
+/// Sends a request once. An error includes the connection problem that caused it, if any.
 async fn ask_once(client: &Pooling, request: Wanted) -> Result<Answered, (ClientError, Flaw)> {
-    // It ends with this function, or when whoever waits for it gives up; its request is not sent after that.
+    // This is dropped when the function returns or is cancelled. After that, the request's body is not sent.
     let exchange = Arc::new(());
     let mut request = request.map(|bytes| Body::of(&exchange, bytes));
     let captured = capture_connection(&mut request);
@@ -153,8 +157,8 @@ async fn ask_once(client: &Pooling, request: Wanted) -> Result<Answered, (Client
     let mut turn: Option<Turn> = None;
     let answer = poll_fn(|cx| {
         let polled = poll_for(&served, || asking.as_mut().poll(cx));
-        // A request that could not be written at all is given another connection by the client itself, so this looks
-        // again each time.
+        // The client moves a request to another connection if it could not write any of it, so check the connection on
+        // every poll.
         if let Some(connected) = &*captured.connection_metadata() {
             served.store(true, Ordering::Relaxed);
             turn = turn
@@ -176,7 +180,7 @@ async fn ask_once(client: &Pooling, request: Wanted) -> Result<Answered, (Client
     if http2_failed(&error) {
         return Err((error, Flaw::Http2));
     }
-    // Where the client made another connection by itself, and that was the one to fail, the turn is of the old one.
+    // If the client failed to open a replacement connection, `turn` still describes the old one. Ignore it then.
     let Some(turn) = turn.filter(|_| !error.is_connect()) else {
         return Err((error, Flaw::None));
     };
@@ -195,8 +199,8 @@ async fn ask_once(client: &Pooling, request: Wanted) -> Result<Answered, (Client
     Err((error, flaw))
 }
 
-/// Whether the receiver says that it wants HTTP/1.1, or gave an answer that the client takes over HTTP/1.1 only: one with
-/// headers that speak of the connection (RFC 9113, section 8.2.2), as servers behind others' HTTP/2 send them.
+/// Returns whether the receiver requires HTTP/1.1, or sent a response that is valid only over HTTP/1.1. The latter has
+/// connection-specific headers (RFC 9113, section 8.2.2), which some HTTP/2 proxies pass on from their backends.
 fn http2_failed(error: &ClientError) -> bool {
     find::<h2::Error>(error).is_some_and(|error| {
         let reset_by_us = error.is_reset() && error.is_library();
@@ -205,8 +209,8 @@ fn http2_failed(error: &ClientError) -> bool {
     })
 }
 
-/// Whether the connection ended under the request, without a word about it. A silent one is not meant: whoever works
-/// on a request does not want it twice at once.
+/// Returns whether the connection closed during the request without a response. A timeout does not count, because the
+/// receiver may still be processing the request and should not get it twice concurrently.
 fn cut_off(error: &ClientError) -> bool {
     let unfinished = find::<hyper::Error>(error)
         .is_some_and(|error| error.is_incomplete_message() || error.is_canceled() || error.is_closed());
@@ -220,13 +224,13 @@ fn cut_off(error: &ClientError) -> bool {
                 | io::ErrorKind::UnexpectedEof
         )
     });
-    // A stream that was reset for another reason was looked at, and so answered in its way.
+    // A stream reset for any other reason means that the receiver saw the request, so it is not retried.
     let gone_away = find::<h2::Error>(error)
         .is_some_and(|error| error.is_go_away() || error.reason() == Some(h2::Reason::REFUSED_STREAM));
     unfinished || broken || gone_away
 }
 
-/// Looks through an error and its sources, also inside the I/O errors that wrap TLS's.
+/// Finds an error of type `E` in an error's chain of sources, including the TLS errors that I/O errors wrap.
 pub(crate) fn find<'a, E: Error + 'static>(error: &'a (dyn Error + 'static)) -> Option<&'a E> {
     let mut next = Some(error);
     while let Some(error) = next {

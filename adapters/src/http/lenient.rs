@@ -6,7 +6,7 @@ use bytes::Bytes;
 use http::{HeaderName, HeaderValue, Response, StatusCode};
 use memchr::memchr;
 
-/// The answer that `bytes` begin with, and as much of its headers and body as is there.
+/// Parses the response at the start of `bytes`, with as much of its headers and body as has arrived.
 pub(crate) fn read(bytes: &[u8]) -> Option<Response<Bytes>> {
     let mut rest = bytes;
     loop {
@@ -18,7 +18,7 @@ pub(crate) fn read(bytes: &[u8]) -> Option<Response<Bytes>> {
                 response.headers_mut().append(name, value);
             }
         }
-        // 1xx only announces the answer.
+        // A 1xx response is only an interim one, so continue with the next.
         if !status.is_informational() {
             *response.body_mut() = Bytes::copy_from_slice(rest);
             return Some(response);
@@ -26,10 +26,10 @@ pub(crate) fn read(bytes: &[u8]) -> Option<Response<Bytes>> {
     }
 }
 
-/// Takes a whole line, without what ends it.
+/// Consumes one complete line, and returns it without its line ending.
 fn next_line<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
     let Some(end) = memchr(b'\n', rest) else {
-        // One that was cut off is neither header nor body.
+        // Discard an incomplete line, which is neither a header nor part of the body.
         *rest = &[];
         return None;
     };
@@ -38,7 +38,7 @@ fn next_line<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
     Some(line.trim_ascii_end())
 }
 
-/// `HTTP/1.1 200 OK`, in any case, with any spaces, with or without a reason.
+/// Parses a status line such as `HTTP/1.1 200 OK`. Case and extra spaces are ignored, and the reason is optional.
 fn status(line: &[u8]) -> Option<StatusCode> {
     let mut words = line
         .split(u8::is_ascii_whitespace)

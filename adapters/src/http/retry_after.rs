@@ -6,15 +6,16 @@ use http::HeaderMap;
 use http::header::{DATE, RETRY_AFTER};
 use pushrail_model::time::{Span, Timestamp};
 
-/// No wait is read as longer: it is far beyond every window, and times that it is added to stay sane.
+/// The longest delay that is returned. It exceeds every retry window, and cannot overflow when it is added to a time.
 const LONGEST: Span = Span(366 * Span::DAY.0);
 
-/// The wait that an answer's headers ask for; the longest where there are several. `now` stands in for a missing
-/// `Date`; without both a date asks for nothing, and so does what cannot be understood, is negative or points into the
-/// past.
+/// Returns the delay that the response requests, or the longest one if there are several.
+///
+/// A date is measured from the `Date` header, or from `now` if that header is missing. Without either, the date is
+/// ignored. Values that are invalid, negative or in the past are ignored too.
 pub(crate) fn read(headers: &HeaderMap, now: Option<Timestamp>) -> Option<Span> {
     let date = |value: &http::HeaderValue| httpdate::parse_http_date(value.to_str().ok()?.trim()).ok();
-    // A date is the receiver's, so it is measured by the receiver's clock.
+    // The date comes from the receiver's clock, so compare it with that clock.
     let now = now.map(|now| SystemTime::UNIX_EPOCH + Duration::from_micros(now.0));
     let sent = headers.get(DATE).and_then(date).or(now);
     let waits = headers.get_all(RETRY_AFTER).into_iter().filter_map(|value| {
@@ -25,7 +26,7 @@ pub(crate) fn read(headers: &HeaderMap, now: Option<Timestamp>) -> Option<Span> 
     waits.max().map(|wait| wait.min(LONGEST))
 }
 
-/// Whole seconds, a fraction rounded up; more than fits is the longest.
+/// Parses a number of seconds. Fractions are rounded up, and a value that is too large saturates.
 fn seconds(text: &str) -> Option<Span> {
     let (whole, fraction) = text.split_once('.').unwrap_or((text, "0"));
     let digits = |part: &str| !part.is_empty() && part.bytes().all(|b| b.is_ascii_digit());

@@ -15,7 +15,7 @@ const HIDDEN: &str = "(hidden)";
 /// A request as it is sent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShownRequest {
-    /// `POST`, …
+    /// The HTTP method, such as `POST`.
     pub method: String,
     /// The URL.
     pub url: String,
