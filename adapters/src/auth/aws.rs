@@ -28,11 +28,11 @@ pub(crate) const CLOCK_SKEW: &str = "RequestTimeTooSkewed";
 
 /// The requested lifetime of a role's keys. Every role allows this much.
 const ROLE_TIME: Duration = Duration::from_secs(3600);
-/// The size of a response from STS.
+/// The most that is read of a response from STS.
 const ANSWER_BYTES: usize = 16 * 1024;
-/// The size of a session token. Amazon says that it is typically below 4,096 bytes, but sets no limit.
+/// The maximum size of a session token. Amazon says that it is typically below 4,096 bytes, but sets no limit.
 const SESSION_TOKEN_BYTES_MAX: usize = 8192;
-/// The size of a session token that nodes of data format 2 accept.
+/// The maximum size of a session token that nodes of data format 2 accept.
 const FORMAT_2_SESSION_TOKEN_BYTES_MAX: usize = 1024;
 
 /// A region as it is signed. Compatible services use names such as `default:eu`.
@@ -46,7 +46,7 @@ pub(crate) const REGION: Text = Text {
     },
 };
 
-/// The setting of the role.
+/// The `role` setting.
 pub(crate) const ROLE: Field = Field {
     name: "role",
     form: Form::Text(Text {
@@ -62,7 +62,7 @@ pub(crate) const ROLE: Field = Field {
     docs: "An IAM role to assume with the access key. The role's permissions then apply instead of the user's.",
     example: "arn:aws:iam::123456789012:role/events",
 };
-/// The setting of the role's external id.
+/// The `external_id` setting.
 pub(crate) const EXTERNAL_ID: Field = Field {
     name: "external_id",
     form: Form::Text(Form::PHRASE),
@@ -126,7 +126,7 @@ pub(crate) fn is_amazons(url: &Url) -> bool {
 pub(crate) fn format_3_value(given: &Given) -> Option<&'static str> {
     let settings = &given.settings;
     let setting = match settings.url("endpoint") {
-        // They would send `AssumeRole` to the store.
+        // Those nodes would send `AssumeRole` to this endpoint instead of STS.
         Some(endpoint) => {
             (is_amazons(endpoint) && !settings.text("role").is_empty()).then_some("settings.role")
         }
@@ -313,7 +313,7 @@ pub(crate) fn error_code(answer: &Answer) -> Option<String> {
         Some(name.rsplit_once('#').map_or(name, |(_, code)| code))
     };
     let code = element(&text, "Code").or_else(json)?;
-    // Only its message tells an expired signature from a wrong one.
+    // Only the error message distinguishes an expired signature from a wrong one.
     let is_untimely = ["Signature expired", "Signature not yet current"]
         .iter()
         .any(|message| text.contains(message));

@@ -29,7 +29,7 @@ const RESPONSE_BYTES_MAX: usize = 16 * 1024;
 const LIFE_DEFAULT: Duration = Duration::from_secs(3600);
 const LIFE_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
 
-/// The settings of a client.
+/// The `token_url` setting of an OAuth client.
 pub(crate) const TOKEN_URL: Field = Field {
     name: "token_url",
     form: Form::Url,
@@ -52,7 +52,7 @@ pub(crate) const AUDIENCE: Field = Field {
     docs: "The audience to request for the token, if the provider needs one.",
     example: "https://api.example.com",
 };
-/// The credential of a client.
+/// The `client_id` field of an OAuth client's credential.
 pub(crate) const CLIENT_ID: Field = Field {
     name: "client_id",
     form: Form::Text(Form::PHRASE),

@@ -13,11 +13,11 @@ use crate::http::shown::ShownRequest;
 use crate::rules;
 use crate::spec::{Batch, Spec};
 
-/// One destination under several credentials.
+/// A link that falls back to a destination's previous credentials.
 pub(crate) struct Overlap {
     pub(crate) spec: &'static Spec,
     pub(crate) newest: Arc<dyn Link>,
-    /// Under those before it, newest first.
+    /// The links for the previous credentials, newest first.
     pub(crate) previous: Vec<Arc<dyn Link>>,
 }
 

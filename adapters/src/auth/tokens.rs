@@ -15,7 +15,7 @@ use crate::rules::{Class, On, Rule, rule};
 
 /// A token is renewed after this fraction of its lifetime.
 const RENEWED_AFTER: f64 = 0.8;
-/// After a failed renewal, the current token is used for this long before the next one.
+/// After a failed renewal, the current token is used for this long before the renewal is retried.
 const TRIED_AGAIN_AFTER: Duration = Duration::from_secs(10);
 /// The time limit of a renewal while the current token is still valid.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -151,8 +151,8 @@ impl<T: Clone> Tokens<T> {
 }
 
 impl<T: PartialEq> Tokens<T> {
-    /// Discards a rejected token, and returns whether another can be requested. If every token is rejected, a new one is
-    /// requested only at intervals.
+    /// Discards a rejected token, and returns whether another can be requested. If every token is rejected, a new one
+    /// is requested only at intervals.
     pub(crate) fn replaces(&self, refused: Option<&T>) -> bool {
         let mut present = self.present.lock().unwrap_or_else(PoisonError::into_inner);
         let now = Instant::now();
@@ -257,7 +257,7 @@ mod tests {
             })
         };
 
-        // Its life is so short that it is to be renewed at once.
+        // This token's lifetime is so short that the next call must renew it.
         tokens
             .get(async { Ok((7, Duration::from_nanos(1))) })
             .await

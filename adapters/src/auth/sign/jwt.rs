@@ -12,7 +12,7 @@ use rustls::pki_types::pem::PemObject as _;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-/// A private RSA key. It shows itself to nobody.
+/// A private RSA key. Its `Debug` output hides the key.
 pub(crate) struct Key(KeyPair);
 
 impl fmt::Debug for Key {
@@ -22,8 +22,8 @@ impl fmt::Debug for Key {
 }
 
 impl Key {
-    /// Reads a PEM file's text, also where its line ends were written as `\n`, as in environment variables. The error never
-    /// repeats what it read.
+    /// Parses a PEM key. Line breaks may be written as `\n`, as is common in environment variables. The error never
+    /// contains the input.
     pub(crate) fn parse(pem: &str) -> Result<Self, String> {
         let pem = pem.replace("\\n", "\n");
         if pem.contains("ENCRYPTED") {
@@ -38,12 +38,12 @@ impl Key {
         } else {
             return Err(wrong());
         };
-        // It says what is wrong with the key's numbers, and none of them.
+        // The error describes what is wrong with the key, but contains no key material.
         pair.map(Self)
             .map_err(|error| format!("must be a private RSA key in PEM, of 2048 bits or more: {error}"))
     }
 
-    /// The token of these claims.
+    /// Returns a signed token with these claims.
     pub(crate) fn token(&self, key_id: Option<&str>, claims: &Value) -> Option<String> {
         let mut header = serde_json::json!({ "alg": "RS256", "typ": "JWT" });
         if let (Some(id), Some(header)) = (key_id, header.as_object_mut()) {
@@ -63,14 +63,14 @@ impl Key {
         Some(format!("{signed}.{}", URL_SAFE_NO_PAD.encode(signature)))
     }
 
-    /// What its public half is known by: `SHA256:` and the base64 of its hash.
+    /// Returns the public key's fingerprint: `SHA256:` followed by its hash in base64.
     pub(crate) fn fingerprint(&self) -> String {
         let hash = Sha256::digest(public_info(self.0.public_key().as_ref()));
         format!("SHA256:{}", STANDARD.encode(hash))
     }
 }
 
-/// A public RSA key (PKCS #1) as certificates hold it (RFC 5280, SubjectPublicKeyInfo).
+/// Wraps a public RSA key (PKCS #1) in the `SubjectPublicKeyInfo` structure that certificates use (RFC 5280).
 fn public_info(key: &[u8]) -> Vec<u8> {
     const RSA_ENCRYPTION: &[u8] = &[
         0x30, 0x0d, 0x06, 0x09, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x01, 0x01, 0x05, 0x00,

@@ -12,18 +12,19 @@ use sha2::Sha256;
 
 use crate::settings::form::Text;
 
-/// What a secret's text begins with.
+/// The prefix of a secret in base64.
 const PREFIX: &str = "whsec_";
-/// Before a secret whose letters are the key themselves. No base64 has a colon.
+/// The prefix of a secret whose characters are used directly as the key. It is unambiguous, because base64 has no
+/// colon.
 const PLAIN: &str = "plain:";
-/// Bytes of a secret: the specification says 24 to 64, and Svix takes up to 100 letters of base64.
+/// The allowed size of a secret. The specification says 24 to 64 bytes, and Svix accepts up to 100 base64 characters.
 const BYTES: std::ops::RangeInclusive<usize> = 24..=75;
-/// Bytes of a secret that is a plain text.
+/// The maximum size of a `plain:` secret.
 const PLAIN_BYTES_MAX: usize = 256;
-/// Bytes of the secrets that we make: as many as the hash has.
+/// The size of a generated secret, which equals the size of the hash.
 const MADE_BYTES: usize = 32;
 
-/// A signing secret. It shows itself to nobody.
+/// A signing secret. Its `Debug` output hides the value.
 #[derive(Clone)]
 pub struct Secret(Vec<u8>);
 
@@ -34,13 +35,13 @@ impl fmt::Debug for Secret {
 }
 
 impl Secret {
-    /// What a field takes that holds one.
+    /// The format of a field that contains a signing secret.
     pub(crate) const FORM: Text = Text {
         words: "standard base64 of 24 to 75 bytes, with `whsec_` before it or without; or `plain:` and a text of at most 256 bytes",
         check: |text| Self::parse(text).map(drop),
     };
 
-    /// Reads `whsec_…`, the same without its beginning, or `plain:…`. The error never repeats what it read.
+    /// Parses `whsec_…`, the same without the prefix, or `plain:…`. The error never contains the input.
     pub fn parse(text: &str) -> Result<Self, String> {
         if let Some(plain) = text.strip_prefix(PLAIN) {
             let fits = (1..=PLAIN_BYTES_MAX).contains(&plain.len()) && !plain.contains(char::is_control);
@@ -65,25 +66,25 @@ impl Secret {
         Ok(Self(bytes))
     }
 
-    /// Makes a new secret, from the operating system's randomness.
+    /// Generates a secret with a secure random number generator that the operating system seeds.
     pub fn generate() -> Self {
         let mut bytes = vec![0; MADE_BYTES];
         rand::rng().fill_bytes(&mut bytes);
         Self(bytes)
     }
 
-    /// As the receiver must know it.
+    /// Returns the secret in the `whsec_…` format, which the receiver needs.
     pub fn to_text(&self) -> String {
         format!("{PREFIX}{}", STANDARD.encode(&self.0))
     }
 
-    /// The signature of one message, as it stands in `webhook-signature`. `timestamp` is in seconds since 1970.
+    /// Returns a message's signature for the `webhook-signature` header. `timestamp` is in Unix seconds.
     pub fn sign(&self, id: &str, timestamp: u64, body: &[u8]) -> String {
         let head = format!("{id}.{timestamp}.");
         format!("v1,{}", STANDARD.encode(self.mac(&[head.as_bytes(), body])))
     }
 
-    /// The HMAC-SHA256 of these bytes, one after another.
+    /// Returns the HMAC-SHA256 of the concatenated parts.
     pub(crate) fn mac(&self, parts: &[&[u8]]) -> [u8; 32] {
         let mut mac = Hmac::<Sha256>::new_from_slice(&self.0).expect("HMAC takes keys of any length");
         for part in parts {
