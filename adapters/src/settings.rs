@@ -1,5 +1,5 @@
-//! Settings and credentials as JSON objects: how they are kept, changed and followed by others. What their fields mean is
-//! in [`crate::settings::values`].
+//! Parses, merges and serializes settings and credentials as JSON objects. [`crate::settings::values`] validates and
+//! interprets their fields.
 
 pub(crate) mod batch;
 pub(crate) mod columns;
@@ -12,13 +12,13 @@ use std::fmt;
 
 use serde_json::{Map, Value};
 
-/// A field that cannot be accepted.
+/// A validation error for one field.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{field}: {why}")]
 pub struct Invalid {
-    /// `settings.url`, `credential.secret`, …
+    /// The field's path, such as `settings.url` or `credential.secret`.
     pub field: String,
-    /// What is wrong with it; never the value of a credential.
+    /// Why the field is invalid. This never contains a value from a credential.
     pub why: String,
 }
 
@@ -35,7 +35,7 @@ impl Invalid {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Settings(Map<String, Value>);
 
-/// The credential of a destination. It shows itself to nobody.
+/// The credential of a destination. Its `Debug` output hides the contents.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Credential(Map<String, Value>);
 
@@ -46,72 +46,72 @@ impl fmt::Debug for Credential {
 }
 
 impl Settings {
-    /// Reads a JSON object; nothing at all is the empty one.
+    /// Parses a JSON object. Empty input is an empty object.
     pub fn parse(json: &[u8]) -> Result<Self, Invalid> {
         parse("settings", json).map(Self)
     }
 
-    /// The object itself.
+    /// Returns the underlying JSON object.
     pub(crate) fn object(&self) -> &Map<String, Value> {
         &self.0
     }
 
-    /// This with one more text in it.
+    /// Sets a field to a string.
     #[must_use]
     pub(crate) fn with(mut self, name: &str, text: String) -> Self {
         self.0.insert(name.to_owned(), Value::String(text));
         self
     }
 
-    /// These with what `patch` names in place of what they had.
+    /// Sets every field that `patch` contains, and keeps the others.
     #[must_use]
     pub fn patched(mut self, patch: Self) -> Self {
         self.0.extend(patch.0);
         self
     }
 
-    /// Without the fields that are `null`: they have their defaults.
+    /// Removes the fields that are `null`, so that their defaults apply.
     #[must_use]
     pub fn without_nulls(mut self) -> Self {
         self.0.retain(|_, value| !value.is_null());
         self
     }
 
-    /// The JSON object, as it is kept: the same text for the same content, however it was written.
+    /// Returns the JSON that is stored. Equal settings produce the same text, regardless of their original formatting.
     pub fn to_json(&self) -> String {
         Value::Object(self.0.clone()).to_string()
     }
 }
 
 impl Credential {
-    /// Reads a JSON object; nothing at all is the empty one.
+    /// Parses a JSON object. Empty input is an empty object.
     pub fn parse(json: &[u8]) -> Result<Self, Invalid> {
         parse("credential", json).map(Self)
     }
 
-    /// The object itself.
+    /// Returns the underlying JSON object.
     pub(crate) fn object(&self) -> &Map<String, Value> {
         &self.0
     }
 
-    /// Whether it has no field.
+    /// Returns whether the credential has no fields.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Whether the caller gave this field.
+    /// Returns whether this field is present and not `null`.
     pub fn has(&self, name: &str) -> bool {
         self.0.get(name).is_some_and(|value| !value.is_null())
     }
 
-    /// This credential with one more text in it.
+    /// Sets a field to a string.
     #[must_use]
     pub fn with(mut self, name: &str, text: String) -> Self {
         self.0.insert(name.to_owned(), Value::String(text));
         self
     }
 
-    /// With every field of `before` that this one does not name.
+    /// Adds every field of `before` that this credential does not contain.
     #[must_use]
     pub fn over(mut self, before: Self) -> Self {
         for (name, value) in before.0 {
@@ -120,7 +120,8 @@ impl Credential {
         self
     }
 
-    /// Whether every field that `given` names is the same here; one that is `null` there is to be absent.
+    /// Returns whether every field of `given` has the same value here. A field that is `null` in `given` must be unset
+    /// here.
     pub fn holds(&self, given: &Self) -> bool {
         let mut fields = given.0.iter();
         fields.all(|(name, value)| match value.is_null() {
@@ -129,21 +130,21 @@ impl Credential {
         })
     }
 
-    /// Without those fields that are `null` here and have a value in `made`.
+    /// Removes the fields that are `null` here and have a value in `made`.
     #[must_use]
     pub fn unless_made(mut self, made: &Self) -> Self {
         self.0.retain(|name, value| !value.is_null() || !made.has(name));
         self
     }
 
-    /// Only those of its fields that `other` names too.
+    /// Keeps only the fields that `other` also contains.
     #[must_use]
     pub fn shared_with(mut self, other: &Self) -> Self {
         self.0.retain(|name, _| other.0.contains_key(name));
         self
     }
 
-    /// The JSON object, as it is kept.
+    /// Returns the JSON that is stored.
     pub fn to_json(&self) -> String {
         Value::Object(self.0.clone()).to_string()
     }
@@ -153,7 +154,7 @@ fn parse(section: &'static str, json: &[u8]) -> Result<Map<String, Value>, Inval
     if json.is_empty() {
         return Ok(Map::new());
     }
-    // The parser's own words could repeat a piece of what it read, and with it a piece of a secret.
+    // Do not use the parser's error message, because it could quote part of a secret.
     let wrong = |why: &str| Invalid {
         field: section.to_owned(),
         why: why.to_owned(),

@@ -11,14 +11,14 @@ use crate::settings::form::Form;
 use crate::settings::values::Values;
 use crate::spec::{Batch, Field, Presence};
 
-/// Events in a request at most, whatever the type.
+/// The maximum number of events in a request, for any destination type.
 const EVENTS_MAX: u64 = 2_000;
-/// Bytes of their payloads at most: each node holds them in memory while the request is under way.
+/// The maximum total size of a batch's payloads. The node holds them in memory while the request is in flight.
 const BYTES_MAX: usize = 16 * 1024 * 1024;
-/// Longer than this no event waits.
+/// The longest time that an event can wait for its batch to fill.
 const WAIT_MAX: Duration = Duration::from_secs(300);
 
-/// Bytes of a digest: enough that no two are the same by chance.
+/// The size of a batch's digest, which is large enough to rule out accidental collisions.
 const DIGEST_BYTES: usize = 16;
 
 const MEMBERS: &[Field] = &[
@@ -48,7 +48,7 @@ const MEMBERS: &[Field] = &[
     },
 ];
 
-/// The field as its type lists it; `default` is in words what `Batch` says of the type.
+/// Returns the `batch` field for a destination type. `default` is the type's default `Batch`, written as JSON.
 pub(crate) const fn field(default: &'static str) -> Field {
     Field {
         name: "batch",
@@ -59,7 +59,7 @@ pub(crate) const fn field(default: &'static str) -> Field {
     }
 }
 
-/// As it was set; what is left out is as the type has it.
+/// Returns the configured batch limits. Limits that are not set come from the type's defaults in `usual`.
 pub(crate) fn of(settings: &Values, usual: Batch) -> Batch {
     let given = settings.group("batch");
     let events = given
@@ -76,7 +76,8 @@ pub(crate) fn of(settings: &Values, usual: Batch) -> Batch {
     }
 }
 
-/// What tells a batch from every other, as hexadecimal digits: a retry may hold other events.
+/// Returns a hexadecimal digest of the batch's event ids. It identifies the batch, since a retry may contain other
+/// events.
 pub(crate) fn digest(batch: &[Dispatch<'_>]) -> String {
     let mut hash = Sha256::new();
     for dispatch in batch {
@@ -85,7 +86,7 @@ pub(crate) fn digest(batch: &[Dispatch<'_>]) -> String {
     }
     let mut text = String::new();
     for byte in hash.finalize().iter().take(DIGEST_BYTES) {
-        // A string takes everything.
+        // Writing to a `String` cannot fail.
         write!(text, "{byte:02x}").unwrap_or_default();
     }
     text

@@ -13,73 +13,73 @@ use crate::spec::Field;
 /// A field's type, with its limits.
 #[derive(Clone, Copy, Debug)]
 pub enum Form {
-    /// A text.
+    /// A string.
     Text(Text),
-    /// A text that nobody is shown.
+    /// A string that is never shown.
     Secret(Text),
     /// An http or https URL.
     Url,
-    /// Where a server is, as its own clients write it: `postgres://host:5432/database`. User and password stand in the
-    /// credential, and are put there where the URL has them.
+    /// A server's URL in the format of its own clients, such as `postgres://host:5432/database`. The user and password
+    /// belong in the credential, and are moved there if the URL contains them.
     Server {
-        /// Before `://`.
+        /// The allowed URL schemes.
         schemes: &'static [&'static str],
-        /// Where the URL names none.
+        /// The default port.
         port: u16,
     },
-    /// The same of several servers, any of which serves, with commas between: `nats://host-1:4222,host-2:4222`.
+    /// Like `Server`, but a comma-separated list of equivalent servers, such as `nats://host-1:4222,host-2:4222`.
     Servers {
-        /// Before `://`.
+        /// The allowed URL schemes.
         schemes: &'static [&'static str],
-        /// Where the URL names none.
+        /// The default port.
         port: u16,
     },
     /// A whole number.
     Number {
-        /// At least.
+        /// The minimum value.
         min: u64,
-        /// At most.
+        /// The maximum value.
         max: u64,
     },
-    /// One of these.
+    /// One of these strings.
     Choice(&'static [&'static str]),
-    /// Yes or no.
+    /// A boolean.
     Flag,
-    /// A length of time.
+    /// A duration.
     Duration {
-        /// At most.
+        /// The maximum duration.
         max: Duration,
     },
     /// A number of bytes.
     Size {
-        /// At most.
+        /// The maximum size.
         max: usize,
     },
-    /// An object of names and values.
+    /// An object with arbitrary keys.
     Map(Members),
     /// An object of declared fields.
     Group(&'static [Field]),
 }
 
-/// What a text must be.
+/// The constraints on a string field.
 #[derive(Clone, Copy, Debug)]
 pub struct Text {
-    /// In words.
+    /// A description of the valid values, for users.
     pub words: &'static str,
-    /// Says what is wrong; never the text itself.
+    /// Validates a value. The error never contains the value.
     pub check: fn(&str) -> Result<(), String>,
 }
 
-/// What an object's members must be.
+/// The constraints on the entries of a map field.
 #[derive(Clone, Copy, Debug)]
 pub struct Members {
-    /// In words.
+    /// A description of the valid entries, for users.
     pub words: &'static str,
-    /// Says what is wrong with each.
+    /// Validates the entries.
     pub check: MembersCheck,
 }
 
-/// Says what is wrong with each member.
+/// A function that validates a map, and returns an error for each invalid entry.
 pub type MembersCheck = fn(&Map<String, Value>) -> Result<(), Vec<Invalid>>;
 
 impl Form {

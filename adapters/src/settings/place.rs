@@ -11,7 +11,7 @@ use crate::settings::form::Text;
 /// The most steps of a path that are followed. Each one reads a part of the payload again.
 const STEPS_MAX: usize = 127;
 
-/// Where something stands in an event.
+/// The format of a setting that refers to an event's attribute or payload field.
 pub(crate) const PLACE: Text = Text {
     words: "`attribute.` and an attribute's name, or `payload.` and the path of a field, such as `payload.customer.id`",
     check: |text| match text.strip_prefix("attribute.").or(text.strip_prefix("payload.")) {
@@ -20,7 +20,7 @@ pub(crate) const PLACE: Text = Text {
     },
 };
 
-/// What stands at a place of the event; `None`: nothing that could be an id.
+/// Returns the event's value at the path `place`, or `None` if it is not a number or a non-empty string.
 pub(crate) fn found(dispatch: &Dispatch<'_>, place: &str) -> Option<String> {
     let found = match (place.strip_prefix("attribute."), place.strip_prefix("payload.")) {
         (Some(name), _) => dispatch.details.attributes.get(name).cloned(),

@@ -3,16 +3,16 @@
 use crate::adapter::Dispatch;
 use crate::settings::form::{Form, Text};
 
-/// Bytes of a template: more than any server takes of a name.
+/// The maximum length of a template, which is close to the limits that servers set for names.
 const BYTES_MAX: usize = 250;
 
-/// What a field with such a name takes.
+/// The format of a template field that may be empty.
 pub(crate) const FORM: Form = Form::Text(Text {
     words: "a name of at most 250 bytes, with `{type}` for the event's type and `{tenant}` for its tenant",
     check,
 });
 
-/// The same, where nothing is no name.
+/// The format of a template field that must not be empty.
 pub(crate) const NAME: Form = Form::Text(Text {
     words: "a name of 1 to 250 bytes, with `{type}` for the event's type and `{tenant}` for its tenant",
     check: |text| match text {
@@ -34,7 +34,7 @@ fn check(text: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// What a table or a collection is called.
+/// The format of a template for the name of a table or collection.
 pub(crate) const TABLE: Text = Text {
     words: "a name of at most 200 bytes, with `{type}` for the event's type, whose dots become `_`, and `{tenant}` for its \
             tenant",
@@ -44,7 +44,7 @@ pub(crate) const TABLE: Text = Text {
     },
 };
 
-/// The table for these events, which have one type.
+/// Expands a table name for a batch. If the template uses `{type}`, all events in the batch have the same type.
 pub(crate) fn table(template: &str, batch: &[Dispatch<'_>]) -> String {
     batch.first().map_or_else(
         || template.to_owned(),
@@ -56,7 +56,7 @@ pub(crate) fn table(template: &str, batch: &[Dispatch<'_>]) -> String {
     )
 }
 
-/// The name for this event.
+/// Expands a template for one event.
 pub(crate) fn fill(template: &str, dispatch: &Dispatch<'_>) -> String {
     template
         .replace("{type}", dispatch.event_type)

@@ -14,18 +14,18 @@ use crate::settings::Invalid;
 use crate::settings::form::Form;
 use crate::spec::{Field, Presence};
 
-/// What a caller gave of a destination, checked.
+/// The validated settings and credentials of a destination.
 #[derive(Clone, Debug, Default)]
 pub struct Given {
     /// The settings.
     pub(crate) settings: Values,
-    /// The present credential.
+    /// The current credential.
     pub(crate) credential: Values,
-    /// Credentials before it that still count, newest first; a type that can only show one shows the present one.
+    /// The previous credentials that are still valid, newest first. A type that can send only one uses the current one.
     pub(crate) previous: Vec<Values>,
 }
 
-/// The fields of an object by their names. What was left out has its default; where that is nothing, it is absent.
+/// The validated fields of an object, by name. An omitted field has its default value, or is absent if it has none.
 #[derive(Clone, Default)]
 pub struct Values(BTreeMap<&'static str, Value>);
 
@@ -42,7 +42,7 @@ enum Value {
     Group(Values),
 }
 
-/// It may hold a credential.
+/// Hides the values, because they may be a credential.
 impl std::fmt::Debug for Values {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Values(…)")
@@ -50,7 +50,7 @@ impl std::fmt::Debug for Values {
 }
 
 impl Values {
-    /// A text or a choice; empty where it is absent.
+    /// Returns a string or choice field, or an empty string if it is absent.
     pub(crate) fn text(&self, name: &str) -> &str {
         match self.0.get(name) {
             Some(Value::Text(text)) => text,
@@ -58,7 +58,7 @@ impl Values {
         }
     }
 
-    /// A URL or a server.
+    /// Returns a URL or server field.
     pub(crate) fn url(&self, name: &str) -> Option<&Url> {
         match self.0.get(name) {
             Some(Value::Url(url)) => Some(url),
@@ -66,7 +66,7 @@ impl Values {
         }
     }
 
-    /// Several servers; none where they are absent.
+    /// Returns a list of servers, which is empty if the field is absent.
     pub(crate) fn servers(&self, name: &str) -> &[Url] {
         match self.0.get(name) {
             Some(Value::Servers(servers)) => servers,
@@ -74,7 +74,7 @@ impl Values {
         }
     }
 
-    /// A number.
+    /// Returns a number field.
     pub(crate) fn number(&self, name: &str) -> Option<u64> {
         match self.0.get(name) {
             Some(Value::Number(number)) => Some(*number),
@@ -88,7 +88,7 @@ impl Values {
         matches!(self.0.get(name), Some(Value::Flag(true)))
     }
 
-    /// A length of time.
+    /// Returns a duration field.
     pub(crate) fn duration(&self, name: &str) -> Option<Duration> {
         match self.0.get(name) {
             Some(Value::Duration(length)) => Some(*length),
@@ -96,7 +96,7 @@ impl Values {
         }
     }
 
-    /// A number of bytes.
+    /// Returns a size field, in bytes.
     pub(crate) fn size(&self, name: &str) -> Option<usize> {
         match self.0.get(name) {
             Some(Value::Size(bytes)) => Some(*bytes),
@@ -104,7 +104,7 @@ impl Values {
         }
     }
 
-    /// An object of names and values; empty where it is absent.
+    /// Returns a map field, which is empty if the field is absent.
     pub(crate) fn map(&self, name: &str) -> Map<String, Json> {
         match self.0.get(name) {
             Some(Value::Map(members)) => members.clone(),
@@ -112,7 +112,7 @@ impl Values {
         }
     }
 
-    /// An object of declared fields; empty where it is absent.
+    /// Returns a group of fields, which is empty if the group is absent.
     pub(crate) fn group(&self, name: &str) -> Values {
         match self.0.get(name) {
             Some(Value::Group(values)) => values.clone(),
@@ -121,7 +121,7 @@ impl Values {
     }
 }
 
-/// Reads an object whose fields are declared; `path` is where it stands, such as `settings`.
+/// Validates an object against its declared fields. `path` is the prefix for field names in errors, such as `settings`.
 pub(crate) fn read(
     path: &str,
     declared: &'static [Field],
@@ -161,10 +161,10 @@ pub(crate) fn read(
     if wrong.is_empty() { Ok(values) } else { Err(wrong) }
 }
 
-/// The value; `None`: an empty text stands for nothing, where nothing is not a text of its own.
+/// Parses one value. An empty string yields `None`, except in string, map and group fields.
 fn value_of(here: &str, form: &Form, given: &Json) -> Result<Option<Value>, Vec<Invalid>> {
     let wrong = |why: String| vec![Invalid::new(here, why)];
-    // Command lines and web forms have texts alone.
+    // Command lines and web forms can only send strings, so all scalars are parsed from their string form.
     let text = match given {
         Json::String(text) => Some(text.clone()),
         Json::Number(number) => Some(number.to_string()),
@@ -230,7 +230,7 @@ fn value_of(here: &str, form: &Form, given: &Json) -> Result<Option<Value>, Vec<
     Ok(Some(value))
 }
 
-/// An object, or a text that is one.
+/// Accepts a JSON object, or a string that contains one.
 fn object(given: &Json) -> Option<Map<String, Json>> {
     match given {
         Json::Object(object) => Some(object.clone()),
