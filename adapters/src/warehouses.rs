@@ -36,7 +36,7 @@ fn code_of(reply: &Reply) -> Option<&str> {
     }
 }
 
-/// Returns the code unless it is unknown and the status says more: a client error, or an overloaded server.
+/// Returns the code, unless it is unknown and the status is more informative: a client error or an overloaded server.
 fn unless_status_decides(spec: &Spec, code: &str, status: StatusCode) -> Option<String> {
     let status_decides = matches!(status.as_u16(), 300..=499 | 502..=504);
     let is_known = spec.rules().any(|rule| {

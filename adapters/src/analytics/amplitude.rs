@@ -45,8 +45,8 @@ const THROTTLED: &str = "throttled";
 const QUOTA: &str = "daily quota";
 const WITH_OTHERS: &str = "rejected with others";
 const NO_KEY: &str = "invalid key";
-/// A second copy of the API key. Amplitude repeats an unknown key in its response, and the values of sensitive headers are
-/// masked there.
+/// A second copy of the API key. Amplitude repeats an unknown key in its response, and the values of sensitive headers
+/// are masked there.
 const KEY: HeaderName = HeaderName::from_static("x-api-key");
 /// The most group types that Amplitude accepts in an event.
 const GROUPS_MAX: usize = 5;
@@ -341,7 +341,7 @@ impl HttpKind for Configured {
             let mut lists = names.iter().filter_map(|name| body.get(name)?.as_object());
             lists.any(|list| !list.is_empty())
         };
-        // The response does not say which limit an event hit. If it names both, the shorter one is reported.
+        // The response does not say which limit an event hit. If it names both, the one that resets sooner is reported.
         let over_quota = any(["exceeded_daily_quota_users", "exceeded_daily_quota_devices"])
             && !any(["throttled_users", "throttled_devices"]);
         let reply = |index: u64| {

@@ -214,12 +214,12 @@ impl Configured {
             ("time", Some(Value::from(dispatch.time().0 / 1_000))),
             ("$insert_id", Some(Value::String(id))),
             ("distinct_id", Some(distinct_id.into())),
-            // Projects that merge users with their devices use these two.
+            // Projects that merge users with their devices use these two properties.
             ("$user_id", user.filter(|_| device.is_some()).map(Value::from)),
             ("$device_id", device.map(Value::from)),
         ];
         let mut properties = Properties::of(dispatch);
-        // Mixpanel would read this one as the project's token.
+        // Mixpanel would read this property as the project's token.
         rename(&mut properties, "token");
         for (name, value) in reserved {
             if let Some(value) = value {

@@ -85,8 +85,8 @@ static SPEC: Spec = Spec {
     own_rules: &[RULES],
 };
 
-/// Segment has no error codes. Its Python SDK 2.4 retries 408, 429 and 5xx as the base rules do. It also retries 410 and
-/// 460, which stay permanent here like the other 4xx.
+/// Segment has no error codes. Its Python SDK 2.4 retries 408, 429 and 5xx as the base rules do. It also retries 410
+/// and 460, which stay permanent here like the other 4xx.
 const RULES: &[Rule] = &[rule(
     On::Code(TOO_LARGE),
     Class::Permanent(Cause::TooLarge),
@@ -169,7 +169,7 @@ impl Configured {
     fn track<'a>(&self, dispatch: &'a Dispatch<'_>) -> Result<Track<'a>, Fault> {
         let user = place::found(dispatch, &self.user);
         let device = place::found(dispatch, &self.device);
-        // Milliseconds, as Segment's libraries send them.
+        // Truncate the time to milliseconds, as Segment's libraries do.
         let millis = Timestamp(dispatch.time().0 / 1_000 * 1_000);
         Ok(Track {
             r#type: "track",

@@ -1,4 +1,5 @@
-//! The destination type `mysql`: inserts events as rows of a MySQL or MariaDB table, and leaves existing rows unchanged.
+//! The destination type `mysql`: inserts events as rows of a MySQL or MariaDB table, and leaves existing rows
+//! unchanged.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -138,8 +139,8 @@ impl Table {
         name.split('.').map(quoted).collect::<Vec<_>>().join(".")
     }
 
-    /// `ON DUPLICATE KEY` applies to all unique keys. A conflict with another event's row is not a repeat, so the
-    /// statement then fails on purpose.
+    /// Builds the insert. `ON DUPLICATE KEY` applies to all unique keys, but a conflict with another event's row is not
+    /// a duplicate, so the statement then fails on purpose.
     fn statement(&self, batch: &[Dispatch<'_>]) -> String {
         let columns: Vec<String> = self.columns.keys().map(|column| quoted(column)).collect();
         let row = format!("({})", vec!["?"; columns.len()].join(", "));
@@ -211,7 +212,7 @@ impl Table {
             if !result.as_ref().is_err_and(ends_connection) {
                 self.idle.put(connection);
             } else if was_idle {
-                // The server closed it or became a replica while it was idle. A new connection may succeed.
+                // The server closed the idle connection or has become a replica. A new connection may succeed.
                 continue;
             }
             return (remote, result.map_err(|error| self.failed(&error)));

@@ -181,7 +181,7 @@ impl Table {
             if !result.as_ref().is_err_and(ends_connection) {
                 self.idle.put(connection);
             } else if was_idle {
-                // The server closed it or became a standby while it was idle. A new connection may succeed.
+                // The server closed the idle connection or has become a standby. A new connection may succeed.
                 continue;
             }
             return (remote, result.map_err(|error| hosts::failed(&server, &error)));

@@ -191,7 +191,7 @@ impl Shared {
             order: Some(order),
             relay_response: None,
         };
-        // After an exit nobody reads the outbox, and the caller sees the exit.
+        // After the child exits, the outbox has no reader, and the caller is told of the exit instead.
         drop(self.outbox.send((frame(&message), None)));
     }
 

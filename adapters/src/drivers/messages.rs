@@ -19,7 +19,7 @@ use crate::net::relay::calls::{Call, Response};
 
 /// The longest error code that is kept.
 const CODE_CHARACTERS_MAX: usize = 64;
-/// The faults that a driver can report besides a server's code, by position.
+/// The faults that a driver can report besides a server's code. A report identifies one by its index.
 const FAULTS: [Fault; 10] = [
     Fault::Unsendable,
     Fault::AddressRefused,
@@ -45,7 +45,7 @@ pub(super) fn frame(message: &impl Message) -> Vec<u8> {
 /// A message from the node.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct ToChild {
-    /// The destination that it is about.
+    /// The session of the destination that the message concerns.
     #[prost(uint64, tag = "1")]
     pub(super) session: u64,
     /// Matches a response with its request.
@@ -276,7 +276,7 @@ enum Reason {
     Code(String),
     #[prost(string, tag = "2")]
     EventCode(String),
-    /// A position in [`FAULTS`].
+    /// An index into [`FAULTS`].
     #[prost(uint64, tag = "3")]
     Other(u64),
 }

@@ -41,7 +41,7 @@ pub fn work() -> ExitCode {
 
 fn start() -> Result<(), Box<dyn Error>> {
     let memory_bytes_max = std::env::args().nth(2).unwrap_or_default().parse()?;
-    // Standard output itself would split a message at its last line feed.
+    // Rust's standard output is line-buffered, and would split a message at its last line feed.
     let parent = Arc::new(Parent {
         pipe: Mutex::new(io::stdout().as_fd().try_clone_to_owned()?.into()),
         calls: Mutex::default(),
@@ -134,7 +134,7 @@ fn open(destination: Open, relay: RelayPipe) -> Session {
 }
 
 async fn deliver(parent: Arc<Parent>, call: u64, session: Session, mut events: Vec<Event>) {
-    // Encoding many large batches in a row would otherwise look like a hang.
+    // Send a heartbeat, because encoding many large batches in succession would otherwise look like a hang.
     parent.send(&FromChild::default());
     let details: Vec<_> = events.iter_mut().map(Event::take_details).collect();
     let batch = events.iter().zip(&details);

@@ -47,7 +47,7 @@ const BATCH: Batch = Batch {
     by_type: false,
     keeps_order: true,
 };
-/// Entries of the setting `brokers`.
+/// The maximum number of entries in the `brokers` setting.
 const BROKERS_MAX: usize = 20;
 
 /// The destination type.
@@ -136,7 +136,7 @@ static SPEC: Spec = Spec {
 
 /// Parses the setting `brokers`.
 fn brokers(text: &str) -> Result<Vec<Broker>, String> {
-    // The errors below repeat the text.
+    // Reject possible credentials first, because the errors below quote the input.
     if text.contains(['@', '=']) {
         return Err("must be hosts and ports only; give user and password in the credential".to_owned());
     }

@@ -226,7 +226,7 @@ impl Exchange {
             fault: Fault::Code(BLOCKED.to_owned()),
             detail: "the server blocks publishers because of a memory or disk alarm".to_owned(),
         };
-        // The other half of the time is left for publishing, so that the attempt does not time out with a copy under way.
+        // Leave half of the time for publishing, so that the attempt does not time out while a message is in flight.
         let idle = timeout(limit / 2, self.idle_connection()).await;
         let (server, connection) = match idle.map_err(|_| blocked())? {
             Some(idle) => idle,

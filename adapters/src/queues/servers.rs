@@ -31,7 +31,8 @@ impl Servers {
         self.urls.first().map(Url::to_string).unwrap_or_default()
     }
 
-    /// Tries each server, starting with the current one. Returns the index of the first that accepts, and the connection.
+    /// Tries each server, starting with the current one. Returns the index of the first that accepts, and the
+    /// connection.
     pub(super) async fn connect<T, F: Future<Output = Result<T, Failed>>>(
         &self,
         until: Instant,
@@ -79,8 +80,8 @@ impl Servers {
     }
 }
 
-/// Ranks the failures of several servers. A server's own error says most. A rejected address is permanent, so it must
-/// not hide another server's transient failure.
+/// Ranks the failures of several servers. A server's own error is the most informative. A blocked address is permanent,
+/// so it must not hide another server's transient failure.
 fn weight(fault: &Fault) -> u8 {
     if matches!(fault, Fault::Code(_)) {
         2

@@ -35,7 +35,7 @@ mod tests;
 const MESSAGES_MAX: usize = 10;
 /// The limit of SQS on attributes of a message.
 const ATTRIBUTES_MAX: usize = 10;
-/// The size of a response.
+/// The most that is read of a response.
 const ANSWER_BYTES: usize = 64 * 1024;
 /// A request can hold 1 MiB of messages, or 256 KiB with older queues. SQS can reject one message and accept the next.
 const BATCH: Batch = Batch {
@@ -119,14 +119,16 @@ impl Adapter for Sqs {
     fn format_3_value(&self, given: &Given) -> Option<&'static str> {
         let settings = &given.settings;
         let (host, region) = (settings.url("url")?.host_str()?, settings.text("region"));
-        // In a domain that they do not know, older nodes find no region, and send `AssumeRole` to the queue.
+        // Older nodes cannot find the region in a domain that they do not know, and would send `AssumeRole` to the
+        // queue.
         let is_new = hosts::service_labels(host).is_some() && !hosts::is_in_format_2(host);
         let is_misread = is_new && (region.is_empty() || !settings.text("role").is_empty());
         aws::format_3_credential(given).or(is_misread.then_some("settings.url"))
     }
 }
 
-/// Returns the region in a host such as `sqs.eu-central-1.amazonaws.com`, or the legacy `eu-central-1.queue.amazonaws.com`.
+/// Returns the region in a host such as `sqs.eu-central-1.amazonaws.com`, or the legacy
+/// `eu-central-1.queue.amazonaws.com`.
 fn region_of(host: &str) -> Option<String> {
     let name = hosts::service_labels(host)?;
     let mut parts = name.split('.');

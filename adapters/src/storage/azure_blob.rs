@@ -333,7 +333,8 @@ impl Store for Configured {
 
     fn rejection(&self, _status: u16, code: &str, _body: &str) -> Option<Rejection> {
         match code {
-            // `ConditionNotMet` refers only to the request's own conditions. Microsoft's client reads it in the same way.
+            // `ConditionNotMet` refers only to the request's own conditions. Microsoft's client reads it in the same
+            // way.
             "BlobAlreadyExists" | "ConditionNotMet" => Some(Rejection::Exists),
             "UnauthorizedBlobOverwrite"
             | "BlobImmutableDueToPolicy"

@@ -53,7 +53,7 @@ pub(super) const KEY: Field = Field {
 };
 /// The setting for the size of a batch.
 pub(super) const BATCHES: Field = batch::field(r#"{"events":"2000","bytes":"8MiB","wait":"1m"}"#);
-/// How an object store recognizes a repeat.
+/// Describes how an object store detects duplicates.
 pub(super) const REPEAT: &str = "a batch's name has a digest of its content, so a repeat finds the same object; a single \
                                  event's object is replaced where that is allowed";
 

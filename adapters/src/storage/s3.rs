@@ -162,7 +162,7 @@ const CLASS: Text = Text {
 fn base(bucket: &str, region: &str, endpoint: Option<&Url>) -> Result<Url, Vec<Invalid>> {
     let url = match endpoint {
         Some(endpoint) => endpoint::below(endpoint.as_str(), &format!("{bucket}/")),
-        // A certificate for *.s3 covers no further dot.
+        // The wildcard certificate for `*.s3` does not cover a bucket name that contains a dot.
         None if bucket.contains('.') => {
             endpoint::parse(&format!("https://s3.{}/{bucket}/", aws::domain(region)?))
         }

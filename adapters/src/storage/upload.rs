@@ -44,7 +44,8 @@ pub(super) const RULES: &[Rule] = &[
     ),
 ];
 
-/// The rule for a 412 that is no evidence. Its cause applies to the whole destination, so batches are not split.
+/// The rule for a 412 that does not prove that the object exists. Its cause applies to the whole destination, so
+/// batches are not split.
 pub(super) const OTHER_412: &[Rule] = &[rule(
     On::Status(412, 412),
     Class::Permanent(Cause::Auth),

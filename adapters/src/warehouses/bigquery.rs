@@ -215,7 +215,7 @@ impl Adapter for BigQuery {
 
 /// The settings of one destination.
 struct Configured {
-    /// Ends with a slash.
+    /// The base URL of the dataset's tables, which ends with a slash.
     tables: Url,
     table: String,
     columns: Columns,

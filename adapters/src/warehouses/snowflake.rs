@@ -31,7 +31,7 @@ mod rules;
 #[cfg(test)]
 mod tests;
 
-/// The most that a statement's timeout is below the attempt's, which also covers the upload and the response.
+/// The maximum margin between a statement's timeout and the attempt's, which also covers the upload and the response.
 const TIMEOUT_MARGIN_MAX: Duration = Duration::from_secs(5);
 /// Snowflake runs the `MERGE` statements of a table one after another, so a second request only hides the latency.
 const CONCURRENCY: u32 = 2;

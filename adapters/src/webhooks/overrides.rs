@@ -38,7 +38,7 @@ impl Overrides {
                 .map(|first| format!("headers{}: {}", first.field, first.why));
             first.unwrap_or_default()
         })?;
-        // They are recorded with the attempt.
+        // The headers are recorded with the attempt, so they are not marked as sensitive.
         headers.values_mut().for_each(|value| value.set_sensitive(false));
         Ok(Self {
             url: url.transpose().map_err(|why| format!("url: {why}"))?,

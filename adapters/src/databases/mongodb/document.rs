@@ -9,7 +9,7 @@ use crate::adapter::{Dispatch, Fault};
 use crate::databases::mongodb::payload;
 use crate::envelope;
 
-/// The event's id becomes `_id`, so the collection rejects a repeat.
+/// Builds an event's document. The event's id becomes `_id`, so the collection rejects a duplicate.
 pub(super) fn of(dispatch: &Dispatch<'_>, as_text: bool) -> Result<Document, Fault> {
     let at = |at: Timestamp| Ok(DateTime::from_millis(envelope::moment(at)?.as_millisecond()));
     let details = dispatch.details;

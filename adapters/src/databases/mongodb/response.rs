@@ -13,7 +13,8 @@ const DUPLICATE_KEY: i64 = 11_000;
 
 /// Describes an error of the driver.
 pub(super) fn failed(error: &Error) -> Failed {
-    // The driver reports every failed login alike, also during a shutdown. The server's code is in the source.
+    // The driver reports every failed login in the same way, even during a shutdown. The server's code is in the
+    // source.
     let source = error
         .source()
         .and_then(|source| source.downcast_ref::<Box<Error>>());

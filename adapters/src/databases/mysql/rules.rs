@@ -15,7 +15,7 @@ pub(super) const ENDS_CONNECTION: [u16; 9] = [1047, 1053, 1153, 1290, 1792, 1836
 /// Returns the code that the rules match: the error's number, with its SQLSTATE in front if only that has a rule.
 pub(super) fn code(error: &ServerError) -> String {
     let number = match error.code {
-        // A parameter that is sent in several packets has no number of its own for this.
+        // This error has no number of its own if the parameter was sent in several packets.
         1105 if error.message.contains("max_allowed_packet") => PACKET_TOO_LARGE.to_owned(),
         // MariaDB's locked account. In MySQL the number has another meaning.
         4151 if error.message.contains("locked") => "3118".to_owned(),

@@ -99,8 +99,9 @@ impl Server {
         })
     }
 
-    /// Opens a connection. With `VERIFY_CA`, a public authority's certificate still needs the right name, because anyone
-    /// can get one for another name. The driver cannot make that distinction in one handshake, so this may need two.
+    /// Opens a connection. With `VERIFY_CA`, a public authority's certificate still needs the right name, because
+    /// anyone can get one for another name. The driver cannot make that distinction in one handshake, so this may need
+    /// two.
     pub(super) async fn connect(&self, until: Instant) -> Result<Connection, Failed> {
         if self.mode != Mode::VerifyCa || self.streams.extra_roots.is_empty() {
             return self.connect_with(self.tls(), until).await;

@@ -1,5 +1,5 @@
-//! Keeps the connection of a cancel request open until the server closes it, as libpq does. The driver would close it at
-//! once, and PgBouncer then discards the request.
+//! Keeps the connection of a cancel request open until the server closes it, as libpq does. The driver would close it
+//! at once, and PgBouncer then discards the request.
 
 use std::io;
 use std::pin::Pin;

@@ -26,7 +26,7 @@ use crate::net::{Failed, Net, innermost, trust};
 use crate::settings::Invalid;
 use crate::settings::values::Values;
 
-/// How long a host has to itself before the next one is tried as well.
+/// How long to wait for a host before the next one is tried as well.
 const HEAD_START: Duration = Duration::from_millis(500);
 /// How long a dropped connection has to close in an orderly way.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -139,7 +139,8 @@ impl Hosts {
         }
     }
 
-    /// Cancels a connection's statement on the server, and closes the connection. Another host is tried first next time.
+    /// Cancels a connection's statement on the server, and closes the connection. Another host is tried first next
+    /// time.
     pub(super) async fn cancel(&self, connection: Connection, until: Instant) {
         self.preferred.store(connection.host + 1, Ordering::Relaxed);
         let Ok((stream, _)) = self.open(connection.host, until).await else {
@@ -233,8 +234,8 @@ pub(super) fn failed(server: &str, error: &Error) -> Failed {
     }
 }
 
-/// Combines the failures of all hosts. A transient one decides, because that host may be the primary. The exception is a
-/// wrong password, since all servers of a cluster have the same passwords.
+/// Combines the failures of all hosts. A transient one decides, because that host may be the primary. The exception is
+/// a wrong password, since all servers of a cluster have the same passwords.
 fn combined(mut failures: Vec<Failed>) -> Failed {
     failures.sort_by_cached_key(|Failed { fault, .. }| {
         let outcome = crate::rules::classify(&SPEC, &Reply::failed(fault.clone(), ""));

@@ -7,8 +7,8 @@ use tokio_postgres::types::{Format, IsNull, ToSql, Type};
 
 /// How a column's values are sent.
 ///
-/// Invariant: if a column changes between text, JSON and `bytea`, its old encoding either stores the same value or fails.
-/// A connection can therefore remember encodings until a statement fails.
+/// Invariant: if a column changes between text, JSON and `bytea`, its old encoding either stores the same value or
+/// fails. A connection can therefore remember encodings until a statement fails.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Encoding {
     /// Text without a type, which the server parses like a literal.

@@ -14,7 +14,8 @@ use crate::adapter::{Dispatch, Fault};
 use crate::settings::columns::{self, Columns, Part};
 use crate::settings::template;
 
-/// Tables whose shape a connection remembers. A name with `{type}` can stand for any number of tables.
+/// The maximum number of table shapes that a connection caches. A name with `{type}` can expand to any number of
+/// tables.
 const SHAPES_MAX: usize = 64;
 const COLUMN_TYPES: &str = "SELECT attname::text, typoutput::text FROM pg_attribute JOIN pg_type t ON t.oid = atttypid \
                             WHERE attrelid = to_regclass($1) AND attnum > 0";

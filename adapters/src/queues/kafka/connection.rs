@@ -14,15 +14,16 @@ use crate::queues::kafka::rules;
 use crate::queues::kafka::scram::Scram;
 use crate::queues::kafka::wire::{Reader, Writer};
 
-/// The size of a metadata response: enough for 100,000 partitions with three replicas.
+/// The maximum size of a metadata response, which is enough for 100,000 partitions with three replicas.
 const METADATA_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// The size of any other response, apart from its results for partitions.
+/// The maximum size of any other response, apart from its results for partitions.
 const RESPONSE_BYTES_MAX: usize = 16 * 1024;
 /// The size of a partition's result in a produce response, apart from the topic's name.
 const RESULT_BYTES: usize = 28;
-/// Brokers in a metadata response, which stays in memory. The largest clusters have some hundreds.
+/// The maximum number of brokers in a metadata response, which stays in memory. The largest clusters have some
+/// hundreds.
 const CLUSTER_BROKERS_MAX: usize = 2000;
-/// The length of a broker's host name, as in DNS.
+/// The maximum length of a broker's host name, as in DNS.
 const HOST_BYTES_MAX: usize = 255;
 /// How long a broker waits for its replicas, in milliseconds.
 const REPLICAS_TIME: i32 = 10_000;

@@ -1,6 +1,7 @@
 //! Fetches and caches a cluster's brokers and partition leaders, and decides when an unknown topic is really missing.
 //!
-//! Invariant: one response never makes a topic missing, because a broker that is starting reports every topic as unknown.
+//! Invariant: one response never makes a topic missing, because a broker that is starting reports every topic as
+//! unknown.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hasher as _};
@@ -24,11 +25,12 @@ const CACHE_TIME: Duration = Duration::from_secs(60);
 const HEAD_START: Duration = Duration::from_secs(1);
 /// How long a topic that existed may be unknown. This is librdkafka's `topic.metadata.propagation.max.ms`.
 const GRACE_IF_SEEN: Duration = Duration::from_secs(30);
-/// The same for a topic that this node has never seen. The attempt waits, so that a wrong name fails without retries.
+/// How long a topic that this node has never seen may be unknown. The attempt waits this long, so that a wrong name
+/// fails without retries.
 const GRACE_IF_UNSEEN: Duration = Duration::from_secs(6);
 /// The pause between requests during that wait.
 const POLL_PAUSE: Duration = Duration::from_millis(500);
-/// Topics whose history is kept: more than the largest batch can have.
+/// The maximum number of topics whose history is kept. It exceeds the number of events in the largest batch.
 const TOPICS_MAX: usize = 4096;
 
 /// One metadata response.
@@ -51,7 +53,7 @@ struct State {
     cached: Option<Arc<Snapshot>>,
     /// The index of the bootstrap broker to try first.
     first: usize,
-    /// By the hash of the topic's name, which can be long.
+    /// The history of each topic, keyed by the hash of its name, because names can be long.
     topics: BTreeMap<u64, History>,
 }
 
@@ -77,7 +79,7 @@ impl Metadata {
         topics: &[&str],
         until: Instant,
     ) -> Result<Arc<Snapshot>, Failed> {
-        // The rest of the attempt is for the records.
+        // Leave the rest of the attempt's time for sending the records.
         let wait_until = until - pool.timeout() / 4;
         let is_awaited = |topic: &&str| {
             let history = self.history(topic);
@@ -160,7 +162,8 @@ impl Metadata {
                 () = sleep(head_start), if waiting.len() > 0 => {}
             }
         }
-        // A broker's own error says the most. One forbidden address must not make another broker's outage permanent.
+        // A broker's own error is the most informative. One blocked address must not make another broker's outage
+        // permanent.
         let rank = |failed: &Failed| {
             (
                 !matches!(failed.fault, Fault::Code(_)),

@@ -1,6 +1,7 @@
 //! Sends records to the leaders of their partitions, and reports the result of each.
 //!
-//! Invariant: a partition's records form one record batch in one request, so Kafka appends all of them in order, or none.
+//! Invariant: a partition's records form one record batch in one request, so Kafka appends all of them in order, or
+//! none.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +17,8 @@ use crate::queues::kafka::pool::Pool;
 use crate::queues::kafka::records::{Record, partition};
 use crate::queues::kafka::rules;
 
-/// Leaders that one batch is sent to at a time. Each needs a connection, and a cluster can name one for each event.
+/// The maximum number of leaders that one batch is sent to concurrently. Each needs a connection, and a cluster can
+/// name a different one for each event.
 pub(super) const LEADERS_AT_ONCE_MAX: usize = 8;
 
 /// The client of one cluster.

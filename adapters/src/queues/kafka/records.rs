@@ -87,7 +87,7 @@ fn murmur2(key: &[u8]) -> u32 {
 mod tests {
     use super::*;
 
-    /// From the tests of Kafka's own clients.
+    /// The expected values come from the tests of Kafka's own clients.
     #[test]
     fn keys_are_hashed_as_kafkas_producers_hash_them() {
         for (key, hash) in [

@@ -1,5 +1,6 @@
-//! Classifies Kafka's error codes by the column "retriable" of <https://kafka.apache.org/protocol#protocol_error_codes>,
-//! which the Java producer follows. A comment marks each exception.
+//! Classifies Kafka's error codes by the column "retriable" of
+//! <https://kafka.apache.org/protocol#protocol_error_codes>, which the Java producer follows. A comment marks each
+//! exception.
 
 use pushrail_model::outcome::Cause;
 

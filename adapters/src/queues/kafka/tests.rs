@@ -147,7 +147,7 @@ async fn listen(total_timeout: Duration) -> (TcpListener, Arc<dyn Link>) {
     )
 }
 
-/// Names 100 brokers, and accepts all records.
+/// Acts as a cluster that reports 100 brokers and accepts all records.
 async fn serve(mut stream: TcpStream) -> std::io::Result<()> {
     let mut accepted = Writer::default();
     accepted.count(1).string("orders").count(100);

@@ -19,7 +19,7 @@ const DIGEST_BYTES: usize = 16;
 pub(super) enum Id {
     /// The event's id. A stream that has seen it may have another destination's message, or other content.
     Event,
-    /// The event's id and a digest. A stream that has seen it has this very message.
+    /// The event's id and a digest. A stream that has seen this id already has this exact message.
     Content,
     /// The digest alone, no longer than the event's id, for a message that only just fits.
     Short,
@@ -29,7 +29,7 @@ pub(super) enum Id {
 pub(super) struct Message {
     pub(super) subject: String,
     pub(super) event_id: String,
-    /// The delivery's id, which stands for the destination and the event.
+    /// The delivery's id, which identifies the destination and the event.
     pub(super) delivery: String,
     /// All headers but the id.
     pub(super) headers: Vec<(String, String)>,

@@ -44,7 +44,7 @@ pub(super) struct Publisher {
     pub(super) location: Location,
 }
 
-/// Where the stream is that stored the destination's first message.
+/// The location of the stream that stored the destination's first message.
 #[derive(Default)]
 pub(super) struct Location {
     is_requested: AtomicBool,

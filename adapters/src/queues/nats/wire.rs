@@ -94,7 +94,7 @@ impl Connection {
                     return Self::log_in(io, remote, info, login).await;
                 }
                 Err(failed) if failed.detail.contains("certificate") => return Err(failed),
-                // The greeting was only slow, and has now spoiled the handshake.
+                // The greeting was only slow, and has now broken the TLS handshake, so reconnect.
                 Err(_) => Stream { tcp, remote } = streams.open(host, port, until).await?,
             }
         }

@@ -23,7 +23,7 @@ const BLOCKED_POLL: Duration = Duration::from_millis(100);
 
 /// A connection, which closes when it is dropped.
 pub(super) struct Connection {
-    /// In confirm mode.
+    /// The channel, which is in confirm mode.
     pub(super) channel: Channel,
     pub(super) remote: String,
     connection: lapin::Connection,
@@ -114,6 +114,6 @@ impl Alarm {
 async fn shut_down(socket: TcpStream, dropped: CancellationToken) {
     dropped.cancelled().await;
     sleep(CLOSE_TIMEOUT).await;
-    // It fails if the driver has closed the connection.
+    // This fails if the driver has already closed the connection.
     socket.shutdown(Shutdown::Both).ok();
 }

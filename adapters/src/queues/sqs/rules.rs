@@ -10,7 +10,7 @@ use crate::rules::{Class, Effects, On, Rule, rule};
 pub(super) const EMPTY: &str = "empty body";
 /// An invalid parameter whose message says that the body is too long.
 pub(super) const TOO_LONG: &str = "InvalidParameterValue: too long";
-/// A failed entry for which SQS takes the blame.
+/// The code for a failed entry that SQS reports as its own fault.
 const SERVER_FAULT: &str = "SenderFault: false";
 
 /// Returns the code that the rules use for an error.

@@ -1,4 +1,4 @@
-//! Connection strings, and the blobs of a container.
+//! Tests the parsing of connection strings, and the requests that upload blobs.
 
 use super::*;
 use crate::samples::{dispatch, golden_requests};

@@ -1,4 +1,4 @@
-//! The objects of a bucket: names, headers and content.
+//! Tests the names, headers and content of uploaded objects.
 
 use serde_json::json;
 

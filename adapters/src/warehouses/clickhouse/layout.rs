@@ -46,7 +46,8 @@ struct Described {
 }
 
 impl Layout {
-    /// Reads the response to `DESCRIBE TABLE`. A column that it does not list gets an encoding that is safe for any type.
+    /// Parses the response to `DESCRIBE TABLE`. A column that it does not list gets an encoding that is safe for any
+    /// type.
     pub(super) fn of(columns: &Columns, description: &[u8]) -> Self {
         let lines = description.split(|byte| *byte == b'\n');
         let described = lines.filter_map(|line| serde_json::from_slice::<Described>(line).ok());
@@ -154,7 +155,8 @@ fn base_type(mut column_type: &str) -> &str {
     }
 }
 
-/// Anything else is sent as a string, because unquoted it could end the row and begin another.
+/// Returns whether the text is a JSON object or array. Anything else is sent as a string, because unquoted it could end
+/// the row and begin another.
 fn is_object_or_array(text: &str) -> bool {
     text.trim_start().starts_with(['{', '[']) && serde_json::from_str::<IgnoredAny>(text).is_ok()
 }

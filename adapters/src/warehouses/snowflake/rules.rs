@@ -20,7 +20,7 @@ pub(super) const RULES: &[Rule] = &[
     transient("000604", Cause::Timeout, "the statement was cancelled"),
     throttled("000625", "too many statements are waiting for the table's lock"),
     transient("000630", Cause::Timeout, "the statement timed out"),
-    // Its state is 22000, although no value is at fault.
+    // This error's `sqlState` is 22000, although no value is at fault.
     throttled(
         "090073",
         "the warehouse's resource monitor has exceeded its quota",
@@ -173,7 +173,7 @@ pub(super) const RULES: &[Rule] = &[
         Class::Transient(Cause::Server),
         "a system error occurred inside Snowflake",
     ),
-    // These apply only to a response without a state.
+    // These rules apply only to a response without a `sqlState`.
     rule(
         On::Codes("1000"),
         Class::Permanent(Cause::Rejected),

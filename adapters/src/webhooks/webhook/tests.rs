@@ -1,4 +1,5 @@
-//! The golden requests: settings, credential and event above, the exact request below. `UPDATE=1` rewrites them.
+//! Tests webhook requests against golden files. Each has the settings, credential and event, followed by the exact
+//! request. `UPDATE=1` rewrites them.
 
 use std::fmt::Write;
 

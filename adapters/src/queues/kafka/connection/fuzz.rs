@@ -62,7 +62,7 @@ fn responses() -> [Vec<u8>; 4] {
 
 #[test]
 fn any_response_is_parsed_within_limits() {
-    // A count that promises more entries than zeros follow.
+    // Generates an array length that is larger than the number of zero bytes after it.
     let zeros = |random: &mut Random| {
         let mut response = random.pick(&responses()).clone();
         response.truncate(random.below(response.len()));

@@ -1,4 +1,4 @@
-//! Fuzzes the parsers of a server's SCRAM messages. It leaves out the key derivation, which is slow by design.
+//! Fuzzes the parsers of a server's SCRAM messages. It skips the key derivation, which is slow by design.
 
 use pushrail_fuzzer::Fuzzer;
 
