@@ -1,5 +1,5 @@
-//! The two traits every kind of destination has, and what goes in and comes out of an attempt. An adapter only
-//! reports what it saw; what that means is decided by its table, in [`crate::rules`].
+//! The two traits that every destination type implements, and the input and result of an attempt. An adapter only
+//! reports what it observed. The type's rules classify that result (see [`crate::rules`]).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,16 +22,16 @@ use crate::webhooks::overrides::Overrides;
 /// The detail of a delivered attempt that found the event's id at the destination, and left that copy unchanged.
 pub const EXISTED: &str = "existed, content not compared";
 
-/// A kind of destination: what it is, as data. One static each, all listed in [`crate::registry`].
+/// A destination type. Each type has one static instance, which is listed in [`crate::registry`].
 pub trait Adapter: Send + Sync {
-    /// What it is.
+    /// Returns the type's description: its fields, batch limits and rules.
     fn spec(&self) -> &'static Spec;
 
-    /// Makes a destination ready to send. No I/O. Each field has been checked as it is declared; what remains is what
-    /// several say together.
+    /// Creates a link for a destination, without any I/O. Each field has already been validated against its
+    /// declaration, so this only has to check combinations of fields.
     fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>>;
 
-    /// Makes what a caller may leave out of a credential, such as a signing secret. What is there stays.
+    /// Generates the credential fields that the caller may omit, such as a signing secret. Existing values are kept.
     fn fill_credential(&self, credential: Credential) -> Credential {
         credential
     }
@@ -57,10 +57,10 @@ pub trait Adapter: Send + Sync {
     }
 }
 
-/// A configured destination, ready to send; kept by the caller as long as settings and credential stay the same.
+/// A configured destination that is ready to send. The caller keeps it until the settings or the credential change.
 #[async_trait]
 pub trait Link: Send + Sync {
-    /// How many events go together here.
+    /// Returns the destination's batch limits.
     fn batch(&self) -> Batch {
         Batch::SINGLE
     }
@@ -70,76 +70,77 @@ pub trait Link: Send + Sync {
         Duration::ZERO
     }
 
-    /// Makes one attempt for these events, at most as many as [`Link::batch`] allows, within the time limits of [`Net`].
-    /// It may take several requests, such as a lookup or a second upload, but the node schedules all retries.
+    /// Makes one attempt for these events, at most as many as [`Link::batch`] allows, within the time limits of
+    /// [`Net`]. It may take several requests, such as a lookup or a second upload, but the node schedules all retries.
     async fn send(&self, batch: &[Dispatch<'_>]) -> Reply;
 
-    /// What [`Link::send`] would send, for a person to look at; `None`: this kind has nothing to show.
+    /// Returns the request that [`Link::send`] would send, for display. Returns `None` if the type cannot show one.
     fn show(&self, _batch: &[Dispatch<'_>]) -> Option<ShownRequest> {
         None
     }
 
-    /// The cheapest call that proves the target, and the credential where the kind can.
+    /// Makes the cheapest call that verifies the target and, if the type supports it, the credential.
     async fn probe(&self) -> Reply;
 }
 
-/// All that an adapter needs for one attempt.
+/// An event, with everything that an adapter needs for one attempt.
 #[derive(Clone)]
 pub struct Dispatch<'a> {
-    /// The event's public id: the same over all attempts and replays.
+    /// The event's public id, which is the same for all attempts and replays.
     pub event_id: String,
     /// The delivery's public id.
     pub delivery: DeliveryId,
-    /// The attempt's number within its run, from 1.
+    /// The attempt's number within its run, starting at 1.
     pub number: AttemptNumber,
-    /// Whose event it is.
+    /// The tenant that owns the event.
     pub tenant: &'a str,
     /// The event's type.
     pub event_type: &'a str,
-    /// What the payload is.
+    /// The payload's content type.
     pub content_type: &'a str,
-    /// The payload, or what a transform made of it.
+    /// The payload, or the output of the transform.
     pub body: Bytes,
     /// Whether the body is the result of a transform. Drivers in the child process do not get this.
     pub is_transformed: bool,
-    /// What a transform changed of a webhook's request.
+    /// The changes that a transform made to a webhook's request.
     pub overrides: Option<&'a Overrides>,
-    /// What its publisher said of it beside type and payload.
+    /// The event's other metadata from the publisher, such as its attributes and ordering key.
     pub details: &'a Details,
-    /// When the event was accepted, in the state's time.
+    /// When the event was accepted, by the clock of the replicated state.
     pub created: Timestamp,
-    /// When this attempt begins, by the wall clock: what receivers compare with theirs.
+    /// When this attempt starts, in wall-clock time. Receivers compare it with their own clocks.
     pub now: Timestamp,
 }
 
 impl Dispatch<'_> {
-    /// When it happened: as its publisher says, or else when it was accepted.
+    /// Returns when the event occurred: the time that the publisher gave, or else the time of acceptance.
     pub fn time(&self) -> Timestamp {
         self.details.time.unwrap_or(self.created)
     }
 }
 
-/// What came back.
+/// The result of a request, before the rules classify it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reply {
-    /// What was seen on the wire, for the record. Its detail never holds credentials, payload or headers.
+    /// What the adapter observed, for the attempt log. Its detail never contains credentials, payloads or headers.
     pub observed: Observed,
-    /// What went wrong, where the status alone does not say it.
+    /// The failure, if the status alone does not describe it.
     pub fault: Option<Fault>,
-    /// How long it took.
+    /// How long the request took.
     pub took: Span,
-    /// The answer's head, where there was one: for whoever tests a destination, and no part of the record.
+    /// The response's protocol and headers, if there was a response. A destination test shows them. They are not
+    /// recorded.
     pub head: Option<Head>,
-    /// What it says of single events, in their order; empty: the same of all.
+    /// The result for each event, in batch order. If this is empty, the reply applies to all events.
     pub events: Vec<EventReply>,
 }
 
-/// What an answer says of one event of a batch.
+/// The result for one event of a batch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EventReply {
-    /// What went wrong with it; `None`: nothing.
+    /// The event's failure, or `None` if it succeeded.
     pub fault: Option<Fault>,
-    /// The same in words.
+    /// A description of the failure.
     pub detail: String,
 }
 
@@ -150,7 +151,7 @@ impl Reply {
         shown.unwrap_or_default()
     }
 
-    /// A request that failed without an answer.
+    /// Creates the reply for a request that failed without a response.
     pub fn failed(fault: Fault, detail: &str) -> Self {
         Self {
             observed: Observed {
@@ -162,7 +163,7 @@ impl Reply {
         }
     }
 
-    /// What it says of the event at this place.
+    /// Returns the reply for the event at this index of the batch.
     #[must_use]
     pub fn of(&self, place: usize) -> Self {
         let mut reply = Self {
@@ -176,12 +177,12 @@ impl Reply {
         reply
     }
 
-    /// An event whose time was over before it could be sent.
+    /// Creates the reply for an event that expired before it could be sent.
     pub fn expired(why: &str) -> Self {
         Self::failed(Fault::Expired, why)
     }
 
-    /// An adapter that panicked; the caller caught it.
+    /// Creates the reply for an adapter panic that the caller caught.
     pub fn panicked() -> Self {
         Self::failed(
             Fault::Panicked,
@@ -189,41 +190,41 @@ impl Reply {
         )
     }
 
-    /// A destination whose settings or credential this node's version of the kind refuses.
+    /// Creates the reply for a destination whose settings or credential this node's version rejects.
     pub fn unopened(invalid: &[Invalid]) -> Self {
         let fields: Vec<String> = invalid.iter().map(Invalid::to_string).collect();
         Self::failed(Fault::Unopened, &fields.join("; "))
     }
 }
 
-/// What went wrong with a request, as the adapter saw it. A row of the kind's table says what it means.
+/// Why a request failed, as the adapter observed it. The destination type's rules classify the fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fault {
-    /// The provider's own code, which stands in the answer and beats its status.
+    /// The provider's error code from the response. It takes precedence over the status.
     Code(String),
-    /// The provider's own code for one event of a batch: the status says nothing of that event.
+    /// The provider's error code for one event of a batch. The response's status does not apply to that event.
     EventCode(String),
-    /// Its time was over.
+    /// The event expired.
     Expired,
-    /// The event cannot be put into a request of this kind.
+    /// The destination type cannot represent the event in a request.
     Unsendable,
-    /// The guard refused every address of the target.
+    /// The address guard rejected every address of the target.
     AddressRefused,
     /// The target's name could not be resolved.
     Dns,
-    /// No connection.
+    /// The connection could not be established.
     Connect,
-    /// No connection in time.
+    /// Connecting timed out.
     ConnectTimeout,
-    /// No secure connection.
+    /// The TLS handshake or the encrypted connection failed.
     Tls,
-    /// No answer in time.
+    /// The response did not arrive in time.
     Timeout,
-    /// The connection broke, or something else than the protocol came, before an answer was there.
+    /// The connection broke before a response arrived, or the server sent something that is not a valid response.
     Broken,
-    /// Settings or credential do not fit this node's version of the kind.
+    /// This node's version does not accept the settings or the credential.
     Unopened,
-    /// The adapter failed inside.
+    /// The adapter panicked.
     Panicked,
     /// The driver process crashed or hung while it served only this destination.
     Crashed,
@@ -231,7 +232,7 @@ pub enum Fault {
     Interrupted,
 }
 
-/// Makes words fit for the record: one line of at most [`limits::DETAIL_BYTES_MAX`], without control characters.
+/// Formats a message for the attempt log: one line of at most [`limits::DETAIL_BYTES_MAX`], without control characters.
 pub(crate) fn detail_of(words: &str) -> String {
     let mut detail = String::new();
     for letter in words.chars() {

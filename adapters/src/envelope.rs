@@ -11,7 +11,7 @@ use serde_json::value::RawValue;
 
 use crate::adapter::{Dispatch, Fault};
 
-/// The members of a line.
+/// The fields of the JSON line.
 #[derive(Serialize)]
 struct Line<'a> {
     id: &'a str,
@@ -28,7 +28,8 @@ struct Line<'a> {
     payload: Payload<'a>,
 }
 
-/// A payload in a line. JSON is embedded with all digits of its numbers, other text is a string, and the rest is base64.
+/// A payload in a line. JSON is embedded with all digits of its numbers, other text is a string, and the rest is
+/// base64.
 #[derive(Serialize)]
 pub(crate) enum Payload<'a> {
     #[serde(rename = "payload")]

@@ -1,5 +1,5 @@
-//! The destinations: what to ask of each, and what its answer means. This crate knows no shards, retries or log;
-//! a new kind of destination never touches the replicated state.
+//! Sends events to destinations and classifies their responses. This crate knows nothing about shards, retry schedules
+//! or the log, so adding a destination type never affects the replicated state.
 
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test may fail loudly"))]
 #![cfg_attr(

@@ -9,14 +9,15 @@ use crate::adapter::Fault;
 /// Smaller payloads are not compressed.
 const COMPRESS_BYTES_MIN: usize = 256;
 
-/// The bytes as the caller sent them. A payload that does not yield what it promises is never sent.
+/// Returns the payload as the publisher sent it. Fails if the payload is sealed or does not decode to its recorded
+/// size, so that a corrupt payload is never sent.
 pub fn open(payload: &Payload) -> Result<Bytes, Fault> {
     let promised = usize::try_from(payload.plain_bytes).map_err(|_| Fault::Unsendable)?;
     let plain = match payload.encoding {
         Encoding::Identity => payload.bytes.clone(),
         Encoding::Age => return Err(Fault::Unsendable),
         Encoding::Lz4 => {
-            // The promise bounds what is allocated, so it is bounded first.
+            // The recorded size determines the allocation, so check it first.
             if promised > limits::PAYLOAD_BYTES_HARD_MAX {
                 return Err(Fault::Unsendable);
             }

@@ -1,4 +1,5 @@
-//! Detects changes of a destination that send its secrets to another place, or protect them less on the way. Pure.
+//! Detects changes to a destination that send its secrets elsewhere or weaken their protection in transit. The
+//! functions are pure.
 //!
 //! Invariant: a changed setting is a redirect unless its type declares it neutral, or it is known to be harmless here.
 
@@ -30,7 +31,7 @@ impl Redirect {
     pub fn between(before: &DestinationSpec, after: &DestinationSpec) -> Option<Self> {
         let spec = registry::adapter(&before.kind)?.spec();
         let [old, new] = [before, after].map(|one| Settings::parse(&one.settings).unwrap_or_default());
-        // Only a program can set a request's URL, and one without this word is not run.
+        // Only a transform's handler can set the request's URL, and a transform without the word `handler` is not run.
         let has_handler = spec.kind == "webhook" && after.transform.contains("handler");
         let redirects = |field: &&Field| {
             let (old, new) = (text(field, old.object()), text(field, new.object()));

@@ -1,4 +1,4 @@
-//! Every kind of destination, and the way from what a caller wrote to something that can send.
+//! Lists all destination types, and turns a caller's settings and credential into a link that can send events.
 
 use std::sync::Arc;
 
@@ -54,22 +54,22 @@ static ALL: &[&dyn Adapter] = &[
     &crate::analytics::amplitude::Amplitude,
 ];
 
-/// Every kind, in the order in which they are shown.
+/// Returns all destination types, in display order.
 pub fn all() -> &'static [&'static dyn Adapter] {
     ALL
 }
 
-/// The kind of this name.
+/// Returns the destination type with this name.
 pub fn adapter(kind: &str) -> Option<&'static dyn Adapter> {
     ALL.iter().copied().find(|adapter| adapter.spec().kind == kind)
 }
 
-/// Checks what a caller wrote and makes it ready to send; says every field that is wrong. No I/O.
+/// Validates a destination and creates its link, without any I/O. The error lists every invalid field.
 pub fn open(spec: &DestinationSpec, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {
     open_with(spec, &[], net)
 }
 
-/// The same, with credentials before the present one that still count, newest first.
+/// Like `open`, but also takes the previous credentials that are still valid, newest first.
 pub fn open_with(
     spec: &DestinationSpec,
     previous: &[Bytes],
@@ -153,8 +153,8 @@ fn credential_of(declared: &Spec, credential: &[u8]) -> Result<Values, Vec<Inval
     values::read("credential", declared.credential, given.object())
 }
 
-/// Settings and credential with user and password moved out of a server's URL, as people copy it, to where nobody is shown
-/// them.
+/// Moves the user name and password from a server's URL into the credential, which is never shown. Users often paste
+/// URLs that include both. Returns the new settings and credential, or `None` if nothing can be moved.
 pub fn separate(kind: &str, settings: &str, credential: &str) -> Option<(String, String)> {
     let declared = adapter(kind)?.spec();
     let has = |fields: &[Field], name| fields.iter().any(|field| field.name == name);
@@ -167,13 +167,13 @@ pub fn separate(kind: &str, settings: &str, credential: &str) -> Option<(String,
     let (scheme, rest) = url.split_once("://")?;
     let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
     let (hosts, path) = place.split_at(place.find('/').unwrap_or(place.len()));
-    // Of a password that holds a bare `/` a part would stay: the URL is refused instead.
+    // An unescaped `/` in the password would leave part of it in the URL. Leave the URL for validation to reject.
     if path.contains('@') {
         return None;
     }
     let (named, hosts) = hosts.rsplit_once('@').unwrap_or(("", hosts));
     let (user, password) = named.split_once(':').unwrap_or((named, ""));
-    // `psql` and others take them among the options, too.
+    // `psql` and other clients also accept the user and password as query options.
     let (proof, options): (Vec<_>, Vec<_>) = query
         .split('&')
         .filter(|option| !option.is_empty())
@@ -194,7 +194,7 @@ pub fn separate(kind: &str, settings: &str, credential: &str) -> Option<(String,
             _ if text.is_empty() => {}
             None | Some(Value::Null) => credential = credential.with(name, text),
             Some(given) if *given == text => {}
-            // Nobody can tell which of the two is meant: the URL is refused.
+            // The URL and the credential disagree. Leave the URL for validation to reject.
             Some(_) => return None,
         }
     }
@@ -231,7 +231,7 @@ pub fn check_separated(kind: &str, settings: &str) -> Result<(), Vec<Invalid>> {
     Err(vec![Invalid::new("settings.url", why)])
 }
 
-/// Of a credential, the fields that Pushrail makes for such a destination: the others its caller knows.
+/// Returns the credential fields that Pushrail can generate for this type. The caller already knows the other fields.
 pub fn made_fields(kind: &str, credential: &[u8]) -> Option<Bytes> {
     let fields = adapter(kind)?.spec().credential.iter();
     let made = fields.filter(|field| field.presence == Presence::Made);
@@ -252,7 +252,7 @@ fn percent_decoded(text: &str) -> String {
         .into_owned()
 }
 
-/// The members that a setting of named values has where it is left out, such as the columns of a table.
+/// Returns the default entries of a map setting, such as the columns of a table.
 pub fn default_members(kind: &str, setting: &str) -> Map<String, Value> {
     let fields = adapter(kind).map_or(&[][..], |adapter| adapter.spec().settings);
     let field = fields.iter().find(|field| field.name == setting);
@@ -262,21 +262,21 @@ pub fn default_members(kind: &str, setting: &str) -> Map<String, Value> {
     }
 }
 
-/// The credential with all that Pushrail makes itself, such as a signing secret. The API calls it once, before
-/// it proposes a new destination; what the caller gave stays.
+/// Adds the fields that Pushrail generates, such as a signing secret, and keeps the values that the caller gave. The
+/// API calls this once, before it proposes a new destination.
 pub fn fill_credential(kind: &str, credential: &[u8]) -> Result<Bytes, Vec<Invalid>> {
     Ok(filled(known(kind)?, credential)?.to_json().into())
 }
 
-/// The credential that follows `before`: what the caller gave, what Pushrail makes itself, and every other field as it
-/// was.
+/// Builds the credential that replaces `before` in a rotation. It has the fields that the caller gave, the fields that
+/// Pushrail generates, and the previous values of all other fields.
 pub fn follow_credential(kind: &str, given: &[u8], before: &[u8]) -> Result<Bytes, Vec<Invalid>> {
     let following = filled(known(kind)?, given)?;
     let before = Credential::parse(before).map_err(|invalid| vec![invalid])?;
     Ok(following.over(before).to_json().into())
 }
 
-/// The fields that a credential which follows another keeps as they were, each with what stands for having none.
+/// Returns the fields that a rotation with `given` leaves unchanged, each with the default value that means "not set".
 pub fn kept_fields(kind: &str, given: &[u8]) -> Result<Vec<(&'static str, &'static str)>, Vec<Invalid>> {
     let adapter = known(kind)?;
     let given = filled(adapter, given)?;
@@ -288,8 +288,9 @@ pub fn kept_fields(kind: &str, given: &[u8]) -> Result<Vec<(&'static str, &'stat
     Ok(kept.collect())
 }
 
-/// Of a credential that is kept, what its caller gave and what was made for that: the rest may be others' secrets.
-/// `None`: what is kept differs from what this caller gave.
+/// Returns the fields of the stored credential `kept` that the caller gave or that Pushrail generates. The other fields
+/// are omitted, because they may be secrets that someone else set. Returns `None` if `kept` differs from what the
+/// caller gave.
 pub fn brought_credential(kind: &str, given: &[u8], kept: &[u8]) -> Result<Option<Bytes>, Vec<Invalid>> {
     let adapter = known(kind)?;
     let given = Credential::parse(given).map_err(|invalid| vec![invalid])?;

@@ -1,5 +1,5 @@
-//! What an answer means. One table per kind (its own rows, then the base) decides every outcome, and the same table
-//! is what the API and the kind's page show: it cannot drift from behaviour, for it is the behaviour.
+//! Classifies replies. Each destination type has one table of rules: its own, followed by the base rules. That table
+//! decides every outcome. The API and the type's page show the same table, so they always match the behaviour.
 
 use std::fmt;
 
@@ -8,8 +8,8 @@ use pushrail_model::outcome::{Cause, Failure, FailureClass, Outcome};
 use crate::adapter::{Fault, Reply};
 use crate::spec::Spec;
 
-/// What an attempt means whose kind this version does not know: a newer node made the destination, and one that knows
-/// its kind may own the shard next.
+/// Returns the failure for a destination type that this version does not know. It is transient, because a newer node
+/// created the destination, and the shard's next owner may know the type.
 pub fn unknown_kind() -> Failure {
     Failure {
         class: FailureClass::Transient,
@@ -20,79 +20,79 @@ pub fn unknown_kind() -> Failure {
     }
 }
 
-/// A row: what was seen, and what it means.
+/// A rule that maps an observed result to an outcome.
 #[derive(Debug)]
 pub struct Rule {
-    /// What must have been seen.
+    /// The condition that the reply must match.
     pub on: On,
-    /// What it means.
+    /// The outcome of a matching reply.
     pub class: Class,
-    /// Why, in words that a customer's engineer can act on.
+    /// An explanation that a customer's engineer can act on.
     pub why: &'static str,
-    /// What follows for the destination and for the wait.
+    /// The effect on the destination or on the retry delay.
     pub effects: Effects,
 }
 
-/// What a rule looks for.
+/// The condition of a rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum On {
-    /// This code of the provider's own.
+    /// The provider returned this error code.
     Code(&'static str),
-    /// A code of the provider's own that begins so.
+    /// The provider returned an error code with this prefix.
     Codes(&'static str),
-    /// Any code of the provider's own. It follows the rules for the known codes.
+    /// The provider returned any error code. Place this after the rules for known codes.
     OtherCode,
-    /// A status from the first to the second, both included, and no fault.
+    /// The status is in this inclusive range, and there is no fault other than a response-level error code.
     Status(u16, u16),
-    /// Neither a status nor a fault: the servers of some protocols only say that it is done.
+    /// There is neither a status nor a fault. This is a success in protocols that have no status codes.
     Done,
-    /// The event cannot be put into a request.
+    /// The event cannot be represented in a request.
     Unsendable,
-    /// The guard refused the address.
+    /// The address guard rejected the address.
     AddressRefused,
-    /// No address for the name.
+    /// The host name could not be resolved.
     Dns,
-    /// No connection.
+    /// The connection could not be established.
     Connect,
-    /// No connection in time.
+    /// Connecting timed out.
     ConnectTimeout,
-    /// No secure connection.
+    /// The TLS handshake or the encrypted connection failed.
     Tls,
-    /// No answer in time.
+    /// The response did not arrive in time.
     Timeout,
     /// The connection broke.
     Broken,
-    /// Its time was over.
+    /// The event expired.
     Expired,
-    /// The settings do not fit this node's version.
+    /// This node's version does not accept the settings.
     Unopened,
-    /// The adapter failed inside.
+    /// The adapter panicked.
     Panicked,
     /// The driver process crashed or hung.
     Crashed,
-    /// Whatever no rule before it has met.
+    /// Matches every reply that no earlier rule matched.
     Else,
 }
 
-/// What a rule makes of it.
+/// The outcome that a rule assigns to a reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Class {
-    /// The receiver took it.
+    /// The receiver accepted the event.
     Delivered,
-    /// Trying again can help.
+    /// The attempt failed, but a retry may succeed.
     Transient(Cause),
-    /// It cannot.
+    /// The attempt failed, and a retry would fail too.
     Permanent(Cause),
 }
 
-/// What a rule does beside classifying.
+/// The side effect of a rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effects {
-    /// Nothing.
+    /// The rule has no side effect.
     None,
-    /// The destination is disabled until somebody resumes it.
+    /// The destination is disabled until a user resumes it.
     Disables,
-    /// Without a wait named by the receiver, at least the policy's floor applies.
+    /// The retry waits at least the policy's minimum delay, unless the receiver specifies a delay.
     Floors,
 }
 
@@ -111,7 +111,7 @@ pub const OTHER_CODE: &[Rule] = &[rule(
     "the server returned an error code that is not known to be permanent",
 )];
 
-/// The rules that every kind ends with.
+/// The base rules, which follow the rules of every destination type.
 pub const BASE: &[Rule] = &[
     rule(
         On::Status(200, 299),
@@ -165,7 +165,7 @@ pub const BASE: &[Rule] = &[
         why: "the receiver is overloaded, down or under maintenance",
         effects: Effects::Floors,
     },
-    // No standard has these: Cloudflare says with 520 to 526 what others say with 502 and 504, and 529 is overload.
+    // These statuses are not standard. Cloudflare uses 520 to 526 in place of 502 and 504, and 529 means overload.
     Rule {
         on: On::Status(520, 529),
         class: Class::Transient(Cause::Server),
@@ -214,8 +214,8 @@ pub const BASE: &[Rule] = &[
         Class::Transient(Cause::Network),
         "the connection closed before a response arrived",
     ),
-    // Whose name has no public address is no receiver that could recover, and the whole destination is wrong, not
-    // this event: hence permanent, and *missing*, whose scope is the destination.
+    // A host without an allowed address will not recover by itself, so the failure is permanent. The cause is
+    // `Missing`, because the problem affects the whole destination and not only this event.
     rule(
         On::AddressRefused,
         Class::Permanent(Cause::Missing),
@@ -231,7 +231,7 @@ pub const BASE: &[Rule] = &[
         Class::Permanent(Cause::Expired),
         "the event expired before it could be sent",
     ),
-    // Settings were checked when they were made: this is an older node, or one that is misled; another may succeed.
+    // The settings were validated when they were saved, so this node is older or faulty. Another node may succeed.
     rule(
         On::Unopened,
         Class::Transient(Cause::Unknown),
@@ -249,7 +249,7 @@ pub const BASE: &[Rule] = &[
     ),
 ];
 
-/// A row without effects.
+/// Creates a rule without side effects.
 pub const fn rule(on: On, class: Class, why: &'static str) -> Rule {
     Rule {
         on,
@@ -259,7 +259,7 @@ pub const fn rule(on: On, class: Class, why: &'static str) -> Rule {
     }
 }
 
-/// What `reply` means for a kind: its first rule that fits.
+/// Classifies `reply` with the first of the type's rules that matches it.
 pub fn classify(spec: &Spec, reply: &Reply) -> Outcome {
     let rule = spec.rules().find(|rule| rule.on.fits(reply));
     let rule = rule.expect("the base ends with a rule that fits everything");
@@ -284,7 +284,7 @@ impl On {
             Self::Code(code) => code_of(fault).is_some_and(|seen| seen == code),
             Self::Codes(first) => code_of(fault).is_some_and(|seen| seen.starts_with(first)),
             Self::OtherCode => code_of(fault).is_some(),
-            // A code that no rule knows leaves the status to decide.
+            // If no rule matched the error code, the status decides.
             Self::Status(from, to) => {
                 let bare = matches!(fault, None | Some(Fault::Code(_)));
                 bare && reply
@@ -353,7 +353,7 @@ impl Class {
         }
     }
 
-    /// The cause, where it is a failure.
+    /// Returns the cause of a failure, or `None` for a success.
     pub fn cause(self) -> Option<Cause> {
         match self {
             Self::Delivered => None,
@@ -363,7 +363,7 @@ impl Class {
 }
 
 impl Effects {
-    /// For a table; empty where there is none.
+    /// Returns the description for a table of rules. It is empty if there is no effect.
     pub fn words(self) -> &'static str {
         match self {
             Self::None => "",
@@ -373,7 +373,7 @@ impl Effects {
     }
 }
 
-/// A cause as tables, logs and metrics name it.
+/// Returns the name of a cause in tables, logs and metrics.
 pub fn cause_name(cause: Cause) -> &'static str {
     match cause {
         Cause::Duplicate => "duplicate",

@@ -1,4 +1,4 @@
-//! An event as an adapter gets it, for tests.
+//! Sample events, credentials and golden file helpers for the adapters' unit tests.
 
 use std::io::Read as _;
 use std::sync::Arc;
@@ -76,7 +76,7 @@ pub(crate) fn golden(kind: &str, made: &str) {
     assert_eq!(kept, made, "look at it, then UPDATE=1");
 }
 
-/// The credential of a service account, as values.
+/// Returns the parsed credential of a sample Google service account.
 #[cfg(feature = "google")]
 pub(crate) fn google_key() -> Given {
     Given {
@@ -96,7 +96,7 @@ fn key_file() -> serde_json::Value {
     })
 }
 
-/// A destination of Google's with these settings and that credential.
+/// Opens a Google Cloud destination with these settings and the sample service account.
 #[cfg(feature = "google")]
 pub(crate) fn opened_as(kind: &str, settings: &str) -> Result<Arc<dyn Link>, Vec<Invalid>> {
     let spec = DestinationSpec {

@@ -9,7 +9,7 @@ use tracing::error;
 
 use crate::adapter::{Dispatch, Fault, Link, Reply};
 
-/// Time beyond the adapter's own limits before a request is cancelled; an adapter that needs it has a defect.
+/// How long a request may exceed the adapter's own time limits before it is cancelled. Only a bug can use this time.
 pub const GRACE: Duration = Duration::from_secs(1);
 
 /// Sends these events in one request. A panic of the adapter affects only this request.
@@ -47,7 +47,7 @@ mod tests {
 
     use super::*;
 
-    /// A link that does as it is told.
+    /// A link that misbehaves in the chosen way.
     enum Bad {
         Panics,
         Hangs,

@@ -1,4 +1,5 @@
-//! What a kind of destination is, as data: the source of its checks, its documentation and its table of rules.
+//! Describes a destination type as data. Its validation, documentation and rule table are derived from this
+//! description.
 
 use std::time::Duration;
 
@@ -7,36 +8,36 @@ use pushrail_model::limits;
 use crate::rules::{self, Rule};
 use crate::settings::form::Form;
 
-/// A kind of destination.
+/// The description of a destination type.
 #[derive(Debug)]
 pub struct Spec {
-    /// Its name in the API: `webhook`, …
+    /// The type's name in the API, such as `webhook`.
     pub kind: &'static str,
-    /// Where it belongs.
+    /// The family that the type belongs to.
     pub family: Family,
-    /// What it is, in a sentence.
+    /// A one-sentence description.
     pub summary: &'static str,
-    /// What a caller may set.
+    /// The fields of the settings.
     pub settings: &'static [Field],
     /// The settings that affect neither where a secret is sent nor how it is protected. A change of any other setting
     /// can be a [redirect](crate::redirect).
     pub neutral: &'static [&'static str],
-    /// What a caller proves itself with; kept apart, never shown.
+    /// The fields of the credential, which is stored separately and never shown.
     pub credential: &'static [Field],
-    /// How many events one request takes.
+    /// The default batch limits.
     pub batch: Batch,
-    /// Events a second that its provider takes from everybody; zero: no such limit is known.
+    /// The provider's rate limit for every account, in events per second. Zero means that no such limit is known.
     pub rate: u32,
-    /// How a receiver recognises that it has had an event already.
+    /// A description of how a receiver detects duplicate events.
     pub repeat: &'static str,
-    /// The type's own rules, and those that it shares with others of its provider; they stand before the base, codes before
-    /// statuses. Readers use [`Spec::rules`].
+    /// The type's own rules, including those that it shares with other types of the same provider. They are tried
+    /// before the base rules, and error codes must come before statuses. Read them through [`Spec::rules`].
     pub own_rules: &'static [&'static [Rule]],
 }
 
 impl Spec {
-    /// Every rule of this kind in the order in which they are tried: what is shown, and what decides. A rule of the
-    /// base that one of the kind's own takes the place of is left out, for it can decide nothing.
+    /// Returns all rules of this type in the order in which they are tried, for both classification and display. A base
+    /// rule is omitted if one of the type's own rules has the same condition, because it could never match.
     pub fn rules(&self) -> impl Iterator<Item = &'static Rule> + use<> {
         let own = self.own_rules;
         let replaced = move |rule: &Rule| own.iter().copied().flatten().any(|mine| mine.on == rule.on);
@@ -47,12 +48,12 @@ impl Spec {
     }
 }
 
-/// The six families.
+/// A group of related destination types.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Family {
-    /// HTTP requests at a customer's own URL.
+    /// HTTP requests to a customer's own URL.
     Webhooks,
-    /// Analytical stores.
+    /// Data warehouses.
     Warehouses,
     /// Queues and streams.
     Queues,
@@ -65,7 +66,7 @@ pub enum Family {
 }
 
 impl Family {
-    /// As the API and the pages name it.
+    /// Returns the family's name in the API and the documentation.
     pub fn name(self) -> &'static str {
         match self {
             Self::Webhooks => "webhooks",
@@ -81,39 +82,39 @@ impl Family {
 /// One field of the settings or of the credential.
 #[derive(Debug)]
 pub struct Field {
-    /// Its name in the JSON object.
+    /// The field's name in the JSON object.
     pub name: &'static str,
-    /// What it takes.
+    /// The field's type and limits.
     pub form: Form,
-    /// Whether it can be left out.
+    /// Whether the field is required.
     pub presence: Presence,
-    /// What it does.
+    /// The field's description for users.
     pub docs: &'static str,
-    /// A value that would be taken.
+    /// An example of a valid value.
     pub example: &'static str,
 }
 
-/// Whether a field can be left out.
+/// Whether a field is required, generated or optional.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Presence {
-    /// It cannot.
+    /// The caller must set the field.
     Required,
-    /// Pushrail makes one when the destination is created.
+    /// If the caller omits the field, Pushrail generates it when the destination is created.
     Made,
-    /// This value stands in; empty: none does.
+    /// The field is optional and has this default. An empty string means that there is no default.
     Default(&'static str),
 }
 
-/// How many events one request takes.
+/// The limits for the events in one request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Batch {
-    /// Events in a request.
+    /// The maximum number of events.
     pub events_max: usize,
-    /// Bytes of their payloads together; one event may have more.
+    /// The maximum total size of the payloads. A single event may exceed it.
     pub bytes_max: usize,
-    /// For how long events that are due wait for others.
+    /// How long events that are due wait for the batch to fill.
     pub wait: Duration,
-    /// Whether all of them have one type, because their table or object has it in its name.
+    /// Whether all events in a batch must have the same type, because the name of their table or object includes it.
     pub by_type: bool,
     /// Whether the destination stores a batch in order, and either whole or up to its first failure. Only then may
     /// consecutive events of one ordering key share a batch.
@@ -121,7 +122,7 @@ pub struct Batch {
 }
 
 impl Batch {
-    /// One event a request.
+    /// The limits for sending one event per request.
     pub const SINGLE: Self = Self {
         events_max: 1,
         bytes_max: limits::PAYLOAD_BYTES_HARD_MAX,
