@@ -1,5 +1,5 @@
-//! Each link has connections of its own: nobody waits behind another's requests, what gave up waiting is never sent,
-//! and what is kept for later is bounded and goes with its link.
+//! Tests that each link has its own connections. A link never waits behind another's requests, a cancelled request is
+//! never sent, and pooled connections are limited and close with their link.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -44,7 +44,7 @@ async fn a_request_that_gave_up_waiting_for_its_turn_is_never_sent() {
         let held = tokio::spawn(async move { holding.send(&[dispatch(b"hold")]).await });
         eventually(|| receiver.bodies().len() == 2).await;
 
-        // The receiver allows one request at a time, and has one.
+        // The receiver allows one request at a time, and is already handling one.
         let waiting = [dispatch(given_up)];
         let waited = tokio::time::timeout(Duration::from_millis(200), link.send(&waiting)).await;
         receiver.held.notify_one();
@@ -93,7 +93,7 @@ async fn beyond_their_bound_no_more_connections_are_kept_and_nobody_waits() {
 
     for _ in 0..3 {
         for link in &links {
-            // More at once than there are connections.
+            // Send more concurrent requests than there are connections.
             let replies = futures::future::join_all((0..3).map(|_| send(&**link))).await;
             for reply in replies {
                 assert_eq!(outcome(&reply), Outcome::Delivered, "{reply:?}");
@@ -145,7 +145,7 @@ async fn a_connection_whose_request_went_out_on_another_is_not_kept() {
         tokio::spawn(async move { outcome(&send(&*link).await) })
     };
 
-    // The second request waits for its own connection, and goes out on the first one's as soon as that is free.
+    // The second request waits for its own connection, but is sent on the first request's as soon as that is free.
     let first = sending();
     eventually(|| seen.requests.load(Ordering::Relaxed) == 1).await;
     let second = sending();

@@ -11,7 +11,7 @@ use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use crate::kinds::{configured, speaks_http};
 use crate::support::{Answer, Receiver, destination, listen, net, response, send};
 
-/// Everything of a reply that is recorded or shown.
+/// Returns every part of a reply that is recorded or shown.
 fn shown(reply: &Reply) -> String {
     format!(
         "{:?} {:?} {:?} {:?}",

@@ -1,4 +1,5 @@
-//! Tokens of Google's, which are asked for at Google's own address: a proxy stands in for that, and for the storage.
+//! Tests requests for Google access tokens. They always go to Google's address, so a mock proxy plays both the token
+//! endpoint and the storage service.
 
 use std::net::Ipv4Addr;
 use std::sync::{Arc, Mutex};
@@ -19,7 +20,7 @@ use tokio::net::TcpStream;
 use crate::support::{Seen, destination, listen, net_with, request, response, send};
 use crate::tls::acceptor_with;
 
-/// Of both names, with the key of the tests' other certificates.
+/// A certificate for both host names, with the same key as the other test certificates.
 const CERTIFICATE: &[u8] = include_bytes!("data/googleapis.crt.der");
 const KEY: &str = include_str!("../keys/rsa.pem");
 const EMAIL: &str = "pushrail@acme-prod.iam.gserviceaccount.com";
@@ -64,14 +65,14 @@ async fn a_token_is_asked_for_with_a_signed_request_and_again_once_it_has_ended(
     }
 }
 
-/// The way out to a Google that gives tokens which live for so many seconds.
+/// Returns a `Net` that connects to a mock Google, whose tokens expire after `lives` seconds.
 async fn google(lives: u64, seen: Arc<Mutex<Vec<Seen>>>) -> Net {
     let listener = listen().await;
     let proxy = Proxy::parse(&format!("http://{}", listener.local_addr().unwrap())).unwrap();
     tokio::spawn(async move {
         loop {
             let (stream, _) = listener.accept().await.unwrap();
-            // The other side ends its connections.
+            // Errors are ignored, because the client closes its connections.
             let seen = Arc::clone(&seen);
             tokio::spawn(async move { drop(serve(stream, lives, &seen).await) });
         }
@@ -116,7 +117,7 @@ async fn serve(mut stream: TcpStream, lives: u64, seen: &Mutex<Vec<Seen>>) -> st
     Ok(())
 }
 
-/// What the request for a token claims, where its signature is the account's.
+/// Verifies the account's signature on a token request, and returns its claims.
 fn signed_claims(body: &[u8]) -> Value {
     let mut form = url::form_urlencoded::parse(body);
     assert_eq!(

@@ -1,5 +1,4 @@
-//! No destination leads into our own network: whatever its URL looks like, whatever its name means at whichever
-//! moment, wherever its receiver points.
+//! Tests that a destination cannot reach the internal network through a URL's notation, a DNS change or a redirect.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
@@ -14,7 +13,7 @@ use tokio::net::TcpListener;
 use crate::support::{Answer, Receiver, SECRET, destination, net_with, response, send, webhook};
 use crate::webhook::{class, outcome};
 
-/// Nothing but public addresses, and one name that leads to loopback.
+/// Returns a `Net` that allows only public addresses, and resolves one name to loopback.
 fn closed() -> Net {
     net_with(|config| {
         config.allowed_networks.clear();
@@ -28,7 +27,7 @@ async fn no_way_of_writing_an_address_gets_past_the_guard() {
     let receiver = Receiver::answering(200, "").await;
     let port = receiver.address.port();
     let net = closed();
-    // How it is written, and the address that it is refused as.
+    // Each case is a host as written in the URL, and the address that the guard reports.
     for (host, address) in [
         ("127.0.0.1", "127.0.0.1"),
         ("127.1", "127.0.0.1"),
@@ -76,7 +75,7 @@ async fn no_way_of_writing_an_address_gets_past_the_guard() {
         ("[fe80::1]", "fe80::1"),
         ("[fec0::1]", "fec0::1"),
         ("[ff02::1]", "ff02::1"),
-        // What counts is what a name means now.
+        // A name is checked by the address that it currently resolves to.
         ("hooks.example", "127.0.0.1"),
         ("HOOKS.example", "127.0.0.1"),
     ] {
@@ -179,8 +178,8 @@ async fn a_host_is_reached_over_ipv4_however_many_ipv6_addresses_lead_nowhere() 
 const GOOD: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
 const BAD: Ipv4Addr = Ipv4Addr::LOCALHOST;
 
-/// Two receivers on one port: one at an address that is allowed, one at an address that is not. Each closes its
-/// connections, so that every request dials anew.
+/// Starts two receivers on the same port, one at an allowed address and one at a blocked address. Both close their
+/// connections, so every request has to connect again.
 async fn two_receivers() -> (Receiver, Receiver) {
     let closing = |_: &_| Answer::Whole(response(200, "connection: close\r\n", b""));
     loop {
@@ -206,7 +205,7 @@ fn rebinding(answer: impl Fn(usize) -> Vec<IpAddr> + Send + Sync + 'static) -> (
 #[tokio::test]
 async fn a_name_that_means_another_address_when_asked_again_leads_nowhere_else() {
     let (good, bad) = two_receivers().await;
-    // Good when it is checked, bad whenever it is asked again.
+    // The first lookup returns the allowed address, and all later ones return the blocked address.
     let (net, asked) = rebinding(|times| vec![if times == 0 { GOOD.into() } else { BAD.into() }]);
     let link = webhook(&format!("http://hooks.example:{}/", good.address.port()), &net);
 
@@ -235,7 +234,7 @@ async fn of_a_names_addresses_only_the_allowed_ones_are_dialled() {
     }
     drop(good);
 
-    // Nothing answers at the allowed one any more, and the other is no way out.
+    // The allowed address no longer responds, and the client must not fall back to the blocked one.
     let (net, _) = rebinding(|_| vec![BAD.into(), GOOD.into()]);
     let reply = send(&*webhook(
         &format!("http://hooks.example:{}/", bad.address.port()),

@@ -1,5 +1,5 @@
-//! Over HTTP/2: a receiver that allows one request at a time on each connection, and two that a client of HTTP/2 cannot
-//! take an answer from.
+//! HTTP/2 test receivers: one that allows a single request at a time per connection, and two whose responses an HTTP/2
+//! client cannot accept.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -17,7 +17,7 @@ use crate::support::{Receiver, dispatch, listen, net, response, send, webhook};
 use crate::tls::{self, CERTIFICATE, acceptor};
 use crate::webhook::outcome;
 
-/// Speaks HTTP/2 alone. A request whose body is `hold` is answered when somebody says so, any other at once.
+/// An HTTP/2-only receiver. It responds immediately, except that a request with the body `hold` waits for `held`.
 #[derive(Clone)]
 pub(crate) struct Http2 {
     address: SocketAddr,
@@ -56,7 +56,7 @@ impl Http2 {
         };
         let mut settings = h2::server::Builder::new();
         settings.max_concurrent_streams(1);
-        // Some are made in vain, because another was there first.
+        // The client abandons some connections, because another one was ready first.
         let Ok(mut connection) = settings.handshake::<_, bytes::Bytes>(stream).await else {
             return;
         };
@@ -66,7 +66,7 @@ impl Http2 {
                 let mut body = request.into_body();
                 let mut read = Vec::new();
                 while let Some(chunk) = body.data().await {
-                    // It was given up.
+                    // The client cancelled the request.
                     let Ok(chunk) = chunk else { return };
                     read.extend_from_slice(&chunk);
                 }
@@ -74,7 +74,7 @@ impl Http2 {
                 if read == b"hold" {
                     receiver.held.notified().await;
                 }
-                // Whoever asked may be gone.
+                // The client may have disconnected.
                 respond.send_response(answer, true).ok();
             });
         }
@@ -88,12 +88,12 @@ impl Http2 {
         tls::net(&[CERTIFICATE], "hooks.example")
     }
 
-    /// Connections that the other side has not ended.
+    /// Returns the number of connections that the client has not closed.
     pub(crate) fn open(&self) -> usize {
         self.open.load(Ordering::Relaxed)
     }
 
-    /// Of the requests that came whole.
+    /// Returns the bodies of the requests that arrived completely.
     pub(crate) fn bodies(&self) -> Vec<Vec<u8>> {
         self.bodies.lock().unwrap().clone()
     }
@@ -122,12 +122,12 @@ async fn as_many_headers_are_taken_over_http2_as_over_http1_and_no_flood() {
     }
 }
 
-/// What a receiver sends on a request's stream. No HTTP/2 library would send the first, so these are frames by hand.
+/// An unusual response on a request's stream. The frames are built manually, because no HTTP/2 library sends the first.
 #[derive(Clone, Copy, Debug)]
 enum Strange {
-    /// `:status: 200` and `upgrade: h2`, which speaks of the connection.
+    /// `:status: 200` with `upgrade: h2`, which is a connection-specific header.
     Upgrade,
-    /// A reset: HTTP_1_1_REQUIRED.
+    /// A stream reset with the code `HTTP_1_1_REQUIRED`.
     WantsHttp1,
 }
 
@@ -144,7 +144,8 @@ impl Strange {
 
 type Seen = Arc<Mutex<Vec<(&'static str, Vec<u8>)>>>;
 
-/// Speaks both, HTTP/2 like this and HTTP/1.1 well, and remembers by which a body came.
+/// Starts a receiver that responds with `strange` over HTTP/2 and normally over HTTP/1.1. It records each body's
+/// protocol.
 async fn strange_receiver(strange: Strange, seen: Seen) -> SocketAddr {
     let listener = listen().await;
     let address = listener.local_addr().unwrap();
@@ -154,7 +155,7 @@ async fn strange_receiver(strange: Strange, seen: Seen) -> SocketAddr {
             let seen = Arc::clone(&seen);
             tokio::spawn(async move {
                 let stream = acceptor(&[b"h2", b"http/1.1"]).accept(stream).await.unwrap();
-                // Connections end when the other side wants.
+                // Errors are ignored, because the client may close a connection at any time.
                 match stream.get_ref().1.alpn_protocol() {
                     Some(b"h2") => strange_http2(stream, strange, &seen).await.ok(),
                     _ => http1(stream, &seen).await.ok(),
@@ -180,9 +181,9 @@ async fn strange_http2(
         let mut payload = vec![0; u32::from_be_bytes([0, a, b, c]) as usize];
         stream.read_exact(&mut payload).await?;
         match (kind, flags & 1) {
-            // Its settings, which want to be acknowledged.
+            // Acknowledge the client's SETTINGS frame.
             (4, 0) => stream.write_all(&[0, 0, 0, 4, 1, 0, 0, 0, 0]).await?,
-            // The last of a body.
+            // This is the last DATA frame of a body.
             (0, 1) => {
                 seen.lock().unwrap().push(("HTTP/2", payload));
                 stream.write_all(&strange.frame(id)).await?;

@@ -1,4 +1,4 @@
-//! The conformance suite: one column a check, one row a kind.
+//! The conformance suite. It prints a matrix with a row for each destination type and a column for each check.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -79,7 +79,7 @@ async fn described(adapter: &dyn Adapter) {
 
 async fn table(adapter: &dyn Adapter) {
     let rules: Vec<_> = adapter.spec().rules().collect();
-    // Codes beat statuses, so they stand before them; nothing stands behind the row that fits everything.
+    // Error codes take precedence over statuses, so their rules come first. The catch-all rule must be last.
     let codes = rules.iter().rposition(|rule| matches!(rule.on, On::Code(_)));
     let others = rules.iter().position(|rule| !matches!(rule.on, On::Code(_)));
     assert!(codes < others);
@@ -168,7 +168,7 @@ async fn classes(adapter: &dyn Adapter) {
         (500, Some(FailureClass::Transient)),
         (503, Some(FailureClass::Transient)),
     ] {
-        // JSON, since some types read what their providers say.
+        // The body is JSON, because some types parse their provider's response.
         let receiver = Receiver::start(move |_| Answer::Whole(response(status, "", b"{}"))).await;
         let reply = send(&*configured(adapter, &receiver, net())).await;
         assert_eq!(classify(&reply), class, "{status}");
@@ -199,12 +199,12 @@ async fn guarded(adapter: &dyn Adapter) {
     assert_eq!(receiver.seen().len(), 0);
 }
 
-/// Whether the receiver of these tests speaks its protocol; the others are tested against their own servers.
+/// Returns whether the type uses HTTP, as the test receiver does. The other types are tested against their own servers.
 pub(crate) fn speaks_http(adapter: &dyn Adapter) -> bool {
     !["kafka", "rabbitmq", "nats", "postgres", "mysql", "mongodb"].contains(&adapter.spec().kind)
 }
 
-/// The type, pointed at a receiver of ours.
+/// Opens a link of this type that sends to the test receiver.
 pub(crate) fn configured(
     adapter: &dyn Adapter,
     receiver: &Receiver,
@@ -257,7 +257,7 @@ fn example(adapter: &dyn Adapter) -> pushrail_model::destination::DestinationSpe
     )
 }
 
-/// All fields with their examples, or with one value for all.
+/// Returns a JSON object in which every field has `value`, or its example if `value` is empty.
 pub(crate) fn object(fields: &[Field], value: &str) -> String {
     let pairs: Vec<String> = fields
         .iter()
@@ -274,7 +274,7 @@ pub(crate) fn object(fields: &[Field], value: &str) -> String {
     format!("{{{}}}", pairs.join(","))
 }
 
-/// Examples of keys show how these begin.
+/// Replaces the example of a key, which is only its first line, with a complete test key.
 fn whole(example: &'static str) -> &'static str {
     match example {
         "-----BEGIN PRIVATE KEY-----" => include_str!("../keys/rsa.pem"),

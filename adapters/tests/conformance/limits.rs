@@ -1,4 +1,4 @@
-//! Receivers that are slow, endless or silent hold neither an attempt beyond its time nor memory.
+//! Tests that slow, endless or silent responses cannot make an attempt exceed its time or memory limits.
 
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -47,7 +47,7 @@ async fn an_endless_body_is_dropped_after_a_little() {
         assert!(reply.observed.excerpt_cut);
         assert!(reply.observed.excerpt.len() <= 16 * 1024);
         assert!(began.elapsed() < Duration::from_secs(4));
-        // What was written is what we read and what the two sockets hold.
+        // The receiver can only have written what the client read plus what the two socket buffers hold.
         assert!(receiver.flooded.load(Ordering::Relaxed) < 32 * 1024 * 1024);
     }
 }
@@ -82,7 +82,7 @@ async fn a_receiver_that_never_answers_or_never_ends_its_headers_times_out() {
 
         let reply = send(&*webhook(&receiver.url(), &net)).await;
 
-        // A client that stops at its bound of headers before the time is over is as good.
+        // It is also acceptable for the client to reach its header limit before the timeout.
         if reply.fault != Some(Fault::Broken) {
             assert_eq!(reply.fault, Some(Fault::Timeout));
             assert_eq!(class(&reply), (FailureClass::Transient, Cause::Timeout));
@@ -98,7 +98,7 @@ async fn a_receiver_that_never_reads_keeps_no_socket_after_the_attempt() {
     let port = listener.local_addr().unwrap().port();
     let url = format!("http://127.0.0.1:{port}/");
     let net = net_with(|config| config.total_timeout = Duration::from_millis(300));
-    // More than two sockets hold between them.
+    // The body is larger than both socket buffers together.
     let body = vec![b'x'; 32 * 1024 * 1024].leak();
     let link = webhook(&url, &net);
     let batch = [dispatch(body)];
@@ -110,7 +110,7 @@ async fn a_receiver_that_never_reads_keeps_no_socket_after_the_attempt() {
     eventually(|| !is_connected(near.port(), port)).await;
 }
 
-/// Whether this machine holds the near end of the connection from this port to that, by the kernel's own table.
+/// Returns whether the kernel's TCP table still has the client's end of the connection between these ports.
 fn is_connected(from: u16, to: u16) -> bool {
     let table = std::fs::read_to_string("/proc/net/tcp").unwrap();
     let ends = [from, to].map(|port| format!("0100007F:{port:04X}"));

@@ -1,5 +1,6 @@
-//! What every kind must be and do, checked alike for each and printed as a matrix; and each kind on the wire.
-//! `UPDATE=1` rewrites golden files and the tables in the pages; their diff is read in review.
+//! Runs the same conformance checks for every destination type and prints them as a matrix. Also tests each type's
+//! network behaviour. `UPDATE=1` rewrites the golden files and the tables in the pages, so that their diff can be
+//! reviewed.
 
 #![allow(clippy::unwrap_used, reason = "a test may fail loudly")]
 
@@ -24,7 +25,7 @@ mod tls;
 mod urls;
 mod webhook;
 
-/// Compares `made` with the file at `path` below the crate, or writes it there.
+/// Compares `made` with the file at `path` in this crate. With `UPDATE` set, it writes the file first.
 fn golden(path: &str, made: &str) {
     let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join(path);
     if std::env::var_os("UPDATE").is_some() {

@@ -1,4 +1,5 @@
-//! OAuth 2.0 client credentials: whom webhooks ask for tokens, how, and when again.
+//! Tests the OAuth 2.0 client credentials grant for webhooks: where and how tokens are requested, and when they are
+//! renewed.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -26,7 +27,7 @@ fn open(receiver: &Receiver, provider: &Receiver, net: &Net) -> std::sync::Arc<d
     registry::open(&spec, net).unwrap()
 }
 
-/// Gives `token-1`, `token-2` and so on to whom it knows.
+/// Starts a provider that issues `token-1`, `token-2` and so on for the requests that `knows` accepts.
 async fn provider(knows: impl Fn(&Seen) -> bool + Send + Sync + 'static) -> Receiver {
     let given = AtomicUsize::new(0);
     Receiver::start(move |seen| {

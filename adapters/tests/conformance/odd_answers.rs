@@ -1,5 +1,4 @@
-//! Answers that break the rules of HTTP/1 and that browsers read all the same: what their status says counts, and the event
-//! is posted once.
+//! Tests responses that violate HTTP/1 but that browsers accept. Their status is used, and the event is sent only once.
 
 use std::io::Write;
 use std::sync::Arc;
@@ -15,7 +14,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use crate::support::{Answer, Receiver, SECRET, destination, dispatch, listen, net, response, send, webhook};
 use crate::webhook::outcome;
 
-/// Sends two events to a receiver that answers so. Each is delivered and posted once; returns on which connections.
+/// Sends two events to a receiver that gives this response, and asserts that each is delivered with one request.
+/// Returns the connection that each request used.
 async fn deliver_two(answer: Answer) -> Vec<usize> {
     let receiver = Receiver::start({
         let answer = answer.clone();
@@ -121,12 +121,12 @@ async fn a_receiver_that_answers_before_it_has_read_the_whole_event_is_heard() {
             let (mut stream, _) = listener.accept().await.unwrap();
             count.fetch_add(1, Ordering::Relaxed);
             stream.read_exact(&mut [0; 64]).await.unwrap();
-            // With bytes unread, the connection is reset behind the answer.
+            // Closing with unread data resets the connection right after the response.
             stream.write_all(&response(200, "", b"enough")).await.unwrap();
         }
     });
     let link = webhook(&url, &net());
-    // More than two sockets hold between them.
+    // The body is larger than both socket buffers together.
     let body = vec![b'x'; 16 * 1024 * 1024].leak();
 
     for _ in 0..20 {

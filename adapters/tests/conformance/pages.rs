@@ -116,7 +116,7 @@ fn rules<'a>(rules: impl Iterator<Item = &'a Rule>) -> String {
     out + "\n"
 }
 
-/// Neighbouring statuses of one meaning in one line, then each fault.
+/// Lists the outcome of every status and then of every fault. Adjacent statuses with the same outcome share a line.
 fn replies(spec: &Spec) -> String {
     let mut lines: Vec<(u16, u16, String)> = Vec::new();
     for status in 100..=999 {

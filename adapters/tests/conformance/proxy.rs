@@ -1,4 +1,4 @@
-//! Through an egress proxy: it is asked for tunnels to addresses that the guard has seen, and for nothing else.
+//! Tests the egress proxy. It must only receive tunnel requests, and only for addresses that the guard has checked.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex};
@@ -15,8 +15,7 @@ use crate::support::{Receiver, net_with, send, webhook};
 use crate::tls::{CERTIFICATE, http2_receiver};
 use crate::webhook::{class, outcome};
 
-/// A proxy that opens the tunnels it is asked for, or answers with these bytes instead; and remembers what it was
-/// asked.
+/// A mock proxy that records its requests. It opens the requested tunnels, or sends a fixed response instead.
 struct Tunnels {
     address: SocketAddr,
     asked: Arc<Mutex<Vec<String>>>,
@@ -31,7 +30,7 @@ impl Tunnels {
         tokio::spawn(async move {
             loop {
                 let (stream, _) = listener.accept().await.unwrap();
-                // A connection that the other side ended is what some tests want.
+                // Errors are ignored, because some tests expect the client to close the connection.
                 let asked = Arc::clone(&remembered);
                 tokio::spawn(async move { drop(tunnel(stream, instead, asked).await) });
             }
@@ -48,7 +47,7 @@ impl Tunnels {
     }
 }
 
-/// To where the proxy finds no way, and does not say so.
+/// An address for which the proxy never responds, as if it were unreachable.
 const NOWHERE: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
 
 async fn tunnel(
@@ -98,7 +97,7 @@ async fn a_tunnel_leads_to_the_checked_address_and_tls_to_the_name() {
     let proxy = tunnels.proxy().with_credentials("node:hunter2").unwrap();
     let net = net(proxy, "hooks.example", "127.0.0.0/8");
 
-    // Its certificate is of the name: the proxy saw none, TLS did.
+    // The certificate is for the host name, which TLS uses although the proxy only sees an address.
     let reply = send(&*webhook(
         &format!("https://hooks.example:{}/", address.port()),
         &net,
@@ -241,7 +240,7 @@ async fn the_proxys_own_name_is_looked_up_once_a_dial_where_all_names_are() {
     let lookups = Arc::new(Mutex::new(Vec::new()));
     let proxy = Proxy::parse(&format!("http://proxy.internal:{}", tunnels.address.port())).unwrap();
     let net = net_with(|config| {
-        // The guard would let through no proxy that stands on loopback, and is not asked.
+        // The guard would block the proxy's loopback address, but it does not apply to the proxy.
         config.allowed_networks = vec!["192.0.2.0/24".parse().unwrap()];
         let asked = Arc::clone(&lookups);
         config.names = Names::Asked(Answers::of(move |name| {

@@ -1,5 +1,5 @@
-//! Connections that were kept alive and are at their end when the next request goes out: the request is made once
-//! more, on a fresh connection, and nothing else ever is.
+//! Tests keep-alive connections that are already closed when the next request is sent. That request is retried once on
+//! a new connection, and no other failure is retried.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -14,7 +14,7 @@ use crate::support::{Answer, Receiver, Seen, listen, net, net_with, response, se
 use crate::tls::{self, CERTIFICATE, End, http2_receiver_that};
 use crate::webhook::outcome;
 
-/// Answers the first request of each connection well, and any other like this.
+/// Starts a receiver that accepts the first request on each connection, and responds to later ones with `later`.
 async fn answering_later_ones(later: Answer) -> Receiver {
     let requests: Mutex<HashMap<usize, usize>> = Mutex::default();
     Receiver::start(move |seen| {
@@ -39,7 +39,7 @@ async fn what_a_stale_connection_swallowed_is_sent_again_at_once_and_alike() {
             assert_eq!(outcome(&send(&*link).await), Outcome::Delivered);
         }
 
-        // One that was answered, one that was swallowed, the same again; three times.
+        // There are three rounds, each with a successful request, a lost request and its retry.
         let seen = receiver.seen();
         assert_eq!(seen.len(), 6 + 3, "{seen:?}");
         for swallowed in [1, 4, 7] {
@@ -157,7 +157,7 @@ async fn a_receiver_with_a_short_queue_that_restarts_after_a_burst_gets_the_next
         socket.listen(queue).unwrap()
     };
     let well = |_: &Seen| Answer::Whole(response(200, "", b""));
-    // Its connections end with it.
+    // Dropping this runtime closes the receiver's connections, as a process exit would.
     let process = tokio::runtime::Runtime::new().unwrap();
     let receiver = {
         let _on = process.enter();
@@ -165,7 +165,7 @@ async fn a_receiver_with_a_short_queue_that_restarts_after_a_burst_gets_the_next
     };
     let link = webhook(&receiver.url(), &net());
     let burst = || futures::future::join_all((0..70).map(|_| send(&*link)));
-    // Some of it may find no place in the queue.
+    // Some of these connections may not fit into the accept queue.
     burst().await;
 
     std::thread::spawn(|| drop(process)).join().unwrap();

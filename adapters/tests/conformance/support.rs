@@ -1,5 +1,5 @@
-//! A receiver that answers as a script says, byte for byte, and remembers what it was asked. Written by hand, since a
-//! server library would never send what ours must survive.
+//! A scripted HTTP receiver that sends exact bytes and records its requests. It does not use a server library, because
+//! no library would send the malformed responses that the client must handle.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicU16, AtomicU64, AtomicUsize, Ordering};
@@ -19,7 +19,7 @@ use tokio::net::{TcpListener, TcpStream};
 
 pub(crate) const SECRET: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
 
-/// What the receiver was asked.
+/// A request that the receiver recorded.
 #[derive(Clone, Debug)]
 pub(crate) struct Seen {
     pub(crate) connection: usize,
@@ -37,22 +37,22 @@ impl Seen {
     }
 }
 
-/// How it answers.
+/// How the receiver responds to a request.
 #[derive(Clone, Debug)]
 pub(crate) enum Answer {
-    /// These bytes, and the connection stays.
+    /// Sends these bytes and keeps the connection open.
     Whole(Vec<u8>),
-    /// None: the connection is closed.
+    /// Closes the connection without responding.
     Close,
-    /// These bytes, and the connection is closed.
+    /// Sends these bytes and closes the connection.
     Cut(&'static str),
-    /// None: the connection is reset.
+    /// Resets the connection without responding.
     Reset,
-    /// None: the connection stays, silent.
+    /// Keeps the connection open without responding.
     Silent,
-    /// The first bytes at once, then the second again and again, with pauses.
+    /// Sends the first string immediately, and then repeats the second with pauses.
     Trickle(&'static str, &'static str),
-    /// The first bytes, then more and more as fast as they are taken.
+    /// Sends this string, and then endless data as fast as the client reads it.
     Flood(&'static str),
 }
 
@@ -75,7 +75,7 @@ impl Receiver {
         Self::on(listen().await, script)
     }
 
-    /// On a listener that is there already.
+    /// Starts a receiver on an existing listener.
     pub(crate) fn on(
         listener: TcpListener,
         script: impl Fn(&Seen) -> Answer + Send + Sync + 'static,
@@ -97,7 +97,7 @@ impl Receiver {
                     let open = Arc::clone(&open);
                     open.fetch_add(1, Ordering::Relaxed);
                     tokio::spawn(async move {
-                        // A connection that the other side ended is what some tests want.
+                        // Errors are ignored, because some tests expect the client to close the connection.
                         drop(serve(stream, connection, &seen, &*script, &flooded).await);
                         open.fetch_sub(1, Ordering::Relaxed);
                     });
@@ -113,7 +113,7 @@ impl Receiver {
         }
     }
 
-    /// Answers every request with this status and these headers.
+    /// Starts a receiver that responds to every request with this status and these headers.
     pub(crate) async fn answering(status: u16, headers: &'static str) -> Self {
         Self::start(move |_| Answer::Whole(response(status, headers, b"as you like"))).await
     }
@@ -122,7 +122,7 @@ impl Receiver {
         format!("http://{}/hooks", self.address)
     }
 
-    /// Connections that the other side has not ended.
+    /// Returns the number of connections that the client has not closed.
     pub(crate) fn open(&self) -> usize {
         self.open.load(Ordering::Relaxed)
     }
@@ -215,8 +215,7 @@ pub(crate) async fn request(
     }))
 }
 
-/// A listener on loopback, below the ports that outgoing connections are given, so that no client of another test
-/// can sit on it.
+/// Listens on a loopback port below the ephemeral range, so that another test's client cannot occupy the port.
 pub(crate) async fn listen() -> TcpListener {
     static NEXT: AtomicU16 = AtomicU16::new(0);
     let first = u16::try_from(std::process::id() % 12_000).unwrap();
@@ -235,7 +234,7 @@ pub(crate) fn closed_port() -> tokio::net::TcpSocket {
     socket
 }
 
-/// The way out with loopback allowed and time limits that a test can wait for.
+/// Returns a `Net` that allows loopback addresses and has short timeouts.
 pub(crate) fn net() -> Net {
     net_with(|_| ())
 }
@@ -255,7 +254,7 @@ pub(crate) fn config_with(change: impl FnOnce(&mut NetConfig)) -> NetConfig {
     config
 }
 
-/// Returns once this is true; fails where it does not become so.
+/// Waits until the condition is true, and panics on timeout.
 pub(crate) async fn eventually(is_true: impl Fn() -> bool) {
     let looking = async {
         let mut looks = tokio::time::interval(Duration::from_millis(10));

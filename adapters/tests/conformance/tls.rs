@@ -1,4 +1,4 @@
-//! The way out over TLS: HTTP/2 where the receiver speaks it, and only to receivers whose certificate is trusted.
+//! Tests outbound TLS. The client uses HTTP/2 if the receiver supports it, and requires a trusted certificate.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -12,7 +12,7 @@ use tokio_rustls::TlsAcceptor;
 
 use crate::support::{net_with, request, response, send, webhook};
 
-/// Of `hooks.example`, signed by itself.
+/// A self-signed certificate for `hooks.example`.
 pub(crate) const CERTIFICATE: &[u8] = include_bytes!("data/hooks.example.crt.der");
 const KEY: &[u8] = include_bytes!("data/hooks.example.key.der");
 
@@ -20,7 +20,7 @@ pub(crate) fn acceptor(protocols: &[&[u8]]) -> TlsAcceptor {
     acceptor_with(CERTIFICATE, protocols)
 }
 
-/// Shows this certificate, which is of the same key.
+/// Returns an acceptor that presents this certificate, which must be for `KEY`.
 pub(crate) fn acceptor_with(certificate: &'static [u8], protocols: &[&[u8]]) -> TlsAcceptor {
     let mut config =
         rustls::ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
@@ -44,7 +44,7 @@ pub(crate) fn net(roots: &[&[u8]], name: &str) -> Net {
     })
 }
 
-/// Accepts connections over TLS, answers every request over HTTP/2 with 204, and counts.
+/// Starts an HTTP/2 receiver over TLS that responds to every request with 204, and counts its connections.
 pub(crate) async fn http2_receiver(
     connections: Arc<AtomicUsize>,
     bodies: Arc<Mutex<Vec<Vec<u8>>>>,
@@ -52,15 +52,15 @@ pub(crate) async fn http2_receiver(
     http2_receiver_that(End::Never, connections, bodies).await
 }
 
-/// What becomes of each connection when its second request comes.
+/// What the receiver does when the second request arrives on a connection.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum End {
     Never,
-    /// It is closed.
+    /// It closes the connection.
     Closed,
-    /// Its end is announced, this request not included.
+    /// It sends a GOAWAY frame that excludes this request.
     GoneAway,
-    /// It stays, and the request is reset.
+    /// It resets the request's stream and keeps the connection open.
     Reset(h2::Reason),
 }
 
@@ -148,7 +148,7 @@ async fn a_certificate_that_nobody_trusts_or_of_another_name_is_a_tls_fault() {
 
 #[tokio::test]
 async fn a_receivers_own_certificate_is_trusted_where_it_is_listed() {
-    // As `openssl req -x509` makes it: it may sign others, and has a common name alone.
+    // This is the default output of `openssl req -x509`: a CA certificate with only a common name.
     let own = include_bytes!("data/common-name.crt.der");
     let listener = crate::support::listen().await;
     let url = format!("https://hooks.example:{}/", listener.local_addr().unwrap().port());
@@ -156,7 +156,7 @@ async fn a_receivers_own_certificate_is_trusted_where_it_is_listed() {
     tokio::spawn(async move {
         loop {
             let (stream, _) = listener.accept().await.unwrap();
-            // A client that does not trust us ends the connection.
+            // A client that does not trust the certificate closes the connection.
             let Ok(mut stream) = acceptor.accept(stream).await else {
                 continue;
             };

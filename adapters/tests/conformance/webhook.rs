@@ -1,4 +1,4 @@
-//! The webhook on the wire: against receivers that answer well, badly and not at all.
+//! Tests webhooks against receivers that respond correctly, incorrectly or not at all.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -65,7 +65,7 @@ async fn a_receiver_gets_the_payload_byte_for_byte_and_signed() {
             "webhook-timestamp"
         ]
     );
-    // The verifier is not ours.
+    // Verify the signature with an independent implementation.
     let mut headers = http::HeaderMap::new();
     for (name, value) in &seen.headers {
         headers.insert(name.parse::<http::HeaderName>().unwrap(), value.parse().unwrap());
@@ -153,7 +153,7 @@ async fn each_status_means_what_the_table_says() {
     }
 }
 
-/// Some of these may not have a body, and some clients would wait for one all the same.
+/// Returns an empty response. Statuses 204 and 304 must not have a body, so they get no `content-length` header.
 fn no_content(status: u16) -> Vec<u8> {
     match status {
         204 | 304 => format!("HTTP/1.1 {status} Whatever\r\n\r\n").into_bytes(),
