@@ -1,4 +1,4 @@
-"""A certificate that the node trusts, for servers whose type wants one that is in order."""
+"""Creates a certificate that the node trusts, for destination types that verify their server's certificate."""
 
 import os
 import subprocess
@@ -11,7 +11,7 @@ NAMES = f"IP:127.0.0.1,DNS:localhost,DNS:{SRV_HOST}"
 
 
 def certificate() -> Path:
-    """The certificate for `NAMES` and its key, in one file. It is cached until the names change."""
+    """Returns a file with the certificate for `NAMES` and its key. It is cached until the names change."""
     made = Path(os.environ["DESTINATIONS_CACHE"], f"certificate-{zlib.crc32(NAMES.encode()):08x}.pem")
     if not made.exists():
         made.parent.mkdir(parents=True, exist_ok=True)

@@ -1,4 +1,4 @@
-"""The checks, the same for every type."""
+"""The checks that run for every destination type."""
 
 import json
 
@@ -17,31 +17,31 @@ SPECIAL = {
 
 
 def holds(is_so: bool, otherwise: str) -> None:
-    """Fails with these words if it is not so."""
+    """Fails the check with the message `otherwise` if the condition is false."""
     if not is_so:
         raise Failed(otherwise)
 
 
 def made(product: Product, target: Target) -> str:
-    """A destination at the target."""
+    """Creates a destination for the target, and returns its name."""
     return product.destination(target.kind, target.settings(target.address), target.credential())
 
 
 def test_call(product: Product, target: Target) -> None:
-    """`destinations test` reaches the server, and says so."""
+    """`destinations test` reaches the server and reports success."""
     name = made(product, target)
     done = product.run("destinations", "test", name, "-o", "json")
     holds(done.returncode == 0, f"{done.stdout[-600:]} {done.stderr}")
 
 
 def accepted(product: Product, target: Target) -> None:
-    """Events are reported as delivered. This is all that can be seen of a server that the user names."""
+    """Events are reported as delivered. Nothing more can be checked for a server that the user provides."""
     name = made(product, target)
     product.delivered(name, product.publish(name, [b'{"number":%d}' % number for number in range(100)]))
 
 
 def one_event(product: Product, target: Target) -> None:
-    """One event arrives whole."""
+    """A single event arrives unchanged."""
     name = made(product, target)
     sent = b'{"order": 17, "price": 12.10}'
     events = product.publish(name, [sent])
@@ -52,7 +52,7 @@ def one_event(product: Product, target: Target) -> None:
 
 
 def many_events(product: Product, target: Target) -> None:
-    """Events that are published at once arrive, each once."""
+    """Events that are published together each arrive exactly once."""
     name = made(product, target)
     events = product.publish(name, [b'{"number":%d}' % number for number in range(100)])
     product.delivered(name, events)
@@ -61,7 +61,7 @@ def many_events(product: Product, target: Target) -> None:
 
 
 def special_payloads(product: Product, target: Target) -> None:
-    """Unicode, large numbers, bytes that are no text, nothing at all, and 256 KiB."""
+    """Unusual payloads arrive: Unicode, large numbers, binary data, an empty payload and one of 256 KiB."""
     name = made(product, target)
     names = [name for name in SPECIAL if name not in target.unfit()]
     events = product.publish(name, [SPECIAL[name] for name in names])
@@ -77,11 +77,11 @@ def special_payloads(product: Product, target: Target) -> None:
 
 
 def lost_answer(product: Product, target: Target) -> None:
-    """An answer is lost: nothing else is, and repeats are told as the type's page says."""
+    """A lost response loses no event, and duplicates are handled as the type's page describes."""
     gate = Gate(target.address)
     try:
         name = product.destination(target.kind, target.settings(("127.0.0.1", gate.port)), target.credential())
-        # So that there is a connection whose next answer is the one to the events.
+        # Open the connection first, so that the next response on it is the one to the events below.
         product.delivered(name, product.publish(name, [b'{"first":1}']))
         gate.lose_answers(1)
         events = product.publish(name, [b'{"number":%d}' % number for number in range(20)])
@@ -95,7 +95,7 @@ def lost_answer(product: Product, target: Target) -> None:
 
 
 def bad_event(product: Product, target: Target) -> None:
-    """Of many events the server refuses one: that one is a dead letter, and the others arrive."""
+    """If the server rejects one event of many, that event becomes a dead letter and the others arrive."""
     settings, good, bad = target.picky(target.address)
     name = product.destination(target.kind, settings, target.credential())
     events = product.publish(name, [good] * 10 + [bad] + [good] * 10)
@@ -105,7 +105,7 @@ def bad_event(product: Product, target: Target) -> None:
 
 
 def refused_with(product: Product, target: Target, settings: dict[str, object], cause: str) -> None:
-    """Events to such a destination are dead letters, for this cause, and a test says so before."""
+    """Checks that a test of this destination fails, and that its events become dead letters with this cause."""
     name = product.destination(target.kind, settings, target.credential())
     tested = product.run("destinations", "test", name)
     holds(tested.returncode != 0, f"a test says that all is well: {tested.stdout[-600:]}")
@@ -116,7 +116,7 @@ def refused_with(product: Product, target: Target, settings: dict[str, object], 
 
 
 def wrong_credential(product: Product, target: Target) -> None:
-    """A credential that is not accepted is named as the cause."""
+    """A rejected credential is reported as the cause of the failure."""
     name = product.destination(target.kind, target.settings(target.address), target.wrong_credential())
     states = product.settled(name, product.publish(name, [b"{}"]))
     holds(set(states.values()) == {"dead"}, f"{states}; {product.why(name)}")
@@ -124,12 +124,12 @@ def wrong_credential(product: Product, target: Target) -> None:
 
 
 def missing_target(product: Product, target: Target) -> None:
-    """So is a place that is not there."""
+    """A missing target is reported as the cause of the failure."""
     refused_with(product, target, target.missing(target.address), "missing")
 
 
 def too_large(product: Product, target: Target) -> None:
-    """And an event that is larger than the server takes."""
+    """An event that exceeds the server's size limit becomes a dead letter, and the others are delivered."""
     settings, payload = target.too_large(target.address)
     name = product.destination(target.kind, settings, target.credential())
     events = product.publish(name, [b"{}", payload, b"{}"])
@@ -139,7 +139,7 @@ def too_large(product: Product, target: Target) -> None:
 
 
 def throttled(product: Product, target: Target) -> None:
-    """A server that asks to slow down gets the event later."""
+    """An event is delivered once the server stops throttling."""
     name = made(product, target)
     with target.throttled():
         events = product.publish(name, [b"{}"])
@@ -148,7 +148,7 @@ def throttled(product: Product, target: Target) -> None:
 
 
 def down_and_up(product: Product, target: Target) -> None:
-    """A server that is away gets the events once it is back."""
+    """Events are delivered once a stopped server is running again."""
     name = made(product, target)
     product.delivered(name, product.publish(name, [b"{}"]))
     target.down()
@@ -162,7 +162,7 @@ def down_and_up(product: Product, target: Target) -> None:
 
 
 def rotated(product: Product, target: Target) -> None:
-    """After a rotation the new credential counts."""
+    """After a rotation, the new credential is used."""
     name = made(product, target)
     product.delivered(name, product.publish(name, [b"{}"]))
     credential = json.dumps(target.rotate())
@@ -171,7 +171,7 @@ def rotated(product: Product, target: Target) -> None:
 
 
 def refused_address(product: Product, target: Target) -> None:
-    """An address that the cluster refuses is not dialled, also where a server names it."""
+    """The node does not connect to a blocked address, even if a server refers it there."""
     settings = target.settings((REFUSED, target.address[1]))
     refused_with(product, target, settings, "missing")
     try:
@@ -190,7 +190,7 @@ def srv_records(product: Product, target: Target) -> None:
 
 
 def arrived(target: Target, events: list[str]) -> dict[str, list[bytes]]:
-    """Waits until the server has all of these events."""
+    """Waits until the server has all of these events, and returns the copies of every event that it has."""
     found: dict[str, list[bytes]] = {}
 
     def all_there() -> bool:

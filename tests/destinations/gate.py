@@ -1,4 +1,4 @@
-"""Stands between Pushrail and a server, counts connections, and can lose or delay responses."""
+"""A TCP proxy between Pushrail and a server. It counts connections, and can drop or delay responses."""
 
 import socket
 import threading
@@ -9,14 +9,14 @@ from ports import free_ports
 
 
 class Gate:
-    """Passes on what comes, byte for byte."""
+    """Forwards bytes unchanged in both directions."""
 
     def __init__(self, to: tuple[str, int]) -> None:
         self.to = to
         self.port = free_ports(1)[0]
         self._losses = 0
         self.lost = 0
-        # Connections that Pushrail has not closed.
+        # The number of connections that Pushrail has not closed.
         self.open = 0
         self._stalls = False
         self._lock = threading.Lock()
@@ -24,13 +24,13 @@ class Gate:
         threading.Thread(target=self._serve, daemon=True).start()
 
     def lose_answers(self, count: int) -> None:
-        """The next so many answers do not arrive: their connections end instead."""
+        """Drops the next `count` responses, and closes their connections instead."""
         with self._lock:
             self._losses = count
 
     @contextmanager
     def stalled(self) -> Iterator[None]:
-        """While this lasts, a connection goes silent for ever at its next response."""
+        """Until the block exits, any connection that receives a response goes silent permanently."""
         self._stalls = True
         try:
             yield
@@ -38,7 +38,7 @@ class Gate:
             self._stalls = False
 
     def close(self) -> None:
-        """Takes no more connections."""
+        """Stops accepting connections."""
         self._listener.close()
 
     def _serve(self) -> None:

@@ -1,4 +1,4 @@
-"""Generates events whose values are easy to damage, and compares JSON strictly."""
+"""Generates events whose values are easily corrupted, and compares JSON strictly."""
 
 import json
 import random

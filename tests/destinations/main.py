@@ -26,7 +26,7 @@ TYPES = [
     "postgres", "mysql", "mariadb", "mongodb",
     "segment", "mixpanel", "amplitude",
 ]  # fmt: skip
-# Servers that run at a time. Most checks wait for retries and timeouts.
+# The number of servers that run concurrently. Most checks spend their time waiting for retries and timeouts.
 JOBS = 3
 OWN = "own cases"
 
@@ -55,7 +55,7 @@ CHECKS: dict[str, Check] = {
 
 
 def start(kind: str, stack: ExitStack, cache: Path) -> Target:
-    """The target of a type."""
+    """Starts the server for a destination type."""
     module = importlib.import_module(f"targets.{kind}")
     folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
     folder.chmod(0o755)
@@ -65,7 +65,7 @@ def start(kind: str, stack: ExitStack, cache: Path) -> Target:
 
 
 def cases(kind: str) -> dict[str, Check]:
-    """The checks of one type alone: the functions `case_…` in `cases/<kind>.py`."""
+    """Returns the checks that only apply to this type: the functions `case_…` in `cases/<kind>.py`."""
     if not importlib.util.find_spec(f"cases.{kind}"):
         return {}
     module = vars(importlib.import_module(f"cases.{kind}"))
@@ -92,7 +92,7 @@ def outcome(product: Product, target: Target, name: str, check: Check) -> str:
 
 
 def nodes(stack: ExitStack) -> Product:
-    """Starts a node and its impatient twin. Each type has its own, so that no type's leftovers disturb another."""
+    """Starts a normal node and one with a short timeout. Each type gets its own, so types cannot disturb each other."""
     binary = os.environ["PUSHRAIL"]
     product = stack.enter_context(started(binary))
     product.twin = stack.enter_context(started(binary, overrides={"PUSHRAIL_DELIVERY__ATTEMPT_TIMEOUT": "2s"}))
@@ -100,7 +100,7 @@ def nodes(stack: ExitStack) -> Product:
 
 
 def row(product: Product, target: Target, kind: str, only: str) -> dict[str, str]:
-    """The result of each check. The type's own cases share one column."""
+    """Runs the checks, and returns the result of each. The type's own cases share one column."""
 
     def run(named: dict[str, Check]) -> dict[str, str]:
         chosen = {name: check for name, check in named.items() if only in name}
@@ -135,7 +135,7 @@ def show(rows: dict[str, dict[str, str]]) -> None:
 
 
 def main() -> int:
-    """Ends with 1 where a check failed."""
+    """Runs the checks, and exits with status 1 if any failed."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("types", nargs="*", metavar="TYPE", help="all where none is named")
     parser.add_argument("--all", action="store_true", help="fail if a type or a check is skipped")

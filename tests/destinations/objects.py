@@ -1,4 +1,4 @@
-"""What the targets of object stores share. With OBJECTS=event, all checks write each event as its own object."""
+"""Shared code for object store targets. With OBJECTS=event, all checks write each event as its own object."""
 
 import base64
 import gzip
@@ -43,7 +43,7 @@ class Object(NamedTuple):
 
 
 class Store(Target):
-    """A store's server, behind a front that adds the responses which only the hosted service gives."""
+    """An object store's server, behind a proxy that adds the responses that only the hosted service gives."""
 
     batches_one_key = os.environ.get("OBJECTS") != "event"
     reads_in_order = True
@@ -84,23 +84,23 @@ class Store(Target):
 
     @abstractmethod
     def large(self) -> Answer:
-        """Its response to an object that is too large."""
+        """The service's response to an object that is too large."""
 
     @abstractmethod
     def exists(self) -> Answer:
-        """Its response to a conditional upload if the object exists."""
+        """The service's response to a conditional upload if the object exists."""
 
     @abstractmethod
     def locked(self) -> list[Answer]:
-        """Its responses if the object exists and cannot be replaced."""
+        """The service's responses if the object exists and cannot be replaced."""
 
     @abstractmethod
     def policies(self) -> list[Answer]:
-        """Its responses with status 412 that do not mean that the object exists."""
+        """The service's responses with status 412 that do not mean that the object exists."""
 
     @contextmanager
     def responding(self, script: Script) -> Iterator[None]:
-        """While this lasts, the script responds in place of the server, unless it returns `None`."""
+        """Until the block exits, the script responds in place of the server, unless it returns `None`."""
         self.script = script
         try:
             yield
@@ -108,7 +108,7 @@ class Store(Target):
             self.script = None
 
     def refuses(self, request: Request) -> Answer | None:
-        """The response to a request that the server would accept and the service would not."""
+        """Returns an error response if the hosted service would reject a request that the local server accepts."""
         if self.script and (response := self.script(request)):
             return response
         if "/small/" in request.path and len(request.body) > SMALL_BYTES:

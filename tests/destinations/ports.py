@@ -1,7 +1,4 @@
-"""Free ports below those that the kernel gives to outgoing connections.
-
-A program that waits for one of them cannot meet itself.
-"""
+"""Finds free ports below the kernel's ephemeral range, so that a client waiting for one cannot connect to itself."""
 
 import random
 import socket
@@ -13,7 +10,7 @@ _lock = threading.Lock()
 
 
 def free_ports(count: int) -> list[int]:
-    """So many ports on which nobody listens."""
+    """Returns `count` ports that are not in use."""
     found: list[int] = []
     while len(found) < count:
         port = random.randrange(21_000, 32_000)

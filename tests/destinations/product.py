@@ -1,4 +1,4 @@
-"""One node of Pushrail, used as anybody uses it: by its command line."""
+"""Runs a Pushrail node, and controls it through the command line as a user would."""
 
 import base64
 import itertools
@@ -18,14 +18,14 @@ from typing import Any
 from certificate import certificate
 from ports import free_ports
 
-# An address that the node refuses, though other loopback addresses are allowed.
+# An address that the node blocks, although it allows other loopback addresses.
 REFUSED = "127.0.0.2"
-# How long anything may take that a check waits for.
+# The default time limit, in seconds, for anything that a check waits for.
 PATIENCE = 30.0
 
 
 class Failed(Exception):
-    """Something is not as it should be."""
+    """A check failed."""
 
 
 @dataclass
@@ -40,7 +40,7 @@ class Event:
 
 
 def eventually(what: str | Callable[[], str], probe: Callable[[], bool], patience: float = PATIENCE) -> None:
-    """Waits until this is so."""
+    """Waits until `probe` returns true, and fails after `patience` seconds."""
     end, pause = time.monotonic() + patience, 0.05
     while not probe():
         if time.monotonic() > end:
@@ -59,24 +59,24 @@ class Product:
         self.twin: Product | None = None
 
     def impatient(self) -> "Product":
-        """A second node, whose attempts time out after 2 seconds."""
+        """Returns a second node, whose attempts time out after 2 seconds."""
         return self.twin or self
 
     def run(self, *args: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
-        """Runs a command, however it ends."""
+        """Runs a command, and returns its result even if it fails."""
         return subprocess.run(
             [self.binary, *args], input=stdin, env=self.environment, capture_output=True, text=True, check=False
         )
 
     def ask(self, *args: str, stdin: str = "") -> Any:
-        """Runs a command that must succeed, and reads its JSON."""
+        """Runs a command that must succeed, and parses its JSON output."""
         done = self.run(*args, "-o", "json", stdin=stdin)
         if done.returncode != 0:
             raise Failed(f"`pushrail {' '.join(args)}`: {done.stderr.strip()}")
         return json.loads(done.stdout)
 
     def destination(self, kind: str, settings: dict[str, Any], credential: dict[str, Any], *flags: str) -> str:
-        """Makes a destination, and routes events of its name to it."""
+        """Creates a destination, and a route for the event types that start with its name. Returns the name."""
         name = f"{kind.replace('_', '-')}-{next(self.numbers)}"
         with tempfile.TemporaryDirectory() as folder:
             files = [Path(folder, "settings"), Path(folder, "credential")]
@@ -85,14 +85,14 @@ class Product:
             self.ask(
                 "destinations", "create", name, "--kind", kind,
                 "--settings-file", str(files[0]), "--credential-file", str(files[1]),
-                # Many, and soon: servers come back when they like.
+                # Retry often and quickly, because servers take an unpredictable time to restart.
                 "--retry-waits", ",".join(["500ms"] * 10 + ["1s"] * 40), "--retry-floor", "500ms", *flags,
             )  # fmt: skip
         self.ask("routes", "create", "--pattern", f"{name}.**", "--destination", name)
         return name
 
     def publish(self, destination: str, payloads: list[bytes], kind: str = "paid") -> list[str]:
-        """Publishes events for a destination, all at once; answers with their ids."""
+        """Publishes events for a destination in one call, and returns their ids."""
         return self.send(destination, [Event(payload) for payload in payloads], kind)
 
     def send(self, destination: str, events: list[Event], kind: str = "paid") -> list[str]:
@@ -123,24 +123,24 @@ class Product:
 
     @staticmethod
     def instant(time: str) -> datetime:
-        """Parses a time of the command line's JSON."""
+        """Parses a time from the command line's JSON output."""
         return datetime.fromisoformat(time)
 
     def failures(self, destination: str) -> list[dict[str, Any]]:
-        """The failed attempts, the newest first."""
+        """Returns the failed attempts, newest first."""
         return [attempt for attempt in self.attempts(destination) if attempt["failure"]]
 
     def deliveries(self, destination: str) -> dict[str, dict[str, Any]]:
-        """Each event's delivery."""
+        """Returns the destination's deliveries by event id."""
         found = self.ask("deliveries", "list", "--destination", destination, "--all")["deliveries"]
         return {delivery["event"]: delivery for delivery in found}
 
     def attempts(self, destination: str) -> list[dict[str, Any]]:
-        """All attempts, the newest first."""
+        """Returns all attempts, newest first."""
         return list(self.ask("attempts", "list", "--destination", destination, "--all")["attempts"])
 
     def settled(self, destination: str, events: list[str], patience: float = PATIENCE) -> dict[str, str]:
-        """Waits until these events are delivered or dead; answers with the state of each."""
+        """Waits until these events are delivered or dead, and returns the state of each."""
         states: dict[str, str] = {}
 
         def over() -> bool:
@@ -161,7 +161,7 @@ class Product:
             raise Failed(f"{states}; {self.why(destination)}")
 
     def why(self, destination: str) -> str:
-        """What came back last."""
+        """Describes the most recent failed attempt."""
         failed = self.failures(destination)
         if not failed:
             return "no attempt has failed"
@@ -170,7 +170,7 @@ class Product:
         return f"{last['failure']['cause']}: {last['detail']} {excerpt[:400]}"
 
     def causes(self, destination: str) -> set[str]:
-        """Why attempts failed."""
+        """Returns the causes of all failed attempts."""
         return {attempt["failure"]["cause"] for attempt in self.failures(destination)}
 
 
@@ -197,7 +197,7 @@ def started(binary: str, prefix: Sequence[str] = (), overrides: dict[str, str] |
             "PUSHRAIL_EGRESS__CA_FILE": str(certificate()),
             **(overrides or {}),
         }
-        # It ends with this process, however that ends.
+        # Kill the node when this process exits, even if it crashes.
         ends_with_us = ["setpriv", "--pdeathsig", "KILL", "--"] if shutil.which("setpriv") else []
         command = [
             *ends_with_us, *prefix, binary, "serve", "--node-id", "1", "--data-dir", f"{folder}/data",

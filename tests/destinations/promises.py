@@ -13,12 +13,12 @@ from target import NotHere, Stored, Target
 
 EXISTED = "existed, content not compared"
 TRANSFORM = '({marker: "transformed"})'
-# A destination's requests at a time, in the check for leaks.
+# The destination's concurrency in the check for leaks.
 CONCURRENCY = 4
 
 
 def has_new_content(product: Product, target: Target, name: str, event: str) -> None:
-    """The transformed content is stored, or the attempt says that an earlier copy was left in place."""
+    """Checks that the transformed content is stored, or that the attempt reports that an earlier copy was kept."""
     attempt = next(attempt for attempt in product.attempts(name) if attempt["event"] == event)
     holds(not attempt["failure"], f"the last attempt failed: {product.why(name)}")
     if EXISTED in attempt["detail"]:
@@ -32,7 +32,7 @@ def has_new_content(product: Product, target: Target, name: str, event: str) -> 
 
 
 def new_content(product: Product, target: Target) -> None:
-    """An event that comes again with other content, by a replay or a second destination, is not dropped silently."""
+    """An event that is resent with new content, by a replay or a second destination, is not dropped silently."""
     for settings in target.layouts(target.address):
         name = product.destination(target.kind, settings, target.credential())
         [event] = product.publish(name, [b'{"marker":"original"}'])
@@ -111,7 +111,7 @@ def nothing_left(product: Product, target: Target) -> None:
 
 
 def bad_host(product: Product, target: Target) -> None:
-    """A silent host and a closed port at the start of a list do not keep the first attempt from the third host."""
+    """The first attempt reaches the third host of a list that starts with a silent host and a closed port."""
     silent, closed = (("127.0.0.1", port) for port in free_ports(2))
     settings = target.listed([silent, closed, target.address])
     # The kernel accepts connections, and no data ever follows.
@@ -124,7 +124,7 @@ def bad_host(product: Product, target: Target) -> None:
 
 
 def one_key(product: Product, target: Target) -> None:
-    """Events of one ordering key arrive in order, over a lost response, and share batches where that is safe."""
+    """Events of one ordering key arrive in order despite a lost response, and share batches where that is safe."""
     with closing(Gate(target.address)) as gate:
         settings = target.batched(("127.0.0.1", gate.port))
         name = product.destination(target.kind, settings, target.credential())

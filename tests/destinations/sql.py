@@ -1,4 +1,4 @@
-"""What the tests of the SQL databases share."""
+"""Shared helpers for the checks of SQL databases."""
 
 import json
 import subprocess
@@ -17,7 +17,7 @@ EVERY_PART = {
     "attributes": "attributes",
     "happened_at": "time",
 }
-# Payloads that a column of bytes can mistake for escapes, or that are not text.
+# Payloads that are not text, or that a binary column could misread as escape sequences.
 BYTES = [rb"C:\\dir", rb"\"", rb"\x41", rb"\101", b"a\0b", bytes(range(256)), "ä 😀 ".encode(), b""]
 
 
@@ -34,7 +34,7 @@ def issue(file: Path, authority: Path | None, names: str = "") -> Path:
 
 
 def public_part(file: Path) -> str:
-    """Returns the certificate in a file of `issue`."""
+    """Returns the certificate, without the key, from a file that `issue` wrote."""
     return file.read_text().partition("-----BEGIN PRIVATE")[0]
 
 

@@ -1,4 +1,4 @@
-"""What a type of destination is checked against: a server, and another client than ours that reads what arrived."""
+"""The interface of a test target: a server, and an independent client that reads what Pushrail delivered to it."""
 
 import shutil
 import subprocess
@@ -15,16 +15,16 @@ from product import Product
 
 
 class NotHere(Exception):
-    """This server offers no such case."""
+    """The check does not apply to this server."""
 
 
 class Missing(Exception):
-    """There is no such server on this machine."""
+    """The server is not available on this machine."""
 
 
 @dataclass
 class Stored:
-    """An event as another client reads it. `None` is a part that the type does not send."""
+    """An event as an independent client reads it. A part is `None` if the type does not send it."""
 
     payload: bytes
     attributes: dict[str, str] | None
@@ -32,10 +32,11 @@ class Stored:
 
 
 class Target:
-    """A running server with a place for events. What a server does not offer stays as it is here."""
+    """A running server that can receive events. Subclasses override only the methods that their server supports."""
 
     kind: str
-    # Whether a repeat leaves one copy; otherwise there are several with the same id, as the type's page says.
+    # Whether a resent event leaves only one copy. Otherwise there are several with the same id, as the type's page
+    # says.
     folds_repeats: ClassVar[bool] = True
     # Whether the server keeps the first copy of an id, so that an attempt may report that one existed.
     keeps_first_copy: ClassVar[bool] = False
@@ -51,42 +52,42 @@ class Target:
     batches_one_key: ClassVar[bool] = False
     # Whether `arrived` lists events in the order of their first arrival.
     reads_in_order: ClassVar[bool] = False
-    # Where the server listens, for checks that stand between it and Pushrail.
+    # The server's address, for checks that put a proxy between it and Pushrail.
     address: tuple[str, int]
 
     def __init__(self, folder: Path, cache: Path) -> None:
-        """Starts it. `folder` goes with it; `cache` stays."""
+        """Starts the server. `folder` is deleted afterwards, and `cache` persists between runs."""
         raise NotImplementedError
 
     def stop(self) -> None:
-        """Ends it."""
+        """Stops the server."""
 
     def settings(self, address: tuple[str, int]) -> dict[str, Any]:
-        """Of a destination there; `address` is where to find the server."""
+        """Returns the settings of a destination that reaches the server at `address`."""
         raise NotImplementedError
 
     def credential(self) -> dict[str, Any]:
-        """That is accepted."""
+        """Returns a credential that the server accepts."""
         return {}
 
     def arrived(self) -> dict[str, list[bytes]]:
-        """Every event that is there: its id, and the payload of each copy."""
+        """Returns the payload of each stored copy of every event, by event id."""
         raise NotHere
 
     def same(self, sent: bytes, found: bytes) -> bool:
-        """Whether a payload is there as it was sent."""
+        """Returns whether a stored payload matches the one that was sent."""
         return sent == found
 
     def layouts(self, address: tuple[str, int]) -> list[dict[str, Any]]:
-        """Settings for each way in which the type recognises a repeat. `arrived` reads them all."""
+        """Returns settings for each way in which the type detects duplicates. `arrived` covers them all."""
         return [self.settings(address)]
 
     def every_part(self, address: tuple[str, int]) -> dict[str, Any]:
-        """Settings that send payload, attributes and time to where `stored` reads them."""
+        """Returns settings that send the payload, attributes and time to where `stored` reads them."""
         return self.settings(address)
 
     def stored(self) -> dict[str, Stored]:
-        """The events of `every_part`, by id."""
+        """Returns the events that were sent with the settings of `every_part`, by id."""
         raise NotHere
 
     def same_values(self, sent: bytes, found: bytes) -> bool:
@@ -103,7 +104,7 @@ class Target:
 
     @contextmanager
     def stalled(self) -> Iterator[None]:
-        """While this lasts the server accepts writes and does not finish them, as with a locked table."""
+        """Until the block exits, the server accepts writes but does not finish them, as with a locked table."""
         raise NotHere
         yield
 
@@ -116,45 +117,45 @@ class Target:
         return self.settings(address)
 
     def unfit(self) -> set[str]:
-        """Payloads that this type refuses, as its page says: `binary`, `empty`, `large`, `text`."""
+        """Returns the kinds of payload that the type's page says it rejects: `binary`, `empty`, `large` or `text`."""
         return set()
 
     def picky(self, address: tuple[str, int]) -> tuple[dict[str, Any], bytes, bytes]:
-        """Settings of a place that refuses some events; a payload that it takes, and one that it does not."""
+        """Returns settings for a target that rejects some events, an accepted payload and a rejected one."""
         raise NotHere
 
     def wrong_credential(self) -> dict[str, Any]:
-        """That is not accepted."""
+        """Returns a credential that the server rejects."""
         raise NotHere
 
     def missing(self, address: tuple[str, int]) -> dict[str, Any]:
-        """Settings of a place that is not there."""
+        """Returns settings for a target that does not exist, such as a missing table."""
         raise NotHere
 
     def too_large(self, address: tuple[str, int]) -> tuple[dict[str, Any], bytes]:
-        """Settings of a place that takes little, and a payload that is too much."""
+        """Returns settings for a target with a size limit, and a payload that exceeds it."""
         raise NotHere
 
     @contextmanager
     def throttled(self) -> Iterator[None]:
-        """While this lasts the server asks to slow down."""
+        """Makes the server throttle requests until the block exits."""
         raise NotHere
         yield
 
     def down(self) -> None:
-        """Ends the server; what it has stays."""
+        """Stops the server, and keeps its data."""
         raise NotHere
 
     def up(self) -> None:
-        """Starts it again."""
+        """Restarts the server after `down`."""
         raise NotHere
 
     def rotate(self) -> dict[str, Any]:
-        """Has the server accept another credential, and no more the one before."""
+        """Makes the server accept a new credential instead of the previous one, and returns it."""
         raise NotHere
 
     def names_another(self, host: str) -> dict[str, Any]:
-        """Settings of a server that sends its clients on to this host."""
+        """Returns settings for a server that refers its clients to this host."""
         raise NotHere
 
     def check_srv(self, product: Product) -> None:
@@ -163,7 +164,7 @@ class Target:
 
 
 def program(name: str, *folders: str) -> str:
-    """Where a program is."""
+    """Returns a program's path, from `PATH` or these folders. Raises `Missing` if it is not installed."""
     found = shutil.which(name) or next(
         (str(path) for folder in folders for path in sorted(Path("/").glob(f"{folder}/{name}"), reverse=True)), None
     )
@@ -172,12 +173,12 @@ def program(name: str, *folders: str) -> str:
     return found
 
 
-# Servers start side by side, and two may need the same packages.
+# Servers start concurrently, and two may need the same packages.
 INSTALLING = threading.Lock()
 
 
 def conda(cache: Path, *packages: str) -> Path:
-    """The programs of these conda-forge packages."""
+    """Installs these conda-forge packages once, and returns the folder with their programs."""
     with INSTALLING:
         return _conda(cache, *packages)
 
@@ -195,7 +196,7 @@ def _conda(cache: Path, *packages: str) -> Path:
 
 
 def venv(cache: Path, name: str, *packages: str) -> Path:
-    """The programs of these Python packages, in an environment of their own."""
+    """Installs these Python packages in their own virtual environment, and returns the folder with their programs."""
     with INSTALLING:
         return _venv(cache, name, *packages)
 
@@ -215,11 +216,11 @@ def _venv(cache: Path, name: str, *packages: str) -> Path:
 
 
 class Named(Target):
-    """A server that the user names: what arrived there, only its owner sees."""
+    """A server that the user provides. The checks cannot read what arrived there."""
 
     def __init__(self, kind: str, settings: dict[str, Any], credential: dict[str, Any]) -> None:
         self.kind = kind
-        # Only the settings know where it is.
+        # The server's address is only in the settings.
         self.address = ("", 0)
         self._settings = settings
         self._credential = credential

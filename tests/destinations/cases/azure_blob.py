@@ -1,4 +1,4 @@
-"""Cases of `azure_blob`."""
+"""Checks that only apply to Azure Blob Storage."""
 
 from datetime import UTC, datetime, timedelta
 

@@ -16,7 +16,7 @@ def row_error(reason: str, message: str) -> Answer:
 
 
 def survives(product: Product, server: Server, failure: Answer) -> None:
-    """An event is stored although its first insert gets this response."""
+    """Checks that an event is stored even though its first insert gets this response."""
     name = made(product, server)
     server.failures = [failure]
     events = product.publish(name, [b"{}"])

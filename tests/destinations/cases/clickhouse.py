@@ -7,7 +7,7 @@ from checks import holds, made
 from product import Event, Product, eventually
 from targets.clickhouse import Server, exception
 
-# The second is in the hour that Berlin has twice, and the third has a short Unix time.
+# The second time is in the hour that Berlin repeats when summer time ends, and the third has a short Unix time.
 TIMES = [
     datetime(2026, 1, 2, 23, 48, 0, 123456, UTC),
     datetime(2025, 10, 26, 1, 30, 0, 1, UTC),
@@ -33,7 +33,7 @@ def destination(product: Product, server: Server, table: str, columns: dict[str,
 
 
 def stores_times(product: Product, server: Server, table: str, types: dict[str, str]) -> None:
-    """Columns of these types show each time as expected."""
+    """Checks that columns of these types show each time as expected."""
     columns = {f"c{index}": kind for index, kind in enumerate(types)}
     server.create(table, ", ".join(["event_id String", *(f"{name} {kind}" for name, kind in columns.items())]))
     name = destination(product, server, table, dict.fromkeys(columns, "time"))

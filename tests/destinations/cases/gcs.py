@@ -1,4 +1,4 @@
-"""Cases of `gcs`."""
+"""Checks that only apply to Google Cloud Storage."""
 
 from cases.stores import *  # noqa: F403
 from cases.stores import is_dead
@@ -9,7 +9,7 @@ from product import Product
 
 
 def case_an_account_that_cannot_create(product: Product, server: Store) -> None:
-    """A missing permission to delete is no evidence if the permission to create is missing too."""
+    """A missing delete permission does not prove that the object exists if the create permission is missing too."""
     name = product.destination("gcs", server.settings(server.address), server.credential())
     denied = refusal(403, "forbidden", "Permissions storage.objects.create and storage.objects.delete denied.")
     with server.responding(lambda _: denied):

@@ -1,4 +1,4 @@
-"""Kafka's error codes, topics that are briefly unknown, and brokers that misbehave."""
+"""Checks of Kafka's error codes, topics that are briefly unknown, and brokers that misbehave."""
 
 import socket
 from contextlib import ExitStack
@@ -13,7 +13,7 @@ UNKNOWN_TOPIC = 3
 
 
 def created(product: Product, server: Server, **settings: Any) -> str:
-    """A destination with the fastest login."""
+    """Creates a destination that uses SASL PLAIN, which is the fastest login."""
     return product.destination(
         "kafka", {**server.settings(server.address), "sasl": "plain", **settings}, server.credential()
     )
@@ -36,7 +36,7 @@ def case_error_codes(product: Product, server: Server) -> None:
 
 
 def case_a_topic_that_worked_is_briefly_unknown(product: Product, server: Server) -> None:
-    """A restarting broker reports it so, first to a produce request and then in its metadata."""
+    """A restarting broker reports the topic as unknown, first to a produce request and then in its metadata."""
     server.cluster.topic("restarting")
     name = created(product, server, topic="restarting")
     product.delivered(name, product.publish(name, [b"{}"]))
@@ -61,7 +61,7 @@ def case_a_topic_is_briefly_unknown_to_a_new_owner(product: Product, server: Ser
 
 
 def case_three_silent_brokers(product: Product, server: Server) -> None:
-    """Without TLS, too, the first attempt reaches the fourth broker."""
+    """The first attempt skips three silent brokers and reaches the fourth, even without TLS."""
     silent = [("127.0.0.1", port) for port in free_ports(3)]
     with ExitStack() as stack:
         for address in silent:

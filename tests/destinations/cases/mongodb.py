@@ -9,7 +9,7 @@ from targets.mongodb import Server
 
 
 def is_retried(product: Product, server: Server, commands: list[str], code: int, labels: list[str]) -> None:
-    """An event is delivered once the server stops failing these commands."""
+    """Checks that an event is delivered once the server stops failing these commands."""
     name = made(product, server)
     with server.failing(commands, code, labels):
         events = product.publish(name, [b"{}"])

@@ -1,4 +1,4 @@
-"""Checks of the type `mysql` alone."""
+"""Checks that only apply to MySQL."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -15,7 +15,7 @@ from targets.mysql import Server
 
 @contextmanager
 def setting(server: Server, name: str, value: int) -> Iterator[None]:
-    """Changes a global variable while the block lasts."""
+    """Changes a global variable until the block exits."""
     server.query(f"SET GLOBAL {name} = {value}")
     try:
         yield

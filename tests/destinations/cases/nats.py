@@ -1,4 +1,4 @@
-"""Checks of `nats` alone: duplicates, size limits, leaf nodes, TLS first, error codes and lists of servers."""
+"""Checks that only apply to NATS: duplicates, size limits, leaf nodes, TLS first, error codes and server lists."""
 
 import json
 import socket
@@ -156,7 +156,7 @@ def case_an_accounts_size_limit_rejects_only_the_large_event(product: Product, s
 def case_a_leaf_node_without_its_hub_is_transient(product: Product, server: Server) -> None:
     port = free_ports(1)[0]
     remote = f'leafnodes {{ reconnect: 1, remotes: [{{ url: "nats://127.0.0.1:{port}" }}] }}'
-    # The first shows no sign of being a leaf node, so it must deliver an event before the hub stops.
+    # The first server does not identify itself as a leaf node, so it must deliver an event before the hub stops.
     configs = [JETSTREAM, "jetstream { store_dir: data, domain: edge }", f"server_name: edge\n{JETSTREAM}", ""]
     with ExitStack() as stack:
 
@@ -201,7 +201,7 @@ def case_tls_may_come_first_or_after_a_slow_greeting(product: Product, server: S
             forward(encrypted, server.address)
 
     def slow(client: socket.socket) -> None:
-        # Longer than Pushrail waits before it tries TLS first.
+        # This is longer than Pushrail waits for a greeting before it starts the TLS handshake.
         time.sleep(0.6)
         forward(client, server.address)
 

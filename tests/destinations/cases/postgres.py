@@ -1,4 +1,4 @@
-"""Checks of the type `postgres` alone."""
+"""Checks that only apply to PostgreSQL."""
 
 import socket
 import subprocess

@@ -1,4 +1,4 @@
-"""Checks of `rabbitmq` alone: alarms, servers that freeze, reserved headers and unroutable messages."""
+"""Checks that only apply to RabbitMQ: alarms, frozen servers, reserved headers and unroutable messages."""
 
 import signal
 from contextlib import closing

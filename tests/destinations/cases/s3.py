@@ -1,4 +1,4 @@
-"""Cases of `s3`. The front imitates the stores that differ from MinIO."""
+"""Checks that only apply to S3. A proxy imitates the stores that differ from MinIO."""
 
 from cases.stores import *  # noqa: F403
 from cases.stores import deliver
@@ -29,7 +29,7 @@ def case_a_store_without_conditional_uploads(product: Product, server: Store) ->
 
 
 def case_a_locked_bucket_needs_a_checksum(product: Product, server: Store) -> None:
-    """The front requires `Content-MD5`, and MinIO verifies it."""
+    """The proxy requires `Content-MD5`, and MinIO verifies it."""
     missing = refusal(400, "InvalidRequest", "Content-MD5 HTTP header is required for Put Object requests")
     name = product.destination("s3", server.settings(server.address), server.credential())
     with server.responding(lambda request: None if "content-md5" in request.headers else missing):
@@ -37,7 +37,7 @@ def case_a_locked_bucket_needs_a_checksum(product: Product, server: Store) -> No
 
 
 def case_a_kms_key(product: Product, server: Store) -> None:
-    """The key is named in each upload."""
+    """Each upload names the configured KMS key."""
     key = "arn:aws:kms:eu-central-1:123456789012:key/1234abcd"
     name = product.destination("s3", {**server.settings(server.address), "kms_key_id": key}, server.credential())
     wanted = {"x-amz-server-side-encryption": "aws:kms", "x-amz-server-side-encryption-aws-kms-key-id": key}

@@ -1,4 +1,4 @@
-"""Transient errors of SQS and STS, long session tokens, and a message's ten attributes."""
+"""Checks of transient SQS and STS errors, long session tokens, and the limit of ten attributes per message."""
 
 import json
 
@@ -25,7 +25,7 @@ def state_after(product: Product, server: Server, name: str, response: Answer) -
 
 
 def case_transient_errors(product: Product, server: Server) -> None:
-    """A fault of SQS, an expired token and an expired signature are retried. The sender's fault is not."""
+    """A server fault, an expired token and an expired signature are retried. A sender fault is not."""
     name = made(product, server)
     responses = [
         failed_entry("NewError", sender_fault=False),
@@ -57,7 +57,7 @@ def case_long_session_token(product: Product, server: Server) -> None:
 
 
 def case_seven_attributes(product: Product, server: Server) -> None:
-    """An attribute with one of Pushrail's names does not use up the place of another."""
+    """An attribute whose name Pushrail uses itself does not displace another attribute from the message."""
     name = made(product, server)
     fitting = {f"note_{number}": "x" for number in range(7)}
     [event] = product.send(name, [Event(b"{}", {"event_id": "other", **fitting})])

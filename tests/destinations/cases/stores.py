@@ -42,13 +42,13 @@ def case_412_from_a_policy(product: Product, server: Store) -> None:
             with server.responding(lambda _: response):  # noqa: B023
                 holds(is_dead(product, name), f"delivered after {response}")
                 holds(product.run("destinations", "test", name).returncode != 0, f"a test passed after {response}")
-        # An upload without a condition cannot have failed because of one.
+        # An unconditional upload cannot have failed because of a condition.
         with server.responding(lambda request: Answer(412) if server.is_conditional(request) else server.exists()):
             holds(is_dead(product, name), "delivered after a 412 to an unconditional upload")
 
 
 def case_a_test_object_cannot_exist(product: Product, server: Store) -> None:
-    """A test event's name is new, so a response that it exists proves nothing."""
+    """A test event's object name is new, so a response that the object exists must fail the test."""
     for settings in server.layouts(server.address):
         name = product.destination(server.kind, settings, server.credential())
         for response in [server.exists(), server.locked()[0]]:

@@ -9,7 +9,7 @@ from targets.webhook import Server
 
 
 def is_retried(product: Product, server: Server, outage: Callable[[Request], Answer]) -> None:
-    """An event is delivered once the token endpoint stops responding like this."""
+    """Checks that an event is delivered once the token endpoint recovers from this outage."""
     provider = Receiver(outage)
     try:
         settings = {**server.settings(server.address), "token_url": f"http://127.0.0.1:{provider.port}/token"}

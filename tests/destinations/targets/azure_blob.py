@@ -24,7 +24,7 @@ class Server(Store):
         self.main = installed(cache / "azurite")
         self.key = key(b"first")
         super().__init__(folder, cache)
-        # The address is part of the credential, so `credential` uses that of the last settings.
+        # The address is part of the credential, so `credential` uses the address of the most recent settings.
         self.named = self.address
         for place in PLACES:
             self.client().create_container(place)
@@ -98,7 +98,7 @@ class Server(Store):
         return refusal(413, "RequestBodyTooLarge")
 
     def exists(self) -> Answer:
-        """The emulator gives the other one, `BlobAlreadyExists`."""
+        """The emulator only returns the other code for this case, `BlobAlreadyExists`."""
         return refusal(412, "ConditionNotMet")
 
     def locked(self) -> list[Answer]:
@@ -114,7 +114,7 @@ class Server(Store):
 
 
 def key(text: bytes) -> str:
-    """An account's key."""
+    """Builds an account key from `text`."""
     return base64.b64encode(text.ljust(64, b".")).decode()
 
 
@@ -124,7 +124,7 @@ def refusal(status: int, code: str) -> Answer:
 
 
 def installed(folder: Path) -> Path:
-    """The emulator's program."""
+    """Installs the emulator once, and returns the path of its program."""
     done = folder / PACKAGE
     if not done.exists():
         command = [program("npm"), "install", "--no-audit", "--no-fund", "--ignore-scripts", "--prefix", str(folder)]

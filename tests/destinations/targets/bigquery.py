@@ -71,7 +71,7 @@ TABLES = {
 
 
 def installed(cache: Path) -> Path:
-    """Returns a Python with these packages, which need a newer version than Debian's."""
+    """Installs the emulator's packages, which need a newer Python than Debian's, and returns that interpreter."""
     folder = cache / "venv-bigquery"
     done = folder / "done"
     if not done.exists() or done.read_text() != " ".join(PACKAGES):

@@ -1,4 +1,4 @@
-"""Google Cloud Storage: an emulator, with a front that checks tokens. Google's client reads what arrived."""
+"""Google Cloud Storage: an emulator behind a proxy that checks tokens. Google's client reads what arrived."""
 
 import json
 from collections.abc import Iterable

@@ -28,17 +28,17 @@ MESSAGE_TOO_LARGE, UNSUPPORTED_MECHANISM, NOT_AUTHENTICATED, OVER_QUOTA = 10, 33
 MECHANISMS = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]
 OWN_HEADERS = {"event-id", "event-type", "content-type", "tenant"}
 BROKERS = 3
-# Of the topic `small`, as `max.message.bytes` has it.
+# The size limit of a record batch in the topic `small`, like `max.message.bytes`.
 BATCH_BYTES = 8_000
 
 
 def text(words: str) -> bytes:
-    """As Kafka writes a text."""
+    """Encodes a string in Kafka's wire format."""
     return struct.pack(">h", len(words)) + words.encode()
 
 
 class Reader:
-    """Takes a message apart."""
+    """Reads the fields of a Kafka message."""
 
     def __init__(self, message: bytes) -> None:
         self.left = message
@@ -59,7 +59,7 @@ class Reader:
 
 
 def message(stream: socket.socket) -> bytes:
-    """The next one; nothing where the stream has ended."""
+    """Reads the next message from the stream. Returns empty bytes if the stream has ended."""
 
     def read(length: int) -> bytes:
         data = b""
@@ -72,7 +72,7 @@ def message(stream: socket.socket) -> bytes:
 
 
 class Cluster:
-    """The brokers, by the functions of the library that Confluent's client brings."""
+    """The mock brokers, controlled through the librdkafka library that Confluent's client bundles."""
 
     def __init__(self) -> None:
         folder = Path(confluent_kafka.__file__).parent.with_name("confluent_kafka.libs")
@@ -100,7 +100,7 @@ class Cluster:
         self.library.rd_kafka_mock_topic_set_error(self.handle, name.encode(), error)
 
     def refuse(self, broker: int, error: int) -> None:
-        """The next records that this broker is sent, it answers with this error."""
+        """Makes this broker respond to its next produce request with this error."""
         self.library.rd_kafka_mock_broker_push_request_error_rtts(
             self.handle, broker, ctypes.c_int16(PRODUCE), ctypes.c_size_t(1), error, 0
         )
@@ -111,7 +111,7 @@ class Cluster:
 
 
 class Front:
-    """What clients find in place of a broker."""
+    """A proxy that clients connect to in place of a broker."""
 
     def __init__(self, server: "Server", broker: int, port: int) -> None:
         self.server = server
@@ -145,7 +145,7 @@ class Front:
                 threading.Thread(target=self.talk, args=(near,), daemon=True).start()
 
     def talk(self, near: socket.socket) -> None:
-        """Each connection may be encrypted or not: no length of a message begins like TLS."""
+        """Serves a connection with or without TLS. No valid message length starts with the first byte of TLS."""
         with suppress(OSError, ScramException):
             if near.recv(1, socket.MSG_PEEK) == b"\x16":
                 near = self.context.wrap_socket(near, server_side=True)
@@ -159,7 +159,7 @@ class Front:
                     self.sessions.discard(near)
 
     def lets_in(self, near: socket.socket) -> bool:
-        """Whether a client proves to be a user. One that says anything else first is left, as Kafka leaves it."""
+        """Returns whether a client logs in. As in Kafka, any other request before that ends the connection."""
         number = 0
 
         def asked(wanted: int) -> Reader:
@@ -205,7 +205,7 @@ class Front:
         return proved(0, proof.get_server_final())
 
     def pass_on(self, near: socket.socket, far: socket.socket) -> None:
-        """One request after the other, as our client asks them."""
+        """Forwards requests one at a time, which is how Pushrail sends them."""
         while request := message(near):
             (kind,) = struct.unpack(">h", request[:2])
             if kind == PRODUCE and self.server.is_stalled:
@@ -225,7 +225,7 @@ class Front:
 
 
 def is_too_large(request: bytes) -> bool:
-    """Whether a batch of records is larger than its topic takes: nothing of it is kept then."""
+    """Returns whether a record batch exceeds its topic's size limit, in which case none of it is stored."""
     reader = Reader(request[8:])
     reader.text()
     reader.text()
@@ -260,7 +260,7 @@ class Server(Target):
         addresses = self.cluster.addresses.split(",")
         self.fronts = [Front(self, number + 1, int(at.rsplit(":")[-1])) for number, at in enumerate(addresses)]
         self.address = ("127.0.0.1", self.fronts[0].port)
-        # Where the first broker says that it is, and the host of the others.
+        # The address that metadata reports for the first broker. The other brokers use its host.
         self.named = self.address
         self.metadata_responses = 0
         self.found: dict[str, list[bytes]] = {}
@@ -274,7 +274,7 @@ class Server(Target):
         self.cluster.stop()
 
     def renamed(self, answer: bytes) -> bytes:
-        """What the cluster says of itself, with the fronts in place of the brokers."""
+        """Rewrites a metadata response, so that it lists the proxies in place of the brokers."""
         self.metadata_responses += 1
         reader = Reader(answer)
         said = reader.take(8) + struct.pack(">i", reader.number("i"))
@@ -347,7 +347,7 @@ class Server(Target):
 
     @contextmanager
     def failing(self, error: int) -> Iterator[None]:
-        """While this lasts, brokers reject all records with this error code."""
+        """Until the block exits, brokers reject all records with this error code."""
         self.produce_error = error
         try:
             yield

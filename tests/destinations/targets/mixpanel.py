@@ -70,7 +70,7 @@ def wrong(event: dict[str, Any]) -> str:
     if not isinstance(name, str) or not name:
         return "event"
     happened = properties.get("time")
-    # Seconds or milliseconds; an hour ahead at most.
+    # The time is in seconds or milliseconds, and at most an hour in the future.
     if not isinstance(happened, int) or not 0 < happened / (1000 if happened > 10**11 else 1) < time.time() + 3600:
         return "properties.time"
     if not isinstance(user, str) or user.lower() in PLACEHOLDERS:

@@ -131,7 +131,7 @@ class Server(Target):
             one.down()
 
     def settings(self, address: tuple[str, int]) -> dict[str, Any]:
-        # The driver would bypass a gate and connect to the member that the set names.
+        # The driver would bypass a `Gate` proxy and connect to the member that the replica set names.
         way = "replicaSet=rs0" if address == self.address else "directConnection=true"
         url = f"mongodb://{address[0]}:{address[1]}/shop?{way}&tls=true"
         return {"url": url, "collection": "events"}
@@ -189,15 +189,15 @@ class Server(Target):
         return {"url": url, "collection": "view"}
 
     def too_large(self, address: tuple[str, int]) -> tuple[dict[str, Any], bytes]:
-        # No event is as large as a document may be, but one can have too many entries in an index: here one for each
-        # place and tag.
+        # No event can exceed the size limit of a document, but one can create too many index entries. This one creates
+        # an entry for each pair of place and tag.
         places = {"type": "MultiPoint", "coordinates": [[place * 8, place * 4] for place in range(20)]}
         payload = {"places": places, "tags": [*range(20_000)]}
         return {**self.settings(address), "collection": "large"}, json.dumps(payload).encode()
 
     @contextmanager
     def failing(self, commands: list[str], code: int, labels: list[str]) -> Iterator[None]:
-        """While this lasts, the server fails these commands of Pushrail with this code and these labels."""
+        """Until the block exits, the server fails these commands from Pushrail with this code and these labels."""
         failure = {"failCommands": commands, "errorCode": code, "errorLabels": labels, "appName": "pushrail"}
         self.set.root.admin.command("configureFailPoint", "failCommand", mode="alwaysOn", data=failure)
         try:

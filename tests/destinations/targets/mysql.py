@@ -77,7 +77,7 @@ class Server(Target):
 
     @contextmanager
     def session(self, statements: str) -> Iterator[None]:
-        """Runs statements, and keeps their connection open while the block lasts."""
+        """Runs statements, and keeps their connection open until the block exits."""
         with subprocess.Popen(self.command(), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as client:
             assert client.stdin and client.stdout
             print(f"{statements}; SELECT 1;", file=client.stdin, flush=True)

@@ -63,7 +63,7 @@ class Process:
         (self.folder / "nats.conf").write_text(f'listen: "127.0.0.1:{self.address[1]}"\n{config}')
 
     def start(self) -> None:
-        """Starts the server, which exits at the latest with this process."""
+        """Starts the server, which is killed when this process exits."""
         server = program("nats-server", "usr/sbin")
         command = [program("setpriv"), "--pdeathsig", "KILL", "--", server, "-c", "nats.conf"]
         with (self.folder / "log").open("wb") as log:
@@ -85,7 +85,7 @@ class Process:
 
         async def run() -> T:
             async def ignore(_: Error) -> None:
-                """The client also raises its errors."""
+                """Ignores the error, because the client also raises it."""
 
             client = await nats.connect(
                 self.url, user="reader", password="reader", allow_reconnect=False, error_cb=ignore, connect_timeout=20
@@ -114,7 +114,7 @@ class Process:
 
 class Server(Target):
     kind = "nats"
-    # A repeat leaves one more copy. `cases/nats.py` checks that it is only one.
+    # A resent event leaves one more copy. `cases/nats.py` checks that it is only one.
     folds_repeats = False
     reads_in_order = True
 

@@ -27,7 +27,7 @@ OWN = {"tenant", "x-delivery-count", "x-acquired-count"}
 
 
 def started(command: list[str], environment: dict[str, str], log: Path) -> subprocess.Popen[bytes]:
-    """Starts a program that exits at the latest with this process."""
+    """Starts a program that is killed when this process exits."""
     with log.open("ab") as out:
         command = [program("setpriv"), "--pdeathsig", "KILL", "--", *command]
         return subprocess.Popen(command, env=environment, stdout=out, stderr=out, cwd=log.parent)

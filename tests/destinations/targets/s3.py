@@ -67,7 +67,7 @@ class Server(Store):
         return {"bucket": name, "endpoint": f"http://{address[0]}:{address[1]}"}
 
     def picky(self, address: tuple[str, int]) -> tuple[dict[str, Any], bytes, bytes]:
-        """This check also assumes a role."""
+        """Also makes the destination assume a role, so that the check covers that too."""
         settings, good, bad = super().picky(address)
         return {**settings, "role": "arn:aws:iam::123456789012:role/events"}, good, bad
 
@@ -91,7 +91,7 @@ class Server(Store):
         return refusal(412, "PreconditionFailed", "At least one of the pre-conditions you specified did not hold")
 
     def locked(self) -> list[Answer]:
-        """Of Cloudflare R2, Alibaba OSS and Google's XML API."""
+        """The responses of Cloudflare R2, Alibaba OSS and Google's XML API for a locked object."""
         return [
             refusal(409, "ObjectLockedByBucketPolicy"),
             refusal(409, "FileImmutable"),
@@ -99,7 +99,7 @@ class Server(Store):
         ]
 
     def policies(self) -> list[Answer]:
-        """Of Google's XML API."""
+        """The response of Google's XML API when a policy blocks the request."""
         return [refusal(412, "PreconditionFailed", "Request violates constraint 'constraints/gcp.restrictTLSVersion'")]
 
 

@@ -14,7 +14,7 @@ from segment.analytics.client import Client
 from receiver import Answer, Receiver, Request
 from target import Stored, Target
 
-# More than three small events, and less than one large one.
+# A size limit that fits three small events, but not one large event.
 SMALL = 3000
 # The attributes that the checks publish. They arrive among the payload's fields.
 ATTRIBUTES = ("user_id", "note", "region")
@@ -33,7 +33,8 @@ class Analytics(Target):
     def __init__(self, folder: Path, cache: Path) -> None:
         self.key = "first"
         self.throttles = False
-        # Properties and time, by the fields with which the service recognizes a repeat. The event's id is the first.
+        # Each event's properties and time, keyed by the fields that the service deduplicates on. The first is the
+        # event's id.
         self.events: dict[tuple[str, ...], tuple[dict[str, Any], datetime]] = {}
         self.is_up = True
         self.receiver = Receiver(self.answer)

@@ -54,7 +54,7 @@ def engine() -> None:
 
 
 def new_key() -> rsa.RSAPrivateKey:
-    """A user's key pair."""
+    """Generates a user's key pair."""
     return rsa.generate_private_key(public_exponent=65537, key_size=2048)
 
 
@@ -64,7 +64,7 @@ def pem(key: rsa.RSAPrivateKey) -> str:
 
 
 def refused(status: int, code: str, why: str, state: str = "") -> Answer:
-    """An error as Snowflake writes it."""
+    """Builds an error response in Snowflake's format."""
     said = {"code": code, "message": why, "sqlState": state, "statementHandle": str(uuid.uuid4())}
     return Answer(status, json.dumps(said).encode(), {"content-type": "application/json"})
 
@@ -76,7 +76,7 @@ class Server(Target):
 
     def __init__(self, folder: Path, cache: Path) -> None:
         python = venv(cache, "fakesnow", *PACKAGES) / "python"
-        # Without `-P` this file would be the package of the same name.
+        # Without `-P`, this file would shadow the `snowflake` package.
         command = ["env", f"PYTHONPATH={Path(__file__).parent.parent}", str(python), "-P", __file__]
         with open(folder / "log", "wb") as log:
             self.engine = subprocess.Popen(

@@ -23,14 +23,14 @@ from target import Stored, Target, program, venv
 REGION = "eu-central-1"
 ACCOUNT = "123456789012"
 OWN_ATTRIBUTES = {"event_id", "event_type", "content_type", "encoding"}
-# The least that a queue can have.
+# The smallest message size limit that a queue can have.
 SMALL_BYTES = 1024
-# As SQS takes them: what XML can hold.
+# The characters that SQS accepts, which are those that XML allows.
 LETTERS = re.compile("[\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]+")
 
 
 def allowed(*actions: str) -> str:
-    """A policy."""
+    """Returns an IAM policy that allows these actions."""
     statement = {"Effect": "Allow", "Action": actions, "Resource": "*"}
     return json.dumps({"Version": "2012-10-17", "Statement": [statement]})
 
@@ -50,7 +50,7 @@ class Server(Target):
         port = free_ports(1)[0]
         self.behind = f"http://127.0.0.1:{port}"
         moto = str(venv(cache, "moto", "moto[server]==5.2.5") / "moto_server")
-        # It ends with us, however we end.
+        # Kill the emulator when this process exits, even if it crashes.
         command = [program("setpriv"), "--pdeathsig", "KILL", "--", moto, "-H", "127.0.0.1", "-p", str(port)]
         with (folder / "log").open("wb") as log:
             self.server = subprocess.Popen(command, stdout=log, stderr=log)
@@ -64,7 +64,7 @@ class Server(Target):
         self.provide()
 
     def answers(self) -> bool:
-        """Whether it is there."""
+        """Returns whether the emulator responds."""
         try:
             with urllib.request.urlopen(f"{self.behind}/moto-api/data.json", timeout=5):
                 return True
@@ -72,10 +72,10 @@ class Server(Target):
             return False
 
     def provide(self) -> None:
-        """Makes queues, users and a role that one may assume; after that only they may do anything."""
+        """Creates the queues, the users and an assumable role. After that, every request must be authorized."""
         first = boto3.Session("first", "key", region_name=REGION)
         self.iam = first.client("iam", endpoint_url=self.behind)
-        # Only moto has an action of its own for batches.
+        # Unlike SQS, moto requires a separate permission for batches.
         send = [json.loads(page.block("sqs", '"Statement"'))["Statement"][0]["Action"], "sqs:SendMessageBatch"]
         for user, policy in [("owner", allowed("*")), ("pushrail", allowed(*send, "sts:AssumeRole"))]:
             self.iam.create_user(UserName=user)
@@ -100,7 +100,7 @@ class Server(Target):
             pass
 
     def key_of(self, user: str) -> dict[str, Any]:
-        """A new one."""
+        """Creates a new access key for this user."""
         key = self.iam.create_access_key(UserName=user)["AccessKey"]
         return {"access_key_id": key["AccessKeyId"], "secret_access_key": key["SecretAccessKey"]}
 
@@ -109,7 +109,8 @@ class Server(Target):
             return self.instead
         if request.headers.get("x-amz-target") != "AmazonSQS.SendMessageBatch":
             return None
-        # The check for leaks counts connections, which end here. moto would need half a minute for its requests.
+        # The check for leaks only counts connections, which end at this proxy. moto would need half a minute for its
+        # requests.
         if json.loads(request.body)["QueueUrl"].endswith("/unread"):
             return Answer(200, b'{"Successful":[{"Id":"0"}]}')
         for entry in json.loads(request.body)["Entries"]:
@@ -183,7 +184,7 @@ class Server(Target):
 
     @contextmanager
     def responding(self, response: Answer) -> Iterator[None]:
-        """While this lasts, every request gets this response."""
+        """Until the block exits, every request gets this response."""
         self.instead = response
         try:
             yield
@@ -196,7 +197,7 @@ class Server(Target):
             yield
 
     def down(self) -> None:
-        """What moto has is in its memory alone, so that only the way to it ends."""
+        """Stops only the proxy, because moto keeps its data in memory."""
         self.front.down()
 
     def up(self) -> None:
