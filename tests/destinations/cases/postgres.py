@@ -99,8 +99,10 @@ def case_codes_are_classified(product: Product, server: Server) -> None:
         """
     )
     name = product.destination(server.kind, settings, server.credential())
-    permanent = dict.fromkeys(["P0001", "44000"], "permanent rejected")
-    fails_as(product, name, {**permanent, "58030": "transient server", "ZZ123": "transient unknown"})
+    permanent = dict.fromkeys(["P0001", "44000", "42P01"], "permanent rejected")
+    # In a trigger, a code that is otherwise about the table or the server may be about one row.
+    unknown = dict.fromkeys(["58030", "ZZ123"], "transient unknown")
+    fails_as(product, name, {**permanent, **unknown, "40001": "transient server"})
     product.ask("destinations", "pause", name)
 
 
