@@ -15,7 +15,7 @@ use tokio::time::{Instant, timeout_at};
 use tokio_rustls::TlsConnector;
 use tower_service::Service;
 
-use crate::net::dial::{DialError, Dialled, Dialler};
+use crate::net::dial::{DialError, Dialler, TcpConnection};
 use crate::net::wire::{Life, Watched};
 
 tokio::task_local! {
@@ -123,14 +123,14 @@ impl Connector {
 
 impl Shared {
     /// Connects to a URL's host within the connect timeout, with TLS if its scheme is `https`.
-    async fn open(&self, uri: &Uri, tls: &TlsConnector) -> Result<MaybeHttpsStream<Dialled>, BoxError> {
+    async fn open(&self, uri: &Uri, tls: &TlsConnector) -> Result<MaybeHttpsStream<TcpConnection>, BoxError> {
         let is_https = uri.scheme_str() == Some("https");
         let host = uri.host().unwrap_or_default();
         let port = uri.port_u16().unwrap_or(if is_https { 443 } else { 80 });
         let name = is_https.then(|| ServerName::try_from(host.trim_matches(['[', ']']).to_owned()));
         let name = name.transpose()?;
         let handshake = |tcp, remote| {
-            let (plain, name) = (Dialled::new(tcp, remote), name.clone());
+            let (plain, name) = (TcpConnection::new(tcp, remote), name.clone());
             async move {
                 match name {
                     None => Ok(MaybeHttpsStream::Http(plain)),
@@ -154,7 +154,7 @@ impl Shared {
 }
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
-type Connected = TokioIo<Watched<MaybeHttpsStream<Dialled>>>;
+type Connected = TokioIo<Watched<MaybeHttpsStream<TcpConnection>>>;
 
 impl Service<Uri> for Connector {
     type Response = Connected;

@@ -232,12 +232,12 @@ fn no_proxy(proxy: &Proxy, why: String) -> DialError {
 pub(crate) struct Remote(pub(crate) String);
 
 /// An open connection.
-pub(crate) struct Dialled {
+pub(crate) struct TcpConnection {
     io: TokioIo<Tcp>,
     remote: Remote,
 }
 
-impl Dialled {
+impl TcpConnection {
     pub(crate) fn new(tcp: Tcp, remote: String) -> Self {
         Self {
             io: TokioIo::new(tcp),
@@ -246,13 +246,13 @@ impl Dialled {
     }
 }
 
-impl Connection for Dialled {
+impl Connection for TcpConnection {
     fn connected(&self) -> Connected {
         Connected::new().extra(self.remote.clone())
     }
 }
 
-impl Read for Dialled {
+impl Read for TcpConnection {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -262,7 +262,7 @@ impl Read for Dialled {
     }
 }
 
-impl Write for Dialled {
+impl Write for TcpConnection {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.io).poll_write(cx, bytes)
     }
