@@ -259,6 +259,21 @@ pub const fn rule(on: On, class: Class, why: &'static str) -> Rule {
     }
 }
 
+/// Creates a rule that makes a code permanent.
+pub const fn permanent(code: &'static str, cause: Cause, why: &'static str) -> Rule {
+    rule(On::Code(code), Class::Permanent(cause), why)
+}
+
+/// Creates a rule for a code that asks the sender to slow down.
+pub const fn throttled(code: &'static str, why: &'static str) -> Rule {
+    Rule {
+        on: On::Code(code),
+        class: Class::Transient(Cause::Throttle),
+        why,
+        effects: Effects::Floors,
+    }
+}
+
 /// Classifies `reply` with the first of the type's rules that matches it.
 pub fn classify(spec: &Spec, reply: &Reply) -> Outcome {
     let rule = spec.rules().find(|rule| rule.on.fits(reply));

@@ -11,7 +11,7 @@ use pushrail_model::outcome::Cause;
 use pushrail_model::time::Span;
 
 use crate::adapter::{Fault, Reply};
-use crate::rules::{Class, Effects, On, Rule, rule};
+use crate::rules::{Class, Effects, On, Rule, permanent, rule};
 use crate::spec::Spec;
 
 /// The longest error code that is kept, in characters.
@@ -52,10 +52,6 @@ fn shortened(code: &str) -> String {
 
 const fn transient(code: &'static str, cause: Cause, why: &'static str) -> Rule {
     rule(On::Code(code), Class::Transient(cause), why)
-}
-
-const fn permanent(code: &'static str, cause: Cause, why: &'static str) -> Rule {
-    rule(On::Code(code), Class::Permanent(cause), why)
 }
 
 const fn throttled(code: &'static str, why: &'static str) -> Rule {

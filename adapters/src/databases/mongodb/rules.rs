@@ -6,7 +6,7 @@ use mongodb::error::{
 };
 use pushrail_model::outcome::Cause;
 
-use crate::rules::{Class, Effects, On, Rule, rule};
+use crate::rules::{Class, On, Rule, permanent, rule, throttled};
 
 pub(super) const NOT_AUTHENTICATED: &str = "18";
 /// The primary has the documents, but a majority may not have them.
@@ -30,22 +30,9 @@ const fn transient(code: &'static str, cause: Cause, why: &'static str) -> Rule 
     rule(On::Code(code), Class::Transient(cause), why)
 }
 
-const fn permanent(code: &'static str, cause: Cause, why: &'static str) -> Rule {
-    rule(On::Code(code), Class::Permanent(cause), why)
-}
-
-const fn throttle(code: &'static str, why: &'static str) -> Rule {
-    Rule {
-        on: On::Code(code),
-        class: Class::Transient(Cause::Throttle),
-        why,
-        effects: Effects::Floors,
-    }
-}
-
 #[rustfmt::skip]
 pub(super) const RULES: &[Rule] = &[
-    throttle(SYSTEM_OVERLOADED_ERROR, OVERLOADED),
+    throttled(SYSTEM_OVERLOADED_ERROR, OVERLOADED),
     transient(RETRYABLE_ERROR, Cause::Server, RETRYABLE),
     transient(RETRYABLE_WRITE_ERROR, Cause::Server, RETRYABLE),
     transient(TRANSIENT_TRANSACTION_ERROR, Cause::Server, RETRYABLE),
@@ -73,12 +60,12 @@ pub(super) const RULES: &[Rule] = &[
     transient("202", Cause::Timeout, "another server of the cluster did not respond in time"),
     transient("262", Cause::Timeout, "the server stopped the insert at its time limit"),
     transient("407", Cause::Timeout, "the server timed out waiting for a connection to a shard"),
-    throttle("402", OVERLOADED),
-    throttle("433", OVERLOADED),
-    throttle("449", OVERLOADED),
-    throttle("462", OVERLOADED),
-    throttle("14031", "the server's disk is full"),
-    throttle("16500", "the request rate exceeds the throughput of the Cosmos DB account"),
+    throttled("402", OVERLOADED),
+    throttled("433", OVERLOADED),
+    throttled("449", OVERLOADED),
+    throttled("462", OVERLOADED),
+    throttled("14031", "the server's disk is full"),
+    throttled("16500", "the request rate exceeds the throughput of the Cosmos DB account"),
     permanent("11", Cause::Auth, "the user does not exist"),
     permanent("13", Cause::Auth, "the user may not insert into the collection"),
     permanent(NOT_AUTHENTICATED, Cause::Auth, "the server rejected the user or the password"),

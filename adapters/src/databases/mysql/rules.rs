@@ -4,7 +4,7 @@
 use mysql_async::ServerError;
 use pushrail_model::outcome::Cause;
 
-use crate::rules::{Class, Effects, On, Rule, rule};
+use crate::rules::{Class, On, Rule, rule, throttled};
 
 pub(super) const DUPLICATE: &str = "1062";
 pub(super) const PACKET_TOO_LARGE: &str = "1153";
@@ -34,15 +34,6 @@ pub(super) fn code(error: &ServerError) -> String {
 
 const fn transient(code: &'static str, why: &'static str) -> Rule {
     rule(On::Code(code), Class::Transient(Cause::Server), why)
-}
-
-const fn exhausted(code: &'static str, why: &'static str) -> Rule {
-    Rule {
-        on: On::Code(code),
-        class: Class::Transient(Cause::Throttle),
-        why,
-        effects: Effects::Floors,
-    }
 }
 
 const fn denied(code: &'static str, why: &'static str) -> Rule {
@@ -75,12 +66,12 @@ const GENERATED: &str = "`columns` names a generated column";
 
 /// Class 42 is not listed, because it includes transient errors such as 1203 and 1461.
 pub(super) const RULES: &[Rule] = &[
-    exhausted("1021", "the server's disk is full"),
-    exhausted("1040", "the server has no connections left"),
-    exhausted("1114", "the table is full"),
-    exhausted("1203", "the user has no connections left"),
-    exhausted("1226", "the user has reached a resource limit"),
-    exhausted("1461", "the server has reached `max_prepared_stmt_count`"),
+    throttled("1021", "the server's disk is full"),
+    throttled("1040", "the server has no connections left"),
+    throttled("1114", "the table is full"),
+    throttled("1203", "the user has no connections left"),
+    throttled("1226", "the user has reached a resource limit"),
+    throttled("1461", "the server has reached `max_prepared_stmt_count`"),
     transient("1047", "the cluster node is not ready"),
     transient("1053", "the server is stopping"),
     transient(

@@ -4,7 +4,7 @@
 
 use pushrail_model::outcome::Cause;
 
-use crate::rules::{Class, Effects, On, Rule, rule};
+use crate::rules::{Class, On, Rule, permanent, rule, throttled};
 
 /// The broker rejected a record batch, possibly because of only one of its records.
 pub(super) const WITH_OTHERS: &str = "rejected with other records";
@@ -77,19 +77,6 @@ pub(super) fn can_be_caused_by_one_record(code: i16) -> bool {
 
 const fn transient(code: &'static str, why: &'static str) -> Rule {
     rule(On::Code(code), Class::Transient(Cause::Server), why)
-}
-
-const fn throttled(code: &'static str, why: &'static str) -> Rule {
-    Rule {
-        on: On::Code(code),
-        class: Class::Transient(Cause::Throttle),
-        why,
-        effects: Effects::Floors,
-    }
-}
-
-const fn permanent(code: &'static str, cause: Cause, why: &'static str) -> Rule {
-    rule(On::Code(code), Class::Permanent(cause), why)
 }
 
 pub(super) const RULES: &[Rule] = &[

@@ -3,7 +3,7 @@
 
 use pushrail_model::outcome::Cause;
 
-use crate::rules::{Class, Effects, On, Rule, rule};
+use crate::rules::{Class, On, Rule, permanent, rule, throttled};
 
 pub(super) const NO_STREAM: &str = "no stream";
 pub(super) const STREAM_UNAVAILABLE: &str = "stream unavailable";
@@ -18,21 +18,8 @@ pub(super) const NOT_ALLOWED: &str = "permissions violation";
 /// An unknown `-ERR`. It has no rule of its own.
 pub(super) const PROTOCOL_ERROR: &str = "protocol error";
 
-const fn throttle(code: &'static str, why: &'static str) -> Rule {
-    Rule {
-        on: On::Code(code),
-        class: Class::Transient(Cause::Throttle),
-        why,
-        effects: Effects::Floors,
-    }
-}
-
 const fn transient(code: &'static str, cause: Cause, why: &'static str) -> Rule {
     rule(On::Code(code), Class::Transient(cause), why)
-}
-
-const fn permanent(code: &'static str, cause: Cause, why: &'static str) -> Rule {
-    rule(On::Code(code), Class::Permanent(cause), why)
 }
 
 pub(super) const RULES: &[Rule] = &[
@@ -48,13 +35,13 @@ pub(super) const RULES: &[Rule] = &[
         Cause::Server,
         "the stream is still storing an earlier message with this id",
     ),
-    throttle("10002", "the account has reached its resource limits"),
-    throttle("10023", "the server has insufficient resources"),
-    throttle("10028", "the server has insufficient memory"),
-    throttle("10047", "the server has insufficient storage"),
-    throttle("10167", "the stream has too many pending messages"),
-    throttle("10077", "the stream is full, or could not store the message"),
-    throttle(
+    throttled("10002", "the account has reached its resource limits"),
+    throttled("10023", "the server has insufficient resources"),
+    throttled("10028", "the server has insufficient memory"),
+    throttled("10047", "the server has insufficient storage"),
+    throttled("10167", "the stream has too many pending messages"),
+    throttled("10077", "the stream is full, or could not store the message"),
+    throttled(
         CONNECTION_LIMIT,
         "the server or account has reached its limit of connections or subscriptions",
     ),

@@ -10,7 +10,7 @@ use pushrail_model::outcome::Cause;
 use super::Message;
 use crate::adapter::{EventReply, Fault};
 use crate::drivers::BLOCKED;
-use crate::rules::{Class, Effects, On, Rule, rule};
+use crate::rules::{Class, On, Rule, permanent, rule, throttled};
 
 /// The server could not store the message.
 const NACK: &str = "nack";
@@ -23,34 +23,21 @@ const fn failed(code: &'static str, why: &'static str) -> Rule {
     rule(On::Code(code), Class::Transient(Cause::Server), why)
 }
 
-const fn throttle(code: &'static str, why: &'static str) -> Rule {
-    Rule {
-        on: On::Code(code),
-        class: Class::Transient(Cause::Throttle),
-        why,
-        effects: Effects::Floors,
-    }
-}
-
-const fn permanent(code: &'static str, cause: Cause, why: &'static str) -> Rule {
-    rule(On::Code(code), Class::Permanent(cause), why)
-}
-
 pub(super) const RULES: &[Rule] = &[
     rule(
         On::Code(CHANNEL_CLOSED),
         Class::Transient(Cause::FailedWithBatch),
         "another message closed the channel",
     ),
-    throttle(
+    throttled(
         NACK,
         "the server could not store the message, because a queue is full or unavailable",
     ),
-    throttle(
+    throttled(
         BLOCKED,
         "the server blocks publishers, because it is low on memory or disk space",
     ),
-    throttle(
+    throttled(
         CONNECTION_LIMIT,
         "the user, virtual host or server has reached its limit of connections or channels",
     ),
