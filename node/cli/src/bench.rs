@@ -1,4 +1,4 @@
-//! `pushrail bench`: measures a cluster through the public API, using its own tenant and receiver.
+//! `pushrail bench`: measures a cluster through the public API, using its own tenants and receiver.
 
 mod load;
 mod machine;
@@ -6,7 +6,7 @@ mod modes;
 mod nodes;
 mod receiver;
 mod report;
-mod tenant;
+mod tenants;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -21,10 +21,9 @@ use crate::bench::modes::{Mode, Run};
 use crate::bench::nodes::Nodes;
 use crate::bench::receiver::Receiver;
 use crate::bench::report::{Measured, Report};
-use crate::bench::tenant::Tenant;
+use crate::bench::tenants::Tenants;
 use crate::connection_args::{ConnectionArgs, Format, number};
 use crate::error::CliError;
-use crate::pending::Pending;
 use crate::session::Session;
 use crate::times;
 
@@ -32,8 +31,12 @@ use crate::times;
 #[derive(Debug, Args)]
 #[command(args_override_self = true)]
 #[command(after_help = "\
-It loads the cluster as much as it can, which slows other tenants. Each mode creates a tenant and removes it again;
-its events stay on the disks for a day.")]
+The benchmark loads the cluster fully, which slows down other tenants. Each mode creates its own tenants and deletes
+them afterwards. Their events stay on disk for a day.
+
+Examples:
+  pushrail bench --nodes 3
+  pushrail bench deliver latency --nodes 3 --many-tenants --rate 300")]
 pub struct Bench {
     #[command(flatten)]
     pub(crate) options: Options,
@@ -41,40 +44,50 @@ pub struct Bench {
     pub(crate) connection: ConnectionArgs,
 }
 
-/// What is measured, and where.
+/// The benchmark's options.
 #[derive(Debug, Args)]
 pub(crate) struct Options {
     /// What to measure [default: all]
     #[arg(value_name = "MODE")]
     modes: Vec<Mode>,
-    /// Start this many fresh nodes on this machine for each mode, instead of using --server; adds CPU and memory
+    /// Start this many new nodes on this machine for each mode, instead of using --server, and report their CPU and memory
     #[arg(long, value_name = "NUMBER", value_parser = number(1, 5))]
     nodes: Option<u32>,
     /// The binary that these nodes run, to compare versions [default: this one]
     #[arg(long, value_name = "PATH", requires = "nodes")]
     program: Option<PathBuf>,
-    /// A directory on the disk to measure; fresh nodes keep their data there
+    /// A directory on the disk to measure. With --nodes, the nodes store their data there
     #[arg(long, value_name = "DIR", default_value = "/var/tmp")]
     dir: PathBuf,
     /// How long each mode publishes
     #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = time)]
     time: Duration,
-    /// Calls at a time [default: 64, with batches 8]
+    /// Number of concurrent calls [default: 64, or 8 with batches]
     #[arg(long, value_name = "NUMBER", value_parser = number(1, 4096))]
     callers: Option<u32>,
-    /// Events in a batch
+    /// Number of events in a batch
     #[arg(long, value_name = "NUMBER", default_value = "100", value_parser = number(1, 1000))]
     batch: u32,
     /// Size of a payload
     #[arg(long, value_name = "SIZE", default_value = "1KiB", value_parser = size)]
     size: usize,
-    /// Webhooks; each event goes to one of them
+    /// Publish for many tenants with one webhook each. Of 100 webhooks, 94 respond after 100 ms, 5 fail and 1 hangs
+    #[arg(long, conflicts_with = "destinations")]
+    many_tenants: bool,
+    /// Number of tenants for --many-tenants
+    #[arg(long, value_name = "NUMBER", default_value = "2000", value_parser = number(1, 100_000))]
+    #[arg(requires = "many_tenants")]
+    tenants: u32,
+    /// Use HTTPS for the webhooks
+    #[arg(long, requires = "nodes")]
+    tls_receiver: bool,
+    /// Number of webhooks of the single tenant. Each event goes to one of them
     #[arg(long, value_name = "NUMBER", default_value = "1", value_parser = number(1, 200))]
     destinations: u32,
-    /// Deliveries that wait before `drain`
+    /// Number of pending deliveries at the start of `drain`
     #[arg(long, value_name = "NUMBER", default_value = "60000", value_parser = number(1, 10_000_000))]
     backlog: u32,
-    /// Events a second for `latency`
+    /// Events per second for `latency`
     #[arg(long, value_name = "NUMBER", default_value = "50", value_parser = number(1, 10_000))]
     rate: u32,
     /// Give each event an idempotency key
@@ -83,7 +96,7 @@ pub(crate) struct Options {
     /// Give each route a filter that all events pass
     #[arg(long)]
     filters: bool,
-    /// Where the receiver listens: an address of this machine that the nodes may reach (delivery.allowed_networks)
+    /// The address for the receiver. The nodes must be able to reach it, and delivery.allowed_networks must allow it
     #[arg(
         long,
         value_name = "ADDRESS",
@@ -132,16 +145,17 @@ async fn measure_all(session: &Session, options: &Options) -> Result<Report, Cli
     let mut measured = Vec::new();
     for &mode in modes {
         session.note(&format!("measuring {}", mode.name()));
-        let tenant = Tenant::new(options);
+        let tenants = Tenants::new(options);
+        let receiver = Receiver::start(options.listen, options.tls_receiver).await?;
         measured.push(match options.nodes {
             Some(count) => {
-                let nodes = Nodes::start(count, options).await?;
-                measure(&nodes.client, Some(&nodes), &tenant, mode, options).await?
+                let nodes = Nodes::start(count, options, receiver.certificate.as_deref()).await?;
+                measure(&nodes.client, Some(&nodes), &tenants, &receiver, mode, options).await?
             }
             None => {
-                session.set_pending(Some(Pending::Tenant(tenant.id.clone())));
-                let result = measure(&session.client, None, &tenant, mode, options).await;
-                let removed = tenant.remove(&session.client).await;
+                session.set_pending(Some(tenants.pending()));
+                let result = measure(&session.client, None, &tenants, &receiver, mode, options).await;
+                let removed = tenants.remove(&session.client).await;
                 result.and_then(|measured| removed.map(|()| measured))?
             }
         });
@@ -158,23 +172,23 @@ async fn measure_all(session: &Session, options: &Options) -> Result<Report, Cli
 async fn measure(
     client: &Client,
     nodes: Option<&Nodes>,
-    tenant: &Tenant,
+    tenants: &Tenants,
+    receiver: &Receiver,
     mode: Mode,
     options: &Options,
 ) -> Result<Measured, CliError> {
-    let receiver = Receiver::start(options.listen).await?;
-    tenant.create(client, receiver.address).await?;
+    tenants.create(client, receiver).await?;
     let run = Run {
         client,
         nodes,
-        tenant,
-        receiver: &receiver,
+        tenants,
+        receiver,
         options,
     };
     Box::pin(run.measure(mode)).await
 }
 
-/// Makes the error of a step on this machine.
+/// Creates the error for a local step that failed.
 fn failed<E: std::fmt::Display>(tried: impl Into<String>) -> impl FnOnce(E) -> CliError {
     move |error| CliError::failed(tried, error.to_string())
 }

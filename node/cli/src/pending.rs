@@ -17,6 +17,8 @@ pub(crate) enum Pending {
     Members,
     /// The tenant of a benchmark, which stays.
     Tenant(String),
+    /// The tenants of a benchmark, whose ids begin with this prefix.
+    Tenants(String),
     /// A job, which continues.
     Job {
         /// Its tenant.
@@ -44,6 +46,9 @@ impl Pending {
             Self::Tenant(tenant) => error
                 .noting([format!("tenant {tenant} may be left behind")].into_iter())
                 .helping(&format!("pushrail tenants delete {tenant} --yes")),
+            Self::Tenants(prefix) => error
+                .noting([format!("tenants whose ids begin with {prefix} may remain")].into_iter())
+                .helping("pushrail tenants list"),
             Self::Job { tenant, job } => error
                 .noting([format!("job {job} goes on by itself")].into_iter())
                 .helping(&format!("pushrail dlq jobs get {job} --tenant {tenant}")),

@@ -9,19 +9,19 @@ use rand::distr::{Alphanumeric, SampleString as _};
 
 use crate::bench::Options;
 use crate::bench::receiver::Receiver;
-use crate::bench::tenant::Tenant;
+use crate::bench::tenants::Tenants;
 use crate::error::CliError;
 use crate::session::Trying as _;
 
 /// Room for the fields that every payload has.
 pub(super) const PAYLOAD_BYTES_MIN: usize = 128;
-/// Payloads are cut from so much text, so that neighbours do not compress each other.
+/// Payloads are cut from this much text, so that neighbours do not compress each other.
 const TEXT_BYTES: usize = 4 * 1024 * 1024;
 
 /// The callers of one measurement. They use all nodes that the client knows in turn.
 pub(super) struct Load<'a> {
     clients: Vec<Client>,
-    tenant: &'a Tenant,
+    tenants: &'a Tenants,
     receiver: &'a Receiver,
     options: &'a Options,
     text: Vec<u8>,
@@ -32,7 +32,7 @@ pub(super) struct Load<'a> {
 impl<'a> Load<'a> {
     pub(super) fn new(
         client: &Client,
-        tenant: &'a Tenant,
+        tenants: &'a Tenants,
         receiver: &'a Receiver,
         options: &'a Options,
     ) -> Self {
@@ -44,7 +44,7 @@ impl<'a> Load<'a> {
         }
         Self {
             clients: client.others().chain([client.clone()]).collect(),
-            tenant,
+            tenants,
             receiver,
             options,
             text: text.into_bytes(),
@@ -73,7 +73,7 @@ impl<'a> Load<'a> {
         calls.buffer_unordered(callers as usize).try_collect().await
     }
 
-    /// Publishes at the steady rate. A slow answer does not delay the next call, which would hide it.
+    /// Publishes at the steady rate. A slow response does not delay the next call, which would hide it.
     pub(super) async fn steady(&self) -> Result<(), CliError> {
         let (began, step) = (
             tokio::time::Instant::now(),
@@ -103,11 +103,11 @@ impl<'a> Load<'a> {
                 .trying(tried)?;
         } else {
             let events = (0..size).map(|_| self.event()).collect();
-            let answer = client
+            let response = client
                 .publish_batch(v1::PublishBatchRequest { events })
                 .await
                 .trying(tried)?;
-            for result in answer.results {
+            for result in response.results {
                 if let Some(v1::publish_result::Result::Error(status)) = result.result {
                     return Err(CliError::failed(tried(), status.message));
                 }
@@ -119,7 +119,13 @@ impl<'a> Load<'a> {
 
     fn event(&self) -> v1::NewEvent {
         let number = self.made.replace(self.made.get() + 1);
-        let mut payload = self.receiver.expect().into_bytes();
+        let webhooks = &self.tenants.webhooks;
+        // The first events reach every webhook once. After that, tenants publish independently of each other.
+        let webhook = match self.options.many_tenants && number >= webhooks.len() {
+            true => &webhooks[rand::random_range(0..webhooks.len())],
+            false => &webhooks[number % webhooks.len()],
+        };
+        let mut payload = self.receiver.expect(webhook.behavior).into_bytes();
         payload.extend(br#","total":120,"country":"CH","text":""#);
         let length = self.options.size - payload.len() - 2;
         let start = rand::random_range(0..TEXT_BYTES - length);
@@ -127,8 +133,8 @@ impl<'a> Load<'a> {
         payload.extend(&self.text[start..start + length]);
         payload.extend(br#""}"#);
         v1::NewEvent {
-            tenant: self.tenant.id.clone(),
-            event_type: self.tenant.destinations[number % self.tenant.destinations.len()].clone(),
+            tenant: webhook.tenant.clone(),
+            event_type: webhook.name.clone(),
             content_type: "application/json".to_owned(),
             payload: payload.into(),
             idempotency_key: if self.options.idempotency_keys {

@@ -35,7 +35,7 @@ pub(super) async fn measure(options: &Options) -> Result<Machine, CliError> {
     let syncs = tempfile::tempfile_in(&options.dir).and_then(|file| sync_rate(file, &payload, time));
     let fdatasync_per_second =
         syncs.map_err(failed(format!("write in {} (--dir)", options.dir.display())))?;
-    let receiver = Receiver::start(loopback(0)).await?;
+    let receiver = Receiver::start(loopback(0), false).await?;
     let began = Instant::now();
     let senders = (0..CONNECTIONS).map(|_| post(receiver.address, &payload, began + time));
     let requests = futures::future::try_join_all(senders)

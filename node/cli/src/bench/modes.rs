@@ -1,7 +1,7 @@
 //! The benchmark modes: the load that each one generates, and which part of it is timed.
 
 use std::iter;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use clap::ValueEnum;
 use pushrail_api::Client;
@@ -11,7 +11,7 @@ use crate::bench::load::Load;
 use crate::bench::nodes::Nodes;
 use crate::bench::receiver::Receiver;
 use crate::bench::report::{Measured, Percentiles};
-use crate::bench::tenant::Tenant;
+use crate::bench::tenants::Tenants;
 use crate::error::CliError;
 
 const CALLERS: u32 = 64;
@@ -20,17 +20,17 @@ const BATCH_CALLERS: u32 = 8;
 /// A kind of load.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Mode {
-    /// Publish one by one while destinations are paused
+    /// Publish single events while destinations are paused
     Publish,
     /// Publish in batches while destinations are paused
     PublishBatches,
-    /// Publish one by one, and deliver meanwhile
+    /// Publish single events while they are delivered
     Deliver,
-    /// Publish in batches, and deliver meanwhile
+    /// Publish in batches while the events are delivered
     DeliverBatches,
     /// Deliver a backlog
     Drain,
-    /// Publish at a steady rate, and time the way from the call to the receiver
+    /// Publish at a steady rate, and measure the time from the call to the receiver
     Latency,
 }
 
@@ -49,14 +49,14 @@ pub(super) struct Run<'a> {
     pub(super) client: &'a Client,
     /// The nodes, if they were started for it.
     pub(super) nodes: Option<&'a Nodes>,
-    pub(super) tenant: &'a Tenant,
+    pub(super) tenants: &'a Tenants,
     pub(super) receiver: &'a Receiver,
     pub(super) options: &'a Options,
 }
 
 impl Run<'_> {
     pub(super) async fn measure(&self, mode: Mode) -> Result<Measured, CliError> {
-        let load = Load::new(self.client, self.tenant, self.receiver, self.options);
+        let load = Load::new(self.client, self.tenants, self.receiver, self.options);
         self.prepare(mode, &load).await?;
         load.take_latencies();
         let (published, arrived) = (load.events(), self.receiver.arrived());
@@ -65,11 +65,10 @@ impl Run<'_> {
         self.work(mode, &load).await?;
 
         let seconds = began.elapsed().as_secs_f64();
-        let cpu = self
-            .nodes
-            .and_then(|nodes| nodes.cpu_time()?.checked_sub(cpu_before?));
+        let cpu = self.nodes.and_then(|nodes| Some(nodes.cpu_time()?.since(cpu_before?)));
         let (published, delivered) = (load.events() - published, self.receiver.arrived() - arrived);
         let rate = |count: usize| (count > 0).then(|| count as f64 / seconds);
+        let per_event = |time: Duration| time.as_secs_f64() * 1e3 / published.max(delivered).max(1) as f64;
         let measured = Measured {
             mode: mode.name(),
             seconds,
@@ -80,7 +79,8 @@ impl Run<'_> {
             acknowledged_ms: Percentiles::of(load.take_latencies()),
             // Under full load this would only tell the length of the backlog.
             received_ms: Percentiles::of(self.receiver.latencies(arrived)).filter(|_| mode == Mode::Latency),
-            cpu_ms_per_event: cpu.map(|cpu| cpu.as_secs_f64() * 1e3 / published.max(delivered).max(1) as f64),
+            cpu_ms_per_event: cpu.map(|cpu| per_event(cpu.nodes + cpu.benchmark)),
+            node_cpu_ms_per_event: cpu.map(|cpu| per_event(cpu.nodes)),
             node_memory_bytes: self.nodes.and_then(Nodes::peak_memory_bytes),
         };
         if self.nodes.is_none() {
@@ -92,11 +92,11 @@ impl Run<'_> {
 
     async fn prepare(&self, mode: Mode, load: &Load<'_>) -> Result<(), CliError> {
         // One event to each destination shows that its shard has an owner, and opens the connections.
-        load.saturate(1, iter::repeat_n(1, self.tenant.destinations.len()))
+        load.saturate(CALLERS, iter::repeat_n(1, self.tenants.webhooks.len()))
             .await?;
         self.receiver.await_all().await?;
         if matches!(mode, Mode::Publish | Mode::PublishBatches | Mode::Drain) {
-            self.tenant.pause(self.client).await?;
+            self.tenants.pause(self.client).await?;
         }
         if mode == Mode::Drain {
             let Options { backlog, batch, .. } = *self.options;
@@ -126,7 +126,7 @@ impl Run<'_> {
     }
 
     async fn drain(&self) -> Result<(), CliError> {
-        self.tenant.resume(self.client).await?;
+        self.tenants.resume(self.client).await?;
         self.receiver.await_all().await
     }
 }

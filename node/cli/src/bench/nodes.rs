@@ -25,9 +25,28 @@ pub(super) struct Nodes {
     dir: TempDir,
 }
 
+/// The CPU time that was used.
+#[derive(Clone, Copy, Default)]
+pub(super) struct CpuTime {
+    /// By the nodes and their child processes.
+    pub(super) nodes: Duration,
+    /// By the callers and the receiver.
+    pub(super) benchmark: Duration,
+}
+
+impl CpuTime {
+    pub(super) fn since(self, earlier: Self) -> Self {
+        Self {
+            nodes: self.nodes.saturating_sub(earlier.nodes),
+            benchmark: self.benchmark.saturating_sub(earlier.benchmark),
+        }
+    }
+}
+
 impl Nodes {
-    /// Starts the nodes, forms their cluster, and waits until the shards are spread.
-    pub(super) async fn start(count: u32, options: &Options) -> Result<Self, CliError> {
+    /// Starts the nodes, forms their cluster, and waits until the shards are spread. The nodes trust the
+    /// certificate `trusted`, which is in PEM format.
+    pub(super) async fn start(count: u32, options: &Options, trusted: Option<&str>) -> Result<Self, CliError> {
         let dir = tempfile::Builder::new()
             .prefix("pushrail-bench-")
             .tempdir_in(&options.dir);
@@ -55,8 +74,18 @@ impl Nodes {
             .clone()
             .map_or_else(std::env::current_exe, Ok)
             .map_err(failed("find this program"))?;
+        let mut settings = vec![
+            "delivery.allowed_networks=127.0.0.0/8".to_owned(),
+            "log.level=error".to_owned(),
+        ];
+        if let Some(certificate) = trusted {
+            let path = std::path::absolute(nodes.dir.path().join("receiver.pem"));
+            let written = path.and_then(|path| fs::write(&path, certificate).map(|()| path));
+            let path = written.map_err(failed("write the receiver's certificate"))?;
+            settings.push(format!("egress.ca_file={}", path.display()));
+        }
         for member in &members {
-            let process = spawn(&program, nodes.dir.path(), member);
+            let process = spawn(&program, nodes.dir.path(), member, &settings);
             nodes
                 .processes
                 .push(process.map_err(failed(format!("run {}", program.display())))?);
@@ -98,29 +127,18 @@ impl Nodes {
         }
     }
 
-    /// CPU time so far of all processes: this one, the nodes, and their children that run scripts.
-    pub(super) fn cpu_time(&self) -> Option<Duration> {
-        let ours: Vec<u32> = self
-            .processes
-            .iter()
-            .map(Child::id)
-            .chain([std::process::id()])
-            .collect();
-        let ticks = fs::read_dir("/proc").ok()?.flatten().filter_map(|entry| {
-            let pid: u32 = entry.file_name().to_str()?.parse().ok()?;
-            let stat = fs::read_to_string(entry.path().join("stat")).ok()?;
-            // Numbered as in proc_pid_stat(5); the name before them may contain spaces.
-            let field = |number: usize| {
-                stat.rsplit_once(") ")?
-                    .1
-                    .split(' ')
-                    .nth(number - 3)?
-                    .parse::<u32>()
-                    .ok()
-            };
-            (ours.contains(&pid) || ours.contains(&field(4)?)).then_some(field(14)? + field(15)?)
-        });
-        Some(TICK * ticks.sum())
+    /// Returns the CPU time so far.
+    pub(super) fn cpu_time(&self) -> Option<CpuTime> {
+        let nodes: Vec<u32> = self.processes.iter().map(Child::id).collect();
+        let mut time = CpuTime::default();
+        for (pid, parent, used) in fs::read_dir("/proc").ok()?.flatten().filter_map(|entry| process(&entry.path())) {
+            if nodes.contains(&pid) || nodes.contains(&parent) {
+                time.nodes += used;
+            } else if pid == std::process::id() {
+                time.benchmark += used;
+            }
+        }
+        Some(time)
     }
 
     /// The most resident memory that any node has had.
@@ -140,7 +158,17 @@ impl Nodes {
     }
 }
 
-fn spawn(program: &Path, dir: &Path, member: &v1::MemberAddresses) -> std::io::Result<Child> {
+/// Reads a process's id, parent and CPU time from its directory in `/proc`.
+fn process(dir: &Path) -> Option<(u32, u32, Duration)> {
+    let pid = dir.file_name()?.to_str()?.parse().ok()?;
+    let stat = fs::read_to_string(dir.join("stat")).ok()?;
+    // The fields are numbered as in proc_pid_stat(5). The name before them may contain spaces.
+    let fields = stat.rsplit_once(") ")?.1.split(' ');
+    let field = |number: usize| fields.clone().nth(number - 3)?.parse::<u32>().ok();
+    Some((pid, field(4)?, TICK * (field(14)? + field(15)?)))
+}
+
+fn spawn(program: &Path, dir: &Path, member: &v1::MemberAddresses, settings: &[String]) -> std::io::Result<Child> {
     let node = member.node.to_string();
     Command::new(program)
         .args(["serve", "--node-id", &node, "--data-dir"])
@@ -153,12 +181,7 @@ fn spawn(program: &Path, dir: &Path, member: &v1::MemberAddresses) -> std::io::R
             "--http-listen",
             &member.http,
         ])
-        .args([
-            "--set",
-            "delivery.allowed_networks=127.0.0.0/8",
-            "--set",
-            "log.level=error",
-        ])
+        .args(settings.iter().flat_map(|setting| ["--set", setting]))
         // The settings of a real node on this machine are not meant for these.
         .env_clear()
         .envs(std::env::vars_os().filter(|(name, _)| !name.as_encoded_bytes().starts_with(b"PUSHRAIL_")))
@@ -171,7 +194,7 @@ fn spawn(program: &Path, dir: &Path, member: &v1::MemberAddresses) -> std::io::R
 impl Drop for Nodes {
     fn drop(&mut self) {
         for process in &mut self.processes {
-            // An error says that it has ended.
+            // An error means that it has already exited.
             drop(process.kill().and_then(|()| process.wait()));
         }
     }

@@ -1,4 +1,4 @@
-//! A webhook receiver that responds with 200 and records when each event first arrives.
+//! A webhook receiver that records when each event first arrives. The URL's path selects how it responds.
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -10,9 +10,14 @@ use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
-use hyper::{Request, Response};
+use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
-use tokio::net::TcpListener;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::{TcpListener, TcpSocket};
+use tokio_rustls::TlsAcceptor;
+use tokio_rustls::rustls::ServerConfig;
+use tokio_rustls::rustls::crypto::ring::default_provider;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::bench::failed;
@@ -21,41 +26,100 @@ use crate::error::CliError;
 /// How a payload begins.
 const HEAD: &str = r#"{"number":"#;
 const BODY_BYTES_MAX: usize = 1024 * 1024;
-/// After so long without an arrival the rest counts as missing.
+/// After this long without an arrival, the remaining events count as missing.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
+
+/// The response time of a slow webhook.
+const SLOW: Duration = Duration::from_millis(100);
+/// Thousands of tenants connect at once, and a connection that is dropped here would be delayed by a second.
+const LISTEN_BACKLOG: u32 = 4096;
+
+/// How a webhook responds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Behavior {
+    /// With 200, immediately.
+    Instant,
+    /// With 200, after 100 ms.
+    Slow,
+    /// With 503.
+    Failing,
+    /// Never.
+    Hanging,
+}
+
+impl Behavior {
+    const ALL: [Self; 4] = [Self::Instant, Self::Slow, Self::Failing, Self::Hanging];
+
+    /// Returns the behavior of one of many tenants. Of 100 tenants, 94 are slow, 5 fail and 1 hangs.
+    pub(super) fn of_tenant(number: u32) -> Self {
+        match (number % 100, number % 20) {
+            (3, _) => Self::Hanging,
+            (_, 7) => Self::Failing,
+            _ => Self::Slow,
+        }
+    }
+
+    fn path(self) -> &'static str {
+        match self {
+            Self::Instant => "/",
+            Self::Slow => "/slow",
+            Self::Failing => "/failing",
+            Self::Hanging => "/hanging",
+        }
+    }
+}
 
 /// A running receiver; it stops when it is dropped.
 pub(super) struct Receiver {
     pub(super) address: SocketAddr,
+    /// Its self-signed certificate in PEM format, if it uses TLS.
+    pub(super) certificate: Option<String>,
     arrivals: Arc<Mutex<Arrivals>>,
     _serving: AbortOnDropHandle<()>,
 }
 
 #[derive(Default)]
 struct Arrivals {
-    /// When each event was published, by its number; `None` once it has arrived.
+    /// When each event was published, by its number; `None` once it has arrived, or if its webhook never accepts it.
     published: Vec<Option<Instant>>,
+    /// The number of published events whose webhooks accept them.
+    expected: usize,
     /// In the order of arrival.
     latencies: Vec<Duration>,
 }
 
 impl Receiver {
-    pub(super) async fn start(address: SocketAddr) -> Result<Self, CliError> {
+    pub(super) async fn start(address: SocketAddr, uses_tls: bool) -> Result<Self, CliError> {
         let tried = format!("listen on {address}");
-        let listener = TcpListener::bind(address).await.map_err(failed(&tried))?;
+        // Every tenant has its own connections.
+        let files = getrlimit(Resource::Nofile);
+        let current = files.maximum;
+        setrlimit(Resource::Nofile, Rlimit { current, ..files }).map_err(failed("raise the limit of open files"))?;
+        let listener = listen(address).map_err(failed(&tried))?;
+        let tls = uses_tls.then(|| tls(address)).transpose();
+        let (acceptor, certificate) = tls.map_err(failed("create the receiver's certificate"))?.unzip();
         let arrivals = Arc::default();
         Ok(Self {
             address: listener.local_addr().map_err(failed(tried))?,
-            _serving: AbortOnDropHandle::new(tokio::spawn(serve(listener, Arc::clone(&arrivals)))),
+            certificate,
+            _serving: AbortOnDropHandle::new(tokio::spawn(accept(listener, acceptor, Arc::clone(&arrivals)))),
             arrivals,
         })
     }
 
-    /// Notes that an event is published now, and returns the beginning of its payload.
-    pub(super) fn expect(&self) -> String {
-        let published = &mut lock(&self.arrivals).published;
-        published.push(Some(Instant::now()));
-        format!("{HEAD}{}", published.len() - 1)
+    /// Returns the URL of a webhook with this behavior.
+    pub(super) fn url(&self, behavior: Behavior) -> String {
+        let scheme = if self.certificate.is_some() { "https" } else { "http" };
+        format!("{scheme}://{}{}", self.address, behavior.path())
+    }
+
+    /// Notes that an event is published now for a webhook with this behavior, and returns the start of its payload.
+    pub(super) fn expect(&self, behavior: Behavior) -> String {
+        let is_accepted = matches!(behavior, Behavior::Instant | Behavior::Slow);
+        let mut arrivals = lock(&self.arrivals);
+        arrivals.expected += usize::from(is_accepted);
+        arrivals.published.push(is_accepted.then(Instant::now));
+        format!("{HEAD}{}", arrivals.published.len() - 1)
     }
 
     /// The number of events that have arrived.
@@ -70,7 +134,7 @@ impl Receiver {
 
     /// Waits until all published events have arrived.
     pub(super) async fn await_all(&self) -> Result<(), CliError> {
-        let all = lock(&self.arrivals).published.len();
+        let all = lock(&self.arrivals).expected;
         let (mut arrived, mut since) = (self.arrived(), Instant::now());
         while arrived < all {
             tokio::time::sleep(Duration::from_millis(5)).await;
@@ -89,27 +153,69 @@ impl Receiver {
     }
 }
 
-async fn serve(listener: TcpListener, arrivals: Arc<Mutex<Arrivals>>) {
+fn listen(address: SocketAddr) -> std::io::Result<TcpListener> {
+    let socket = match address {
+        SocketAddr::V4(_) => TcpSocket::new_v4()?,
+        SocketAddr::V6(_) => TcpSocket::new_v6()?,
+    };
+    socket.set_reuseaddr(true)?;
+    socket.set_nodelay(true)?;
+    socket.bind(address)?;
+    socket.listen(LISTEN_BACKLOG)
+}
+
+/// Returns the server's side of TLS, and its self-signed certificate in PEM format.
+fn tls(address: SocketAddr) -> Result<(TlsAcceptor, String), Box<dyn std::error::Error>> {
+    let pair = rcgen::generate_simple_self_signed([address.ip().to_string()])?;
+    let config = ServerConfig::builder_with_provider(Arc::new(default_provider()))
+        .with_safe_default_protocol_versions()?
+        .with_no_client_auth()
+        .with_single_cert(vec![pair.cert.der().clone()], pair.signing_key.serialize_der().try_into()?)?;
+    Ok((Arc::new(config).into(), pair.cert.pem()))
+}
+
+async fn accept(listener: TcpListener, tls: Option<TlsAcceptor>, arrivals: Arc<Mutex<Arrivals>>) {
     let mut connections = tokio::task::JoinSet::new();
     while let Ok((stream, _)) = listener.accept().await {
-        let arrivals = Arc::clone(&arrivals);
-        let service = service_fn(move |request| answer(request, Arc::clone(&arrivals)));
-        connections.spawn(http1::Builder::new().serve_connection(TokioIo::new(stream), service));
+        while connections.try_join_next().is_some() {}
+        let (tls, arrivals) = (tls.clone(), Arc::clone(&arrivals));
+        connections.spawn(async move {
+            match tls {
+                Some(tls) => serve(Box::new(Box::pin(tls.accept(stream)).await.ok()?), arrivals).await,
+                None => serve(stream, arrivals).await,
+            }
+        });
     }
 }
 
-async fn answer(
+async fn serve(stream: impl AsyncRead + AsyncWrite + Unpin, arrivals: Arc<Mutex<Arrivals>>) -> Option<()> {
+    let service = service_fn(move |request| respond(request, Arc::clone(&arrivals)));
+    let connection = http1::Builder::new().serve_connection(TokioIo::new(stream), service);
+    connection.await.ok()
+}
+
+async fn respond(
     request: Request<Incoming>,
     arrivals: Arc<Mutex<Arrivals>>,
 ) -> Result<Response<Empty<Bytes>>, Infallible> {
+    let behavior = Behavior::ALL
+        .into_iter()
+        .find(|behavior| behavior.path() == request.uri().path());
     let body = Limited::new(request.into_body(), BODY_BYTES_MAX).collect().await;
-    let mut arrivals = lock(&arrivals);
-    if let Some(number) = body.ok().and_then(|body| number_of(&body.to_bytes()))
-        && let Some(published) = arrivals.published.get_mut(number).and_then(Option::take)
-    {
-        arrivals.latencies.push(published.elapsed());
+    if let Some(number) = body.ok().and_then(|body| number_of(&body.to_bytes())) {
+        let mut arrivals = lock(&arrivals);
+        if let Some(published) = arrivals.published.get_mut(number).and_then(Option::take) {
+            arrivals.latencies.push(published.elapsed());
+        }
     }
-    Ok(Response::default())
+    let mut response = Response::default();
+    match behavior {
+        None | Some(Behavior::Instant) => {}
+        Some(Behavior::Slow) => tokio::time::sleep(SLOW).await,
+        Some(Behavior::Failing) => *response.status_mut() = StatusCode::SERVICE_UNAVAILABLE,
+        Some(Behavior::Hanging) => std::future::pending().await,
+    }
+    Ok(response)
 }
 
 fn number_of(payload: &[u8]) -> Option<usize> {

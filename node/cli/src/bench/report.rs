@@ -18,11 +18,11 @@ const HEADS: &[&str] = &[
     "memory",
 ];
 const LEGEND: &str = "\
-P50, P99  from the call to its answer; for latency, to the receiver
-CPU       for each event, over nodes, callers and receiver (with --nodes)
-MEMORY    the peak of the largest node (with --nodes)";
+P50, P99  time from the call to its response; for latency, to the event's arrival at the receiver
+CPU       time per event, for the nodes, the callers and the receiver together (with --nodes)
+MEMORY    highest peak of any node (with --nodes)";
 
-/// All that one run found.
+/// The results of one run.
 #[derive(Serialize)]
 pub(super) struct Report {
     /// The number of fresh nodes; none for a running cluster.
@@ -44,6 +44,7 @@ pub(super) struct Measured {
     pub(super) acknowledged_ms: Option<Percentiles>,
     pub(super) received_ms: Option<Percentiles>,
     pub(super) cpu_ms_per_event: Option<f64>,
+    pub(super) node_cpu_ms_per_event: Option<f64>,
     pub(super) node_memory_bytes: Option<u64>,
 }
 

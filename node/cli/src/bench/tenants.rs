@@ -1,0 +1,178 @@
+//! Creates and removes the tenants of one measurement, with their webhooks and routes.
+
+use std::time::Duration;
+
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use pushrail_api::{Client, v1};
+
+use crate::bench::Options;
+use crate::bench::receiver::{Behavior, Receiver};
+use crate::error::CliError;
+use crate::pending::Pending;
+use crate::session::Trying as _;
+use crate::times;
+
+/// The shortest retention.
+const RETENTION: Duration = Duration::from_secs(24 * 60 * 60);
+const FILTER: &str = "data.total > 100 && ['CH', 'DE'].includes(data.country)";
+/// The number of concurrent calls that create, change or delete the webhooks.
+const CALLS: usize = 64;
+
+/// One webhook. It receives its tenant's events whose type is its name.
+pub(super) struct Webhook {
+    pub(super) tenant: String,
+    pub(super) name: String,
+    pub(super) behavior: Behavior,
+}
+
+/// The tenants of one measurement.
+pub(super) struct Tenants {
+    /// The id of the only tenant, or the prefix of all ids.
+    name: String,
+    ids: Vec<String>,
+    pub(super) webhooks: Vec<Webhook>,
+    filter: &'static str,
+}
+
+impl Tenants {
+    /// Chooses the names. On new nodes they are always the same, so that every run uses the same shards.
+    pub(super) fn new(options: &Options) -> Self {
+        let name = match options.nodes {
+            Some(_) => "bench".to_owned(),
+            None => format!("bench-{:016x}", rand::random::<u64>()),
+        };
+        let of_many = |number| Webhook {
+            tenant: format!("{name}-{number}"),
+            name: "webhook".to_owned(),
+            behavior: Behavior::of_tenant(number),
+        };
+        let of_one = |number| Webhook {
+            tenant: name.clone(),
+            name: format!("hook-{number}"),
+            behavior: Behavior::Instant,
+        };
+        let webhooks: Vec<Webhook> = match options.many_tenants {
+            true => (0..options.tenants).map(of_many).collect(),
+            false => (0..options.destinations).map(of_one).collect(),
+        };
+        let mut ids: Vec<String> = webhooks.iter().map(|webhook| webhook.tenant.clone()).collect();
+        ids.dedup();
+        Self {
+            name,
+            ids,
+            webhooks,
+            filter: if options.filters { FILTER } else { "" },
+        }
+    }
+
+    /// Returns what remains in the cluster if the benchmark is interrupted.
+    pub(super) fn pending(&self) -> Pending {
+        match &self.ids[..] {
+            [only] => Pending::Tenant(only.clone()),
+            _ => Pending::Tenants(self.name.clone()),
+        }
+    }
+
+    /// Creates the tenants, their webhooks and their routes.
+    pub(super) async fn create(&self, client: &Client, receiver: &Receiver) -> Result<(), CliError> {
+        let day = Some(times::duration(RETENTION));
+        for_each(&self.ids, |id| async move {
+            let request = v1::CreateTenantRequest {
+                tenant: id.clone(),
+                description: "Created by pushrail bench".to_owned(),
+                retention: Some(v1::Retention {
+                    attempts: day,
+                    events: day,
+                    dead_letters: day,
+                    ..Default::default()
+                }),
+                ..Default::default()
+            };
+            let created = client.create_tenant(request).await;
+            created.trying(|| format!("create tenant {id}"))
+        })
+        .await?;
+        for_each(&self.webhooks, |webhook| async move {
+            let request = v1::CreateDestinationRequest {
+                tenant: webhook.tenant.clone(),
+                destination: webhook.name.clone(),
+                kind: "webhook".to_owned(),
+                settings: serde_json::json!({ "url": receiver.url(webhook.behavior) }).to_string(),
+                ..Default::default()
+            };
+            let created = client.create_destination(request).await;
+            let address = receiver.address;
+            created.trying(|| format!("create a webhook to the receiver at {address} (--listen)"))?;
+            let request = v1::CreateRouteRequest {
+                tenant: webhook.tenant.clone(),
+                pattern: webhook.name.clone(),
+                destination: webhook.name.clone(),
+                filter: self.filter.to_owned(),
+                ..Default::default()
+            };
+            let created = client.create_route(request).await;
+            created.trying(|| "create a route".to_owned())
+        })
+        .await
+    }
+
+    /// Pauses all webhooks.
+    pub(super) async fn pause(&self, client: &Client) -> Result<(), CliError> {
+        for_each(&self.webhooks, |webhook| async move {
+            let request = v1::PauseDestinationRequest {
+                tenant: webhook.tenant.clone(),
+                destination: webhook.name.clone(),
+                ..Default::default()
+            };
+            let paused = client.pause_destination(request).await;
+            paused.trying(|| "pause a destination".to_owned())
+        })
+        .await
+    }
+
+    /// Resumes all webhooks.
+    pub(super) async fn resume(&self, client: &Client) -> Result<(), CliError> {
+        for_each(&self.webhooks, |webhook| async move {
+            let request = v1::ResumeDestinationRequest {
+                tenant: webhook.tenant.clone(),
+                destination: webhook.name.clone(),
+                ..Default::default()
+            };
+            let resumed = client.resume_destination(request).await;
+            resumed.trying(|| "resume a destination".to_owned())
+        })
+        .await
+    }
+
+    /// Deletes the tenants and their webhooks.
+    pub(super) async fn remove(&self, client: &Client) -> Result<(), CliError> {
+        for_each(&self.webhooks, |webhook| async move {
+            let request = v1::DeleteDestinationRequest {
+                tenant: webhook.tenant.clone(),
+                destination: webhook.name.clone(),
+                ..Default::default()
+            };
+            // It may never have been created. If it remains, deleting the tenant reports that.
+            Ok(client.delete_destination(request).await.ok())
+        })
+        .await?;
+        for_each(&self.ids, |id| async move {
+            let request = v1::DeleteTenantRequest {
+                tenant: id.clone(),
+                ..Default::default()
+            };
+            let deleted = client.delete_tenant(request).await;
+            deleted.trying(|| format!("delete tenant {id}"))
+        })
+        .await
+    }
+}
+
+/// Makes a call for each item, several at a time, up to the first error.
+async fn for_each<'a, T, R, F: Future<Output = Result<R, CliError>>>(
+    items: &'a [T],
+    call: impl Fn(&'a T) -> F,
+) -> Result<(), CliError> {
+    let calls = stream::iter(items).map(call).buffer_unordered(CALLS);
+    calls.map_ok(drop).try_collect().await
+}
