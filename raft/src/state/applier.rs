@@ -133,7 +133,8 @@ fn apply_next(
     entries: &mut impl Iterator<Item = EntryResponder<TypeConfig>>,
 ) -> Result<(), StoreError> {
     let mut last = state.progress().borrow().applied;
-    let mut txn = Txn::new(&current.store);
+    let base = current.store.view();
+    let mut txn = Txn::new(&base);
     let mut membership = None;
     let mut answered = Vec::new();
     let mut hints = Vec::new();

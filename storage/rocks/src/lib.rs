@@ -3,6 +3,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test may fail loudly"))]
 
 mod blobs;
+mod cache;
 mod checkpoint;
 mod error;
 mod layout;

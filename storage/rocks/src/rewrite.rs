@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 use pushrail_machine::store::{StoreError, Table};
-use rocksdb::{BottommostLevelCompaction, CompactOptions, properties};
+use rocksdb::{BottommostLevelCompaction, CompactOptions};
 
 use crate::blobs;
 use crate::error::store_error;
@@ -36,17 +36,13 @@ pub(crate) struct Rewrites {
 impl RocksStore {
     /// Returns the sequence number of the last commit.
     pub fn sequence(&self) -> Sequence {
-        Sequence(self.db().latest_sequence_number())
+        Sequence(self.view().sequence())
     }
 
     /// Whether a view from before `sequence` is still open.
     pub fn has_view_before(&self, sequence: Sequence) -> Result<bool, StoreError> {
-        // Zero means either that there is no view, or that there is a view of the empty store.
-        let oldest = self.number(None, c"rocksdb.oldest-snapshot-sequence")?;
-        Ok(match oldest {
-            0 => self.number(None, properties::NUM_SNAPSHOTS)? > 0,
-            _ => oldest < sequence.0,
-        })
+        // The store itself holds a view of the latest commit, so there always is one.
+        Ok(self.number(None, c"rocksdb.oldest-snapshot-sequence")? < sequence.0)
     }
 
     /// Estimates the free bytes that a rewrite of `tables` needs. Most blob files are freed only at its end.

@@ -4,19 +4,20 @@
 //! them completely and in all column families, and their entries are applied again.
 
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, LazyLock};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use pushrail_machine::store::{Change, Changes, KeyRange, Read, StoreError, Table, Visit};
 use rocksdb::properties as names;
-use rocksdb::{DB, FlushOptions, Options, ReadOptions, WriteBatch, WriteOptions};
+use rocksdb::{DB, FlushOptions, Options, WriteBatch, WriteOptions};
 
+use crate::cache::Cache;
 use crate::checkpoint::Checkpoint;
 use crate::error::store_error;
 use crate::layout::{self, Family, META, QUEUE_DYNAMIC, RocksOptions, Shared, place};
 use crate::reclaim::Deletions;
 use crate::rewrite::Rewrites;
-use crate::view::{self, View, family, read_options, stored_key};
+use crate::view::{View, family, stored_key};
 
 /// The metadata rows of one commit, such as the applied index and the membership. They are opaque to the store, and are
 /// written atomically with the changes.
@@ -29,10 +30,10 @@ pub struct RocksStore {
     shared: Arc<Shared>,
     rewrites: Arc<Rewrites>,
     deletions: Arc<Deletions>,
+    cache: Arc<Mutex<Cache>>,
+    /// The view of the latest commit, which all readers share.
+    latest: Arc<Mutex<View>>,
 }
-
-/// The options for reading the latest committed state.
-static LATEST: LazyLock<ReadOptions> = LazyLock::new(read_options);
 
 /// The number of levels in a column family, which is RocksDB's default.
 const LEVELS: usize = 7;
@@ -93,12 +94,7 @@ impl RocksStore {
             .map_err(store_error(format!("open the state in {}", path.display())))?;
         db.set_options_cf(family(&db, Family::Queue), &QUEUE_DYNAMIC)
             .map_err(store_error("tune the queue's column family"))?;
-        let store = Self {
-            db: Arc::new(db),
-            shared: Arc::new(shared),
-            rewrites: Arc::default(),
-            deletions: Arc::default(),
-        };
+        let store = Self::of(db, shared);
         // Any earlier commit may have deleted rows.
         Family::ALL.into_iter().for_each(|of| store.note_deletion(of));
         Ok(store)
@@ -117,12 +113,23 @@ impl RocksStore {
             "open the state in {} for reading",
             path.display()
         )))?;
-        Ok(Self {
-            db: Arc::new(db),
+        Ok(Self::of(db, shared))
+    }
+
+    fn of(db: DB, shared: Shared) -> Self {
+        let (db, cache) = (Arc::new(db), Arc::default());
+        Self {
+            latest: Arc::new(Mutex::new(View::new(&db, &cache, 0))),
+            db,
             shared: Arc::new(shared),
             rewrites: Arc::default(),
             deletions: Arc::default(),
-        })
+            cache,
+        }
+    }
+
+    fn latest(&self) -> MutexGuard<'_, View> {
+        self.latest.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn db(&self) -> &DB {
@@ -144,10 +151,12 @@ impl RocksStore {
 
     /// Whether a view or another clone of this handle still holds the database open.
     pub fn in_use(&self) -> bool {
-        Arc::strong_count(&self.db) > 1
+        // This handle and the latest view each hold the database.
+        Arc::strong_count(&self.db) > 2 || self.latest().is_shared()
     }
 
-    /// Commits `changes` and `meta` atomically. They are readable on return, and durable after a flush.
+    /// Commits `changes` and `meta` atomically. They are readable on return, and durable after a flush. Only one
+    /// thread may commit at a time.
     pub fn commit(&self, changes: &Changes, meta: &Meta) -> Result<(), StoreError> {
         let mut batch = WriteBatch::default();
         for change in &changes.0 {
@@ -181,18 +190,24 @@ impl RocksStore {
         self.db
             .write_opt(batch, &options)
             .map_err(store_error("commit to the state"))?;
+        // Order: update the cache before any view can include this commit.
+        let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
+        let number = cache.commit(&changes.0, meta);
+        drop(cache);
+        let view = View::new(&self.db, &self.cache, number);
+        let _previous = std::mem::replace(&mut *self.latest(), view);
         self.note_deletions(&changes.0);
         Ok(())
     }
 
     /// Returns the latest committed value of a metadata row.
     pub fn meta(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        view::get_meta(&self.db, key, &LATEST)
+        self.view().meta(key)
     }
 
     /// Returns a consistent view of everything committed so far.
     pub fn view(&self) -> View {
-        View::new(Arc::clone(&self.db))
+        self.latest().clone()
     }
 
     /// Atomically flushes everything committed so far to disk, and waits for it.
@@ -289,11 +304,11 @@ impl std::fmt::Debug for RocksStore {
 /// Reads the latest committed state. Successive reads are consistent only on the thread that commits.
 impl Read for RocksStore {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        view::get(&self.db, table, key, &LATEST)
+        self.view().get(table, key)
     }
 
     fn scan(&self, table: Table, range: KeyRange, visit: &mut Visit<'_>) -> Result<(), StoreError> {
-        view::scan(&self.db, table, range, read_options(), visit)
+        self.view().scan(table, range, visit)
     }
 }
 

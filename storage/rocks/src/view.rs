@@ -1,14 +1,15 @@
-//! A consistent view of the state. It owns its snapshot, so it can move to another thread and outlive its creator.
+//! A consistent view of the state. It shares ownership of its snapshot, so it can move to another thread and outlive its creator.
 //!
 //! A view pins old rows and files, so use it for one query and then drop it.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
 use pushrail_machine::store::{Direction, KeyRange, Read, StoreError, Table, Visit};
 use rocksdb::{ColumnFamily, DB, ReadOptions};
 use self_cell::self_cell;
 
+use crate::cache::{self, Cache, StoredKey};
 use crate::error::read_error;
 use crate::layout::{Family, META, place};
 
@@ -22,44 +23,97 @@ self_cell!(
     }
 );
 
-/// The state at the time when the view was created.
-pub struct View {
+/// The state at the time when the view was created. It is cheap to clone.
+#[derive(Clone)]
+pub struct View(Arc<Commit>);
+
+/// The state after one commit.
+struct Commit {
+    number: u64,
+    cache: Arc<Mutex<Cache>>,
     // Order: the options point to the snapshot, so they must be dropped before it.
     options: ReadOptions,
     pinned: Pinned,
 }
 
 impl View {
-    pub(crate) fn new(db: Arc<DB>) -> Self {
-        let pinned = Pinned::new(db, |db| db.snapshot());
-        Self {
+    /// Returns a view of the latest commit, which the cache knows by this number.
+    pub(crate) fn new(db: &Arc<DB>, cache: &Arc<Mutex<Cache>>, number: u64) -> Self {
+        let pinned = Pinned::new(Arc::clone(db), |db| db.snapshot());
+        Self(Arc::new(Commit {
+            number,
+            cache: Arc::clone(cache),
             options: pinned_options(pinned.borrow_dependent()),
             pinned,
-        }
+        }))
     }
 
     /// Reads a metadata row from this view.
     pub fn meta(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        get_meta(self.pinned.borrow_owner(), key, &self.options)
+        self.cached(stored_key(META, key), |key| {
+            self.stored(Family::Config, key, || "read a metadata row".to_owned())
+        })
+    }
+
+    /// Returns RocksDB's sequence number for the view's commit.
+    pub(crate) fn sequence(&self) -> u64 {
+        self.0.pinned.borrow_dependent().sequence_number()
+    }
+
+    /// Whether another view of the same commit is open.
+    pub(crate) fn is_shared(&self) -> bool {
+        Arc::strong_count(&self.0) > 1
+    }
+
+    fn cached(
+        &self,
+        key: StoredKey,
+        read: impl FnOnce(&[u8]) -> Result<Option<Bytes>, StoreError>,
+    ) -> Result<Option<Bytes>, StoreError> {
+        let cache = || self.0.cache.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(value) = cache().get(self.0.number, &key) {
+            return Ok(value);
+        }
+        let value = read(&key)?;
+        cache().put(self.0.number, key, value.clone());
+        Ok(value)
+    }
+
+    fn stored(
+        &self,
+        of: Family,
+        key: &[u8],
+        what: impl FnOnce() -> String,
+    ) -> Result<Option<Bytes>, StoreError> {
+        let db = self.0.pinned.borrow_owner();
+        let found = db
+            .get_pinned_cf_opt(family(db, of), key, &self.0.options)
+            .map_err(|error| read_error(db.path(), what())(error))?;
+        Ok(found.map(|value| Bytes::copy_from_slice(&value)))
     }
 }
 
 impl std::fmt::Debug for View {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let sequence = self
-            .pinned
-            .with_dependent(|_, snapshot| snapshot.sequence_number());
-        f.debug_struct("View").field("sequence", &sequence).finish()
+        f.debug_struct("View")
+            .field("sequence", &self.sequence())
+            .finish()
     }
 }
 
 impl Read for View {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        get(self.pinned.borrow_owner(), table, key, &self.options)
+        let (of, first) = place(table);
+        let read = |key: &[u8]| self.stored(of, key, || format!("read a row of {table:?}"));
+        match cache::holds(table) {
+            true => self.cached(stored_key(first, key), read),
+            false => read(&stored_key(first, key)),
+        }
     }
 
     fn scan(&self, table: Table, range: KeyRange, visit: &mut Visit<'_>) -> Result<(), StoreError> {
-        self.pinned
+        self.0
+            .pinned
             .with_dependent(|db, snapshot| scan(db, table, range, pinned_options(snapshot), visit))
     }
 
@@ -69,7 +123,8 @@ impl Read for View {
         ranges: &[KeyRange],
         visit: &mut Visit<'_>,
     ) -> Result<(), StoreError> {
-        self.pinned
+        self.0
+            .pinned
             .with_dependent(|db, snapshot| scan_ranges(db, table, ranges, pinned_options(snapshot), visit))
     }
 }
@@ -93,8 +148,8 @@ pub(crate) fn family(db: &DB, family: Family) -> &ColumnFamily {
 }
 
 /// Returns `key` with its table's prefix, as it is stored in the column family.
-pub(crate) fn stored_key(first: u8, key: &[u8]) -> Vec<u8> {
-    let mut stored = Vec::with_capacity(key.len() + 1);
+pub(crate) fn stored_key(first: u8, key: &[u8]) -> StoredKey {
+    let mut stored = StoredKey::with_capacity(key.len() + 1);
     stored.push(first);
     stored.extend_from_slice(key);
     stored
@@ -103,33 +158,13 @@ pub(crate) fn stored_key(first: u8, key: &[u8]) -> Vec<u8> {
 /// Returns a range's inclusive start and exclusive end, with the table's prefix.
 fn stored_bounds(first: u8, range: &KeyRange) -> (Vec<u8>, Vec<u8>) {
     let end = match &range.end {
-        Some(end) => stored_key(first, end),
+        Some(end) => stored_key(first, end).to_vec(),
         None => vec![first + 1],
     };
-    (stored_key(first, &range.start), end)
+    (stored_key(first, &range.start).to_vec(), end)
 }
 
-pub(crate) fn get_meta(db: &DB, key: &[u8], options: &ReadOptions) -> Result<Option<Bytes>, StoreError> {
-    let found = db
-        .get_pinned_cf_opt(family(db, Family::Config), stored_key(META, key), options)
-        .map_err(|error| read_error(db.path(), "read a row of the store's own")(error))?;
-    Ok(found.map(|value| Bytes::copy_from_slice(&value)))
-}
-
-pub(crate) fn get(
-    db: &DB,
-    table: Table,
-    key: &[u8],
-    options: &ReadOptions,
-) -> Result<Option<Bytes>, StoreError> {
-    let (lies, first) = place(table);
-    let found = db
-        .get_pinned_cf_opt(family(db, lies), stored_key(first, key), options)
-        .map_err(|error| read_error(db.path(), format!("read a row of {table:?}"))(error))?;
-    Ok(found.map(|value| Bytes::copy_from_slice(&value)))
-}
-
-pub(crate) fn scan(
+fn scan(
     db: &DB,
     table: Table,
     range: KeyRange,

@@ -12,6 +12,7 @@ use super::*;
 mod reads;
 mod reclaiming;
 mod rewrites;
+mod views;
 
 type Row = (Vec<u8>, Vec<u8>);
 

@@ -1,0 +1,137 @@
+//! Caches the small rows that every event reads, such as its tenant, its destination and their counters. A lookup in
+//! RocksDB costs several times as much, even if the row is in memory.
+//!
+//! Invariant: an entry is valid from the commit at which it was read or written up to the latest commit. A view of an
+//! earlier commit does not use it, so no view sees a newer value.
+
+use std::collections::HashMap;
+
+use bytes::Bytes;
+use pushrail_machine::store::{Change, Table};
+use smallvec::SmallVec;
+
+use crate::layout::{META, place};
+use crate::store::Meta;
+use crate::view::stored_key;
+
+/// A key with its table's prefix. Almost all keys fit inline.
+pub(crate) type StoredKey = SmallVec<[u8; 48]>;
+
+/// The size of each of the two halves. Together they hold the rows of about 10,000 active tenants.
+const HALF_BYTES: usize = 8 * 1024 * 1024;
+/// The memory that an entry uses besides its value.
+const ENTRY_BYTES: usize = 192;
+
+/// Whether the rows of this table are cached. The store's metadata rows are cached too.
+pub(crate) fn holds(table: Table) -> bool {
+    matches!(
+        table,
+        Table::Meta
+            | Table::Tenants
+            | Table::TenantNames
+            | Table::Destinations
+            | Table::Assignment
+            | Table::Sessions
+            | Table::DestinationCounts
+            | Table::ShardCounts
+            | Table::MinuteCounts
+    )
+}
+
+/// The cached rows. When the newer half is full, it replaces the older one.
+#[derive(Default)]
+pub(crate) struct Cache {
+    /// The number of the latest commit since the store was opened.
+    commit: u64,
+    newer: HashMap<StoredKey, Entry>,
+    newer_bytes: usize,
+    older: HashMap<StoredKey, Entry>,
+}
+
+struct Entry {
+    /// `None` if there is no such row.
+    value: Option<Bytes>,
+    since_commit: u64,
+}
+
+impl Cache {
+    /// Returns a row as of `commit`, if it is known.
+    pub(crate) fn get(&mut self, commit: u64, key: &[u8]) -> Option<Option<Bytes>> {
+        let valid = |entry: &Entry| (entry.since_commit <= commit).then(|| entry.value.clone());
+        if let Some(entry) = self.newer.get(key) {
+            return valid(entry);
+        }
+        let (key, entry) = self.older.remove_entry(key)?;
+        let value = valid(&entry);
+        self.insert(key, entry);
+        value
+    }
+
+    /// Remembers a row as of `commit`, unless a later commit may have changed it.
+    pub(crate) fn put(&mut self, commit: u64, key: StoredKey, value: Option<Bytes>) {
+        if commit == self.commit {
+            self.older.remove(&key);
+            let since_commit = commit;
+            self.insert(key, Entry { value, since_commit });
+        }
+    }
+
+    /// Applies the next commit, and returns its number.
+    pub(crate) fn commit(&mut self, changes: &[Change], meta: &Meta) -> u64 {
+        self.commit += 1;
+        let commit = self.commit;
+        for change in changes {
+            match change {
+                Change::Put { table, key, value } if holds(*table) => {
+                    self.put(commit, stored_key(place(*table).1, key), Some(value.clone()));
+                }
+                Change::Delete { table, key } if holds(*table) => {
+                    self.put(commit, stored_key(place(*table).1, key), None);
+                }
+                Change::DeleteRange { table, .. } if holds(*table) => {
+                    *self = Self {
+                        commit,
+                        ..Self::default()
+                    };
+                }
+                Change::Put { .. } | Change::Delete { .. } | Change::DeleteRange { .. } => {}
+            }
+        }
+        for (key, value) in meta {
+            self.put(commit, stored_key(META, key), Some(Bytes::copy_from_slice(value)));
+        }
+        commit
+    }
+
+    fn insert(&mut self, key: StoredKey, entry: Entry) {
+        let bytes = |entry: &Entry| ENTRY_BYTES + entry.value.as_ref().map_or(0, Bytes::len);
+        self.newer_bytes += bytes(&entry);
+        if let Some(replaced) = self.newer.insert(key, entry) {
+            self.newer_bytes -= bytes(&replaced);
+        }
+        if self.newer_bytes > HALF_BYTES {
+            self.older = std::mem::take(&mut self.newer);
+            self.newer_bytes = 0;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_full_cache_keeps_the_rows_in_use_and_stays_within_its_size() {
+        let mut cache = Cache::default();
+        let value = Some(Bytes::from(vec![7; 1024]));
+        let key = |number: u32| stored_key(1, &number.to_be_bytes());
+
+        for number in 0..50_000 {
+            cache.put(0, key(number), value.clone());
+            assert_eq!(cache.get(0, &key(0)), Some(value.clone()));
+        }
+
+        assert_eq!(cache.get(0, &key(1)), None);
+        assert!((cache.newer.len() + cache.older.len()) * 1024 < 2 * HALF_BYTES);
+    }
+}

@@ -1,0 +1,77 @@
+//! Tests that the row cache never shows a view anything but its own commit.
+
+use super::*;
+
+const TABLES: [Table; 2] = [Table::Tenants, Table::MinuteCounts];
+
+#[test]
+fn every_view_keeps_its_values_while_cached_rows_change() {
+    let (_dir, store) = fresh();
+    let mut dice = Dice(0xcac4e);
+    let mut map = MemoryStore::default();
+    let mut views = Vec::new();
+
+    for round in 0..2000_u32 {
+        let (table, key) = (TABLES[dice.below(2)], vec![u8::try_from(dice.below(6)).unwrap()]);
+        let changes = Changes(vec![match dice.below(20) {
+            0 => Change::DeleteRange {
+                table,
+                start: key,
+                end: vec![4],
+            },
+            1..=5 => Change::Delete { table, key },
+            _ => put(table, key, round.to_string()),
+        }]);
+        store
+            .commit(&changes, &[(b"round", round.to_string().into())])
+            .unwrap();
+        map.commit(&changes);
+        views.push((round, store.view(), map.clone()));
+
+        for _ in 0..6 {
+            let (round, view, map) = &views[views.len() - 1 - dice.below(views.len().min(12))];
+            let (table, key) = (TABLES[dice.below(2)], [u8::try_from(dice.below(6)).unwrap()]);
+            assert_eq!(
+                view.get(table, &key).unwrap(),
+                map.get(table, &key).unwrap(),
+                "{round}"
+            );
+            assert_eq!(view.meta(b"round").unwrap().unwrap(), round.to_string());
+        }
+    }
+}
+
+#[test]
+fn readers_on_other_threads_see_whole_commits() {
+    let (_dir, store) = fresh();
+    let commit = |number: u32| {
+        let rows = [Table::Tenants, Table::Events].map(|table| put(table, "key", number.to_string()));
+        store.commit(&Changes(rows.into()), &[]).unwrap();
+    };
+
+    std::thread::scope(|scope| {
+        let writer = scope.spawn(|| (0..5000).for_each(commit));
+        while !writer.is_finished() {
+            let view = store.view();
+            let [cached, stored] =
+                [Table::Tenants, Table::Events].map(|table| view.get(table, b"key").unwrap());
+            assert_eq!(cached, stored);
+        }
+    });
+}
+
+#[test]
+fn a_store_is_in_use_while_a_view_of_any_commit_is_open() {
+    let (_dir, store) = fresh();
+    assert!(!store.in_use());
+
+    let view = store.view();
+    assert!(store.in_use());
+    store
+        .commit(&Changes(vec![put(Table::Meta, "key", "")]), &[])
+        .unwrap();
+    assert!(store.in_use());
+
+    drop(view);
+    assert!(!store.in_use());
+}
