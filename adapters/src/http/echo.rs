@@ -109,8 +109,11 @@ impl Echo {
         }
         for text in Text::layers(body, cut) {
             for secret in &self.hidden {
-                let places = memmem::find_iter(&text.bytes, secret);
-                found.extend(places.map(|at| text.start(at)..text.start(at + secret.len())));
+                // Most texts are short and have no secret. For those, `find` is much cheaper than `find_iter`.
+                if memmem::find(&text.bytes, secret).is_some() {
+                    let places = memmem::find_iter(&text.bytes, secret);
+                    found.extend(places.map(|at| text.start(at)..text.start(at + secret.len())));
+                }
                 let begun = if cut { text.begun(secret) } else { 0 };
                 if begun > 0 {
                     found.push(text.start(text.bytes.len() - begun)..body.len());
