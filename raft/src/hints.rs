@@ -1,25 +1,45 @@
-//! Passes hints from applied entries to the delivery loops. The channel is bounded, and drops hints instead of
-//! blocking.
+//! Passes hints from applied entries to the delivery loop and to background tasks. The channels are bounded, and drop
+//! hints instead of blocking.
 //!
 //! Invariant: a listener that missed a hint is notified, so that it can check the state itself.
 
-use pushrail_model::hint::Hint;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use tokio::sync::broadcast;
+use pushrail_model::hint::Hint;
+use pushrail_model::shard::{SHARDS, ShardId};
+use tokio::sync::broadcast::error::TryRecvError;
+use tokio::sync::{Notify, broadcast};
 
 /// The number of hints buffered for a slow listener.
 const KEPT: usize = 8192;
 
-/// The sending side of the hint channel, used by the applier.
+/// The sending side of the hint channels, used by the applier.
 #[derive(Clone, Debug)]
 pub struct HintSender {
-    channel: broadcast::Sender<Hint>,
+    delivery: broadcast::Sender<Hint>,
+    alarm: Arc<Alarm>,
+    /// `None` means that the whole state was replaced.
+    changes: broadcast::Sender<Option<Hint>>,
+}
+
+/// Wakes the delivery loop. Every node applies every entry, but most due deliveries belong to other nodes.
+#[derive(Debug)]
+struct Alarm {
+    shards: [AtomicBool; SHARDS as usize],
+    wake: Notify,
 }
 
 impl Default for HintSender {
     fn default() -> Self {
+        let alarm = Alarm {
+            shards: std::array::from_fn(|_| AtomicBool::new(false)),
+            wake: Notify::new(),
+        };
         Self {
-            channel: broadcast::channel(KEPT).0,
+            delivery: broadcast::channel(KEPT).0,
+            alarm: Arc::new(alarm),
+            changes: broadcast::channel(KEPT).0,
         }
     }
 }
@@ -27,24 +47,50 @@ impl Default for HintSender {
 impl HintSender {
     /// Sends hints to every listener without blocking.
     pub fn send(&self, hints: impl IntoIterator<Item = Hint>) {
-        if self.channel.receiver_count() == 0 {
-            return;
-        }
+        let mut wakes = false;
+        // An error only means that there is no listener.
         for hint in hints {
-            // An error only means that the last listener has just been dropped.
-            self.channel.send(hint).ok();
+            match hint {
+                Hint::Due { queue, .. } => {
+                    self.delivery.send(hint).ok();
+                    wakes |= self.alarm.shards[usize::from(queue.shard.number())].load(Ordering::SeqCst);
+                }
+                Hint::Destination { .. } | Hint::Shard(_) => {
+                    self.delivery.send(hint).ok();
+                    self.changes.send(Some(hint)).ok();
+                    wakes = true;
+                }
+                Hint::Health { .. } => drop(self.changes.send(Some(hint))),
+            }
+        }
+        if wakes || self.delivery.len() > KEPT / 8 {
+            self.alarm.wake.notify_one();
         }
     }
 
-    /// Subscribes to all hints that are sent from now on.
+    /// Reports that a snapshot has replaced the state, which produces no hints.
+    pub(crate) fn replaced(&self) {
+        self.changes.send(None).ok();
+    }
+
+    /// Subscribes the delivery loop to the hints that are sent from now on.
     pub fn listen(&self) -> HintStream {
         HintStream {
-            channel: self.channel.subscribe(),
+            channel: self.delivery.subscribe(),
+            alarm: Arc::clone(&self.alarm),
+        }
+    }
+
+    /// Subscribes to the changes of destinations, their health and shards.
+    pub fn changes(&self) -> Changes {
+        Changes {
+            channel: self.changes.subscribe(),
+            is_complete: false,
         }
     }
 }
 
-/// A notification that a listener receives.
+/// A notification that the delivery loop receives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Notice {
     /// A hint that there may be work to do.
@@ -53,19 +99,23 @@ pub enum Notice {
     Missed,
 }
 
-/// A subscription to hints.
+/// The delivery loop's subscription to hints. A node has only one.
 #[derive(Debug)]
 pub struct HintStream {
     channel: broadcast::Receiver<Hint>,
+    alarm: Arc<Alarm>,
 }
 
 impl HintStream {
-    /// Waits for the next notice. Returns `None` once the replica has stopped. This method is cancel safe.
-    pub async fn next(&mut self) -> Option<Notice> {
-        match self.channel.recv().await {
-            Ok(hint) => Some(Notice::Hint(hint)),
-            Err(broadcast::error::RecvError::Lagged(_)) => Some(Notice::Missed),
-            Err(broadcast::error::RecvError::Closed) => None,
+    /// Sets whether the due deliveries of `shard` end [`HintStream::wait`]. Their hints are delivered in any case.
+    pub fn wake_for(&self, shard: ShardId, wakes: bool) {
+        self.alarm.shards[usize::from(shard.number())].store(wakes, Ordering::SeqCst);
+    }
+
+    /// Waits until there may be a notice that concerns this node. This method is cancel safe.
+    pub async fn wait(&self) {
+        if self.channel.is_empty() {
+            self.alarm.wake.notified().await;
         }
     }
 
@@ -73,43 +123,104 @@ impl HintStream {
     pub fn try_next(&mut self) -> Option<Notice> {
         match self.channel.try_recv() {
             Ok(hint) => Some(Notice::Hint(hint)),
-            Err(broadcast::error::TryRecvError::Lagged(_)) => Some(Notice::Missed),
-            Err(broadcast::error::TryRecvError::Empty | broadcast::error::TryRecvError::Closed) => None,
+            Err(TryRecvError::Lagged(_)) => Some(Notice::Missed),
+            Err(TryRecvError::Empty | TryRecvError::Closed) => None,
         }
+    }
+}
+
+/// A subscription for a periodic task, so that it reads only what has changed. It has all hints except due deliveries.
+#[derive(Debug)]
+pub struct Changes {
+    channel: broadcast::Receiver<Option<Hint>>,
+    is_complete: bool,
+}
+
+impl Changes {
+    /// Returns the hints since the last call. Returns `None` if anything may have changed: on the first call, after
+    /// hints were dropped, and after a snapshot was installed.
+    ///
+    /// Order: call this before creating the view that is read for these hints.
+    pub fn take(&mut self) -> Option<Vec<Hint>> {
+        let mut hints = Vec::new();
+        loop {
+            match self.channel.try_recv() {
+                Ok(Some(hint)) => hints.push(hint),
+                Ok(None) | Err(TryRecvError::Lagged(_)) => self.is_complete = false,
+                Err(TryRecvError::Empty | TryRecvError::Closed) => break,
+            }
+        }
+        std::mem::replace(&mut self.is_complete, true).then_some(hints)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use pushrail_model::shard::ShardId;
+    use futures::FutureExt as _;
+    use pushrail_model::hint::QueueKey;
+    use pushrail_model::ids::{DestinationNo, TenantNo};
+    use pushrail_model::time::Timestamp;
 
     use super::*;
 
-    fn hint(shard: u16) -> Hint {
+    fn moved(shard: u16) -> Hint {
         Hint::Shard(ShardId::new(shard).unwrap())
     }
 
-    #[tokio::test]
-    async fn a_listener_hears_what_was_sent_since_it_listens() {
-        let sender = HintSender::default();
-        sender.send([hint(1)]);
-        let mut stream = sender.listen();
-
-        sender.send([hint(2), hint(3)]);
-
-        assert_eq!(stream.next().await, Some(Notice::Hint(hint(2))));
-        assert_eq!(stream.next().await, Some(Notice::Hint(hint(3))));
-        assert_eq!(stream.try_next(), None);
+    fn due(shard: u16) -> Hint {
+        let queue = QueueKey {
+            shard: ShardId::new(shard).unwrap(),
+            tenant: TenantNo(1),
+            destination: DestinationNo(1),
+        };
+        Hint::Due {
+            queue,
+            due: Timestamp::ZERO,
+            only: None,
+        }
     }
 
-    #[tokio::test]
-    async fn a_slow_listener_is_told_that_it_missed_some() {
+    #[test]
+    fn the_delivery_loop_gets_all_hints_but_wakes_only_for_its_shards() {
+        let sender = HintSender::default();
+        sender.send([due(1)]);
+        let mut stream = sender.listen();
+        stream.wake_for(ShardId::new(3).unwrap(), true);
+        let mut waiting = Box::pin(stream.wait());
+        assert_eq!((&mut waiting).now_or_never(), None);
+
+        sender.send([due(2)]);
+        assert_eq!((&mut waiting).now_or_never(), None);
+        sender.send([due(3)]);
+        assert_eq!(waiting.now_or_never(), Some(()));
+
+        let notices: Vec<Notice> = std::iter::from_fn(|| stream.try_next()).collect();
+        assert_eq!(notices, [due(2), due(3)].map(Notice::Hint));
+    }
+
+    #[test]
+    fn a_slow_listener_learns_that_it_missed_hints() {
         let sender = HintSender::default();
         let mut stream = sender.listen();
 
-        sender.send((0..=KEPT).map(|_| hint(1)));
+        sender.send((0..=KEPT).map(|_| moved(1)));
 
-        assert_eq!(stream.next().await, Some(Notice::Missed));
-        assert_eq!(stream.next().await, Some(Notice::Hint(hint(1))));
+        assert_eq!(stream.try_next(), Some(Notice::Missed));
+        assert_eq!(stream.try_next(), Some(Notice::Hint(moved(1))));
+    }
+
+    #[test]
+    fn a_periodic_task_learns_when_its_changes_are_incomplete() {
+        let sender = HintSender::default();
+        let mut changes = sender.changes();
+        assert_eq!(changes.take(), None);
+
+        sender.send((0..=KEPT).map(|_| due(1)).chain([moved(2)]));
+        assert_eq!(changes.take(), Some(vec![moved(2)]));
+        sender.send((0..=KEPT).map(|_| moved(1)));
+        assert_eq!(changes.take(), None);
+        sender.replaced();
+        assert_eq!(changes.take(), None);
+        assert_eq!(changes.take(), Some(Vec::new()));
     }
 }

@@ -59,6 +59,8 @@ pub(crate) struct Grant {
     pub length: Duration,
     /// Whether fewer than a majority of voters are above their disk reserve, or `None` if a new leader cannot tell yet.
     pub disk_reserve_reached: Option<bool>,
+    /// How late deliveries start on the member that is shortest of CPU.
+    pub delivery_lag: Duration,
 }
 
 /// A point-in-time view of this node's lease and the state's time. Get a new view before each decision.
@@ -121,7 +123,7 @@ impl LeaseView {
 }
 
 /// The latest local status, which is sent with every lease request.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Reported {
     /// No attempt starts on a state older than this index.
     pub fence: LogIndex,
@@ -159,6 +161,7 @@ struct Held {
     levels: VecDeque<(LogIndex, Instant)>,
     // A leader's last decision about the disk reserve.
     disk_reserve_reached: Option<bool>,
+    delivery_lag: Duration,
 }
 
 impl Held {
@@ -187,6 +190,7 @@ impl LeaseKeeper {
         let now = self.clock.monotonic();
         let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
         held.disk_reserve_reached = grant.disk_reserve_reached.or(held.disk_reserve_reached);
+        held.delivery_lag = grant.delivery_lag;
         let stood_still = held.has_lapsed_unseen(grant.state_time, now);
         // Measure from receipt, not from sending, so that this node is never ahead of the leader and nothing is due
         // early.
@@ -271,6 +275,14 @@ impl LeaseKeeper {
         decided.unwrap_or_else(|| self.reported().disk.is_some_and(DiskSpace::is_low))
     }
 
+    /// Returns the delivery lag that the leader last announced.
+    pub(crate) fn delivery_lag(&self) -> Duration {
+        self.held
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .delivery_lag
+    }
+
     pub(crate) fn leave(&self) {
         let mut reported = self.reported.lock().unwrap_or_else(PoisonError::into_inner);
         // A drained node may have to serve if no other node is live, but a stopping node must not.
@@ -304,7 +316,10 @@ impl LeaseKeeper {
     }
 
     pub(crate) fn reported(&self) -> Reported {
-        *self.reported.lock().unwrap_or_else(PoisonError::into_inner)
+        self.reported
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
     }
 }
 
@@ -342,7 +357,7 @@ pub(crate) async fn keep_asking(
             fence: reported.fence,
             clock: clock.wall(),
             format: format::NEWEST,
-            work: reported.work,
+            work: reported.work.clone(),
             leaving: reported.leaving || reported.drained,
             // A shard is released only after all its attempts are recorded.
             recorded: reported.recorded || (reported.drained && reported.work.shards == 0),

@@ -15,6 +15,7 @@ pub mod peer;
 pub mod port;
 pub mod propose;
 pub mod replica;
+pub mod runtime;
 pub mod state;
 pub mod status;
 pub mod supervisor;

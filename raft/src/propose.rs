@@ -28,7 +28,7 @@ use crate::propose::announcements::{Announcement, Announcements};
 use crate::propose::batcher::Batcher;
 use crate::propose::load::Load;
 use crate::propose::transport::{LeaderSeen, Transport};
-use crate::replica::Proposed;
+use crate::replica::{Proposed, ProposedAll};
 
 /// The maximum number of commands in each of the batcher's queues.
 const QUEUE: usize = 4096;
@@ -38,6 +38,15 @@ const EVENTS_KIB: usize = 64 * 1024;
 const OTHERS_KIB: usize = 16 * 1024;
 /// How long past its deadline a command waits for the batcher, which has more precise information about the outcome.
 const GRACE: Duration = Duration::from_millis(100);
+
+/// How soon a proposal must be committed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Urgency {
+    /// As soon as possible.
+    Now,
+    /// The leader may hold it back for up to 50 ms, to add it to an entry that another proposal causes.
+    CanWait,
+}
 
 /// A handle for submitting commands to the batcher.
 #[derive(Clone, Debug)]
@@ -99,8 +108,10 @@ pub(crate) type Answer = Result<Proposed, ProposeError>;
 pub(crate) struct Waiter {
     /// The command, already encoded by the caller as it will appear in a batch.
     pub command: Bytes,
-    /// The number of additional commands in `command`. Their responses are discarded.
-    pub followers: usize,
+    /// The number of commands in `command`.
+    pub commands: usize,
+    /// How soon the commands must be committed.
+    pub urgency: Urgency,
     /// An estimate of the work needed to apply the command.
     pub weight: usize,
     /// If set, the command may only be proposed in this term.
@@ -108,7 +119,7 @@ pub(crate) struct Waiter {
     /// The time at which the caller stops waiting.
     pub deadline: Instant,
     /// The channel for the result.
-    pub reply: oneshot::Sender<Answer>,
+    pub reply: oneshot::Sender<Result<ProposedAll, ProposeError>>,
     /// A permit that is held until the result is sent, which bounds the size of pending commands.
     pub _room: OwnedSemaphorePermit,
 }
@@ -138,13 +149,35 @@ impl BatcherHandle {
     pub(crate) async fn propose_together(
         &self,
         command: Command,
-        followers: Vec<Command>,
+        mut followers: Vec<Command>,
         pinned: Option<u64>,
         deadline: Instant,
     ) -> Answer {
+        followers.insert(0, command);
+        let ProposedAll { responses, token } = self
+            .propose_all(followers, Urgency::Now, pinned, deadline)
+            .await?;
+        Ok(Proposed {
+            response: responses.into_iter().next().expect("each command has a response"),
+            index: token.index,
+            token,
+        })
+    }
+
+    /// Proposes commands in one batch, and returns their results.
+    pub(crate) async fn propose_all(
+        &self,
+        commands: Vec<Command>,
+        urgency: Urgency,
+        pinned: Option<u64>,
+        deadline: Instant,
+    ) -> Result<ProposedAll, ProposeError> {
         let begun = Instant::now();
-        let result = self.answer_by(command, followers, pinned, deadline).await;
-        ::metrics::histogram!(metrics::PROPOSE_DURATION_SECONDS).record(begun.elapsed().as_secs_f64());
+        let result = self.answer_by(commands, urgency, pinned, deadline).await;
+        // An intended wait says nothing about the cluster's latency.
+        if urgency == Urgency::Now {
+            ::metrics::histogram!(metrics::PROPOSE_DURATION_SECONDS).record(begun.elapsed().as_secs_f64());
+        }
         if let Err(error) = &result {
             let outcome = if error.is_certain() {
                 "not_accepted"
@@ -158,18 +191,17 @@ impl BatcherHandle {
 
     async fn answer_by(
         &self,
-        command: Command,
-        mut commands: Vec<Command>,
+        commands: Vec<Command>,
+        urgency: Urgency,
         pinned: Option<u64>,
         deadline: Instant,
-    ) -> Answer {
-        let queue = if let Command::AcceptEvents(_) = &command {
+    ) -> Result<ProposedAll, ProposeError> {
+        let queue = if let Some(Command::AcceptEvents(_)) = commands.first() {
             &self.events
         } else {
             &self.others
         };
-        let followers = commands.len();
-        commands.insert(0, command);
+        let count = commands.len();
         let weight = commands.iter().map(Command::weight).sum();
         let command = encode_commands(commands);
         if command.len() + BATCH_HEAD_BYTES > limits::ENTRY_BYTES_MAX {
@@ -183,7 +215,8 @@ impl BatcherHandle {
         let (reply, answer) = oneshot::channel();
         let waiter = Waiter {
             command,
-            followers,
+            commands: count,
+            urgency,
             weight,
             pinned,
             deadline,

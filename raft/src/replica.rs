@@ -21,11 +21,12 @@ use tokio::time::Instant;
 use crate::config::{PROPOSE_DEADLINE, ReplicaConfig};
 use crate::directory::backup::BackupSource;
 use crate::error::{Failure, InitError, ProposeError, ReadError, StartError, Unfit};
-use crate::hints::HintStream;
+use crate::hints::{Changes, HintStream};
 use crate::lease::LeaseView;
 pub use crate::lease::table::GivingAway;
 use crate::membership;
 use crate::membership::steward;
+pub use crate::propose::Urgency;
 use crate::propose::announcements::Announcement;
 use crate::start::Parts;
 use crate::state::verification::Comparison;
@@ -48,6 +49,15 @@ pub struct Proposed {
     /// The index of the entry that applied the command. For a duplicate, this is the earlier entry.
     pub index: LogIndex,
     /// A consistency token. A read that is at least as new as this token sees the command's effects.
+    pub token: Token,
+}
+
+/// The results of several commands that one entry applied.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ProposedAll {
+    /// The state machine's responses, in the order of the commands.
+    pub responses: Vec<Response>,
+    /// A consistency token for the entry.
     pub token: Token,
 }
 
@@ -144,6 +154,20 @@ impl Replica {
         self.parts
             .batcher
             .propose_together(command, followers, None, deadline)
+            .await
+    }
+
+    /// Like [`Replica::propose`], but for any number of commands, which share one entry. A proposal without commands
+    /// ends the wait of this node's earlier ones.
+    pub async fn propose_all(
+        &self,
+        commands: Vec<Command>,
+        urgency: Urgency,
+    ) -> Result<ProposedAll, ProposeError> {
+        let deadline = Instant::now() + PROPOSE_DEADLINE;
+        self.parts
+            .batcher
+            .propose_all(commands, urgency, None, deadline)
             .await
     }
 
@@ -267,7 +291,17 @@ impl Replica {
             .await
     }
 
-    /// Subscribes to all hints that are sent from now on.
+    /// Subscribes a periodic task to the changes from now on.
+    pub fn changes(&self) -> Changes {
+        self.parts.hints.changes()
+    }
+
+    /// Returns how late deliveries start on the member that is shortest of CPU.
+    pub fn delivery_lag(&self) -> Duration {
+        self.parts.lease.delivery_lag()
+    }
+
+    /// Subscribes the delivery loop to the hints that are sent from now on.
     pub fn hints(&self) -> HintStream {
         self.parts.hints.listen()
     }

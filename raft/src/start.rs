@@ -1,7 +1,7 @@
 //! Creates and starts the components of a replica in the required order.
 //!
-//! The Raft core, its timers, the peer service and the lease client run on a dedicated runtime, so that a busy node is
-//! not mistaken for a dead one. The batcher and the proposer run on the caller's runtime.
+//! All tasks run on a dedicated runtime, so that a busy node is not mistaken for a dead one, and a proposal changes
+//! threads as rarely as possible.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -10,7 +10,7 @@ use pushrail_machine::erasure::Erased;
 use pushrail_machine::query;
 use pushrail_model::ids::{BootId, NodeId};
 use tokio::net::TcpListener;
-use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::runtime::{Handle, Runtime};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -40,6 +40,7 @@ use crate::peer::service::{self, Service};
 use crate::propose::forward::LeaderTransport;
 use crate::propose::proposer;
 use crate::propose::{self, BatcherHandle};
+use crate::runtime::OwnedRuntime;
 use crate::snapshot::Snapshots;
 use crate::snapshot::transfer::receive::Receiver;
 use crate::state::eraser::Eraser;
@@ -56,8 +57,12 @@ use crate::types::{Raft, StoredMembership};
 
 mod stop;
 
-/// The number of worker threads in the Raft core's runtime.
-const CORE_THREADS: usize = 2;
+/// Returns the number of worker threads for the Raft core's runtime. On a small machine, waking a second thread costs
+/// more than it gains.
+fn core_threads() -> usize {
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    (cores / 2).clamp(1, 2)
+}
 
 /// All components of a replica.
 pub(crate) struct Parts {
@@ -89,17 +94,10 @@ pub(crate) struct Parts {
 
 impl Parts {
     pub(crate) async fn start(config: ReplicaConfig, clock: Arc<dyn Clock>) -> Result<Self, StartError> {
-        let runtime = Builder::new_multi_thread()
-            .worker_threads(CORE_THREADS)
-            .thread_name("raft")
-            .enable_all()
-            .build()
-            .map_err(|error| StartError::Core(error.to_string()))?;
+        let runtime = OwnedRuntime::new("raft", core_threads());
+        let runtime = runtime.map_err(|error| StartError::Core(error.to_string()))?;
         let core = runtime.handle().clone();
-        // The guard shuts the runtime down correctly if the start fails.
-        let runtime = Guarded(Some(runtime));
-        let caller = Handle::current();
-        let starting = Self::assemble(config, clock, core.clone(), caller);
+        let starting = Self::assemble(config, clock, core.clone());
         let mut parts = core
             .spawn(starting)
             .await
@@ -112,7 +110,6 @@ impl Parts {
         config: ReplicaConfig,
         clock: Arc<dyn Clock>,
         core: Handle,
-        caller: Handle,
     ) -> Result<Self, StartError> {
         let core_config = Arc::new(config::core_config(&config.timings)?);
         let listener = TcpListener::bind(config.peer_listen)
@@ -181,7 +178,7 @@ impl Parts {
         let supervisor = Supervisor::new(failed.clone(), stop.clone());
 
         let (proposer, proposing) = proposer::spawn(raft.clone(), Arc::clone(&time));
-        tasks.spawn_on(supervisor.task("the proposer", proposing), &caller);
+        tasks.spawn_on(supervisor.task("the proposer", proposing), &core);
         let leader_service = Arc::new(LeaderService::new(
             state.clone(),
             Arc::clone(&lease_table),
@@ -203,7 +200,7 @@ impl Parts {
             Box::new(transport),
             stop.clone(),
         );
-        tasks.spawn_on(supervisor.task("the proposal batcher", opening), &caller);
+        tasks.spawn_on(supervisor.task("the proposal batcher", opening), &core);
 
         let bootstrapper = Arc::new(Bootstrapper::new(
             Arc::clone(&peers),
@@ -402,21 +399,4 @@ async fn alone(
     }
     let why = format!("{}; {RECOVERY}", mark_outdated(dir, &why));
     Err(StartError::Damaged { path, why })
-}
-
-/// A guard that shuts a runtime down in the background when it is dropped.
-struct Guarded(Option<Runtime>);
-
-impl Guarded {
-    fn release(mut self) -> Option<Runtime> {
-        self.0.take()
-    }
-}
-
-impl Drop for Guarded {
-    fn drop(&mut self) {
-        if let Some(runtime) = self.0.take() {
-            runtime.shutdown_background();
-        }
-    }
 }

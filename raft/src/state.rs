@@ -254,6 +254,7 @@ impl State {
         write_current(&self.shared.dir, number)?;
         let old = self.shared.current.swap(Arc::new(Generation { number, store }));
         self.retired().push(old);
+        self.hints().replaced();
         self.publish(Progress {
             applied,
             generation: number,

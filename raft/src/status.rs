@@ -1,8 +1,10 @@
 //! Defines the status of a replica, and the leader's view of the other members.
 
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use pushrail_model::ids::{BootId, LogIndex, NodeId};
+use pushrail_model::shard::ShardId;
 use pushrail_model::time::Timestamp;
 
 use crate::directory::disk::DiskSpace;
@@ -151,7 +153,7 @@ pub struct Build {
 }
 
 /// The pending work of a node's delivery loops.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Work {
     /// The number of scheduled deliveries in the node's shards.
     pub depth: u64,
@@ -159,6 +161,19 @@ pub struct Work {
     pub oldest_due_age: Duration,
     /// The number of shards that the node owns, according to its own state.
     pub shards: u32,
+    /// The node's recent deliveries, unless it runs a release that does not report them.
+    pub load: Option<DeliveryLoad>,
+}
+
+/// A node's deliveries in the last few seconds.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct DeliveryLoad {
+    /// The rate of successful deliveries.
+    pub deliveries_per_second: u32,
+    /// The same rate for each of the node's busiest shards.
+    pub busiest: BTreeMap<ShardId, u32>,
+    /// How late deliveries start because the node is short of CPU.
+    pub lag: Duration,
 }
 
 /// The leader's view of its term and the members, on which the shard balancer bases its decisions.

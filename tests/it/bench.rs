@@ -64,3 +64,22 @@ fn fresh_nodes_are_measured_with_cpu_and_memory_and_removed() {
     has(&failure, "cannot start node 1");
     assert_eq!(terminal.runs("ls"), "");
 }
+
+#[test]
+fn many_tenants_are_measured_over_tls_without_waiting_for_those_that_fail_or_hang() {
+    let home = tempfile::tempdir().unwrap();
+    let terminal = Terminal::without_cluster(home.path());
+
+    let report = terminal.runs(&format!(
+        "{BRIEF} drain --nodes 1 --many-tenants --tenants 8 --tls-receiver --backlog 200"
+    ));
+
+    // Two of the eight tenants never accept an event.
+    let report: Value = serde_json::from_str(&report).unwrap();
+    let delivered = report["modes"][0]["delivered"].as_u64().unwrap();
+    assert!((100..190).contains(&delivered), "{report}");
+    assert!(
+        report["modes"][0]["node_cpu_ms_per_event"].as_f64() > Some(0.0),
+        "{report}"
+    );
+}

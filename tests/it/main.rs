@@ -7,6 +7,7 @@ mod addresses;
 mod application;
 mod audit;
 mod backup;
+mod balance;
 mod bench;
 mod browser;
 mod changes;

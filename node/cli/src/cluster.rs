@@ -235,6 +235,9 @@ fn details(status: &ClusterStatusResponse) -> String {
                 .map_or_else(|| "-".to_owned(), format::disk_bytes),
             known_text(&member.version),
             known_text(&member.commit),
+            member
+                .deliveries_per_second
+                .map_or_else(|| "-".to_owned(), |rate| rate.to_string()),
         ]
     });
     let heads = [
@@ -255,6 +258,7 @@ fn details(status: &ClusterStatusResponse) -> String {
         "disk free",
         "version",
         "commit",
+        "deliveries/s",
     ];
     text.push_str(&table(&heads, rows));
     text
@@ -316,6 +320,7 @@ mod tests {
                     applied_index: 120,
                     shards_owned: 1024,
                     queue_depth: 7,
+                    deliveries_per_second: Some(250),
                     lease_remaining: seconds(2),
                     last_seen: seconds(0),
                     oldest_due_age: seconds(63),
@@ -357,9 +362,9 @@ snapshot     none: its log is short
 
 nothing is accepted: the clocks of the nodes differ
 
-NODE  ROLE      STATE   SEEN   CLOCK  APPLIED  LAG  LEASE  SHARDS  QUEUED  OLDEST DUE  CLIENT  PEER  HTTP  DISK FREE  VERSION  COMMIT
-1     leader    live    0 ms   0 ms   120      0    2.0 s  1024    7       1 m 3 s     h:2     h:1   h:3   -          0.2.0    1a2b3c4
-2     follower  silent  9.0 s  -1 h   100      20   -      0       0       -           i:2     i:1   i:3   -          -        -
+NODE  ROLE      STATE   SEEN   CLOCK  APPLIED  LAG  LEASE  SHARDS  QUEUED  OLDEST DUE  CLIENT  PEER  HTTP  DISK FREE  VERSION  COMMIT   DELIVERIES/S
+1     leader    live    0 ms   0 ms   120      0    2.0 s  1024    7       1 m 3 s     h:2     h:1   h:3   -          0.2.0    1a2b3c4  250
+2     follower  silent  9.0 s  -1 h   100      20   -      0       0       -           i:2     i:1   i:3   -          -        -        -
 "
         );
     }

@@ -126,6 +126,7 @@ fn member(member: &v1::Member, answering_node: u64) -> Value {
         "shards_owned": member.shards_owned,
         "queue_depth": member.last_seen.is_some().then_some(member.queue_depth),
         "oldest_due_age": length(member.oldest_due_age),
+        "deliveries_per_second": member.deliveries_per_second,
         "disk_free_bytes": member.disk_free_bytes,
         "disk_reserve_bytes": member.disk_reserve_bytes,
         "clock_ahead": length(member.clock_ahead),

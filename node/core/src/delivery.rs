@@ -8,9 +8,10 @@ use std::time::{Duration, Instant};
 
 use pushrail_model::ids::NodeId;
 use pushrail_raft::replica::Replica;
+use pushrail_raft::runtime::OwnedRuntime;
 use pushrail_raft::supervisor::Supervisor;
 use pushrail_scripts::Scripts;
-use tokio::runtime::{Builder, Handle};
+use tokio::runtime::Builder;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
@@ -38,6 +39,7 @@ mod fence;
 mod inspect;
 mod launch;
 pub(crate) mod link_cache;
+mod load;
 mod message;
 mod order;
 mod outgoing;
@@ -77,11 +79,11 @@ pub(crate) struct Delivery {
     cancel: CancellationToken,
     recorder: JoinHandle<()>,
     outcome: oneshot::Receiver<Result<(), String>>,
+    _attempts: OwnedRuntime,
 }
 
 impl Delivery {
-    /// Starts to deliver for the shards that this node owns. Must be called within the runtime that is to make the
-    /// attempts.
+    /// Starts to deliver for the shards that this node owns.
     pub(crate) fn start(
         node: NodeId,
         replica: Replica,
@@ -90,13 +92,20 @@ impl Delivery {
         config: &DeliveryConfig,
         supervisor: &Supervisor,
     ) -> io::Result<Self> {
+        // Attempts have their own threads, so that they do not queue behind the calls of publishers.
+        let attempts = OwnedRuntime::new(
+            "attempts",
+            std::thread::available_parallelism().map_or(1, usize::from),
+        )?;
         let (messages, inbound) = unbounded_channel();
         let tell = messages.clone();
         let (recorder_handle, recording) = recorder::new(replica.clone(), move |recorded| {
             // An error says that the loop has ended.
             tell.send(Message::Recorded(recorded)).ok();
         });
-        let recorder = tokio::spawn(supervisor.task("recording of attempts", recording));
+        let recorder = attempts
+            .handle()
+            .spawn(supervisor.task("recording of attempts", recording));
         let context = AttemptContext {
             node,
             replica,
@@ -111,7 +120,7 @@ impl Delivery {
         let cancel = CancellationToken::new();
         let launcher = Launcher {
             context: Arc::new(context),
-            attempts: Handle::current(),
+            attempts: attempts.handle().clone(),
             cancel: cancel.clone(),
             recorder: recorder_handle,
             messages: messages.clone(),
@@ -137,6 +146,7 @@ impl Delivery {
             cancel,
             recorder,
             outcome,
+            _attempts: attempts,
         })
     }
 

@@ -1,5 +1,6 @@
 //! Periodically updates the metrics that are derived from the state and the store.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -7,7 +8,9 @@ use ::metrics::gauge;
 use metrics_exporter_prometheus::PrometheusHandle;
 use pushrail_machine::query;
 use pushrail_machine::store::{Read, StoreError};
-use pushrail_model::ids::LogIndex;
+use pushrail_model::destination::Destination;
+use pushrail_model::hint::{DestinationRef, Hint};
+use pushrail_raft::hints::Changes;
 use pushrail_raft::replica::Replica;
 use pushrail_raft::supervisor::joined;
 use tracing::{error, warn};
@@ -16,49 +19,36 @@ use crate::keyring::{Keyring, SealState};
 use crate::metrics as names;
 use crate::telemetry::chain;
 
-/// How often metrics are updated; after a change this reads a row for each destination.
+/// How often the metrics are updated.
 const INTERVAL: Duration = Duration::from_secs(5);
-
-/// Destinations per read.
+/// The number of rows per read.
 const PAGE: usize = 1000;
 
 /// Updates the metrics until it is dropped.
 pub(crate) async fn run(replica: Replica, keyring: Arc<Keyring>, handle: &'static PrometheusHandle) {
-    let mut seen = LogIndex(0);
-    let mut locked_before = 0;
+    let mut totals = Totals::new(replica.changes());
     loop {
         // Moves collected samples into the histograms' buckets.
         handle.run_upkeep();
-        let (replica, keyring) = (replica.clone(), Arc::clone(&keyring));
+        let (own, keyring) = (replica.clone(), Arc::clone(&keyring));
         // The store may block.
-        match joined(tokio::task::spawn_blocking(move || update(&replica, &keyring, seen)).await) {
-            Some(Ok((index, locked))) => {
-                seen = index;
-                if let Some(locked) = locked {
-                    if locked > 0 && locked != locked_before {
-                        error!(
-                            destinations = locked,
-                            "credentials are sealed by keys that this node has not got; what is owed there waits \
-                             while its shards are here (credentials.keys_file)"
-                        );
-                    }
-                    locked_before = locked;
-                }
+        let updated = tokio::task::spawn_blocking(move || {
+            update_store_metrics(&own)?;
+            totals.update(&own, &keyring).map(|()| totals)
+        });
+        totals = match joined(updated.await) {
+            Some(Ok(totals)) => totals,
+            Some(Err(error)) => {
+                warn!(error = %chain(&error), "could not read the metrics of the state");
+                Totals::new(replica.changes())
             }
-            Some(Err(error)) => warn!(error = %chain(&error), "figures of the state could not be read"),
-            None => {}
-        }
+            None => Totals::new(replica.changes()),
+        };
         tokio::time::sleep(INTERVAL).await;
     }
 }
 
-/// Returns the index of the state and, if it has changed, the number of destinations whose credentials cannot be
-/// read here.
-fn update(
-    replica: &Replica,
-    keyring: &Keyring,
-    seen: LogIndex,
-) -> Result<(LogIndex, Option<u64>), StoreError> {
+fn update_store_metrics(replica: &Replica) -> Result<(), StoreError> {
     let properties = replica.store_properties()?;
     gauge!(names::ROCKSDB_MEMTABLE_BYTES).set(properties.memtable_bytes as f64);
     gauge!(names::ROCKSDB_CACHE_BYTES).set(properties.cache_bytes as f64);
@@ -74,44 +64,103 @@ fn update(
     let stalled = properties.write_stopped || properties.delayed_write_rate > 0;
     gauge!(names::ROCKSDB_WRITES_STALLED).set(if stalled { 1.0 } else { 0.0 });
     gauge!(names::AWAITS_RESUME).set(u8::from(replica.awaits_resume()));
-
-    let view = replica.view();
-    let mut locked = None;
-    if view.applied() != seen || seen == LogIndex(0) {
-        gauge!(names::DEAD_LETTERS).set(query::counts::totals(&view)?.dead as f64);
-        locked = Some(count_credentials(&view, keyring)?);
-    }
-    Ok((view.applied(), locked))
+    Ok(())
 }
 
-/// Counts credentials by their key; returns the number of those that cannot be read here.
-fn count_credentials(view: &dyn Read, keyring: &Keyring) -> Result<u64, StoreError> {
-    let mut counts = [0_u64; SealState::ALL.len()];
-    let mut conflict = false;
-    let mut after = None;
-    loop {
-        let (rows, next) = query::config::all_destinations(view, after.as_deref(), PAGE)?;
-        for (_, _, destination) in rows {
-            let previous = destination.previous.iter().map(|previous| &previous.credential);
-            let all = std::iter::once(&destination.spec.credential).chain(previous);
-            conflict |= all.clone().any(|stored| keyring.conflicts(stored));
-            // The worst state counts for the destination.
-            if let Some(seal_state) = all.map(|stored| keyring.seal_state(stored)).max() {
-                counts[seal_state as usize] += 1;
+/// Totals over all destinations. They are read once, and then updated for the destinations that change.
+struct Totals {
+    changes: Changes,
+    dead_letters: HashMap<DestinationRef, u64>,
+    /// The worst state of each destination's credentials, and whether one conflicts with this node's keys.
+    credentials: HashMap<DestinationRef, (SealState, bool)>,
+}
+
+impl Totals {
+    fn new(changes: Changes) -> Self {
+        Self {
+            changes,
+            dead_letters: HashMap::new(),
+            credentials: HashMap::new(),
+        }
+    }
+
+    fn update(&mut self, replica: &Replica, keyring: &Keyring) -> Result<(), StoreError> {
+        let hints = self.changes.take();
+        let view = replica.view();
+        match hints {
+            Some(hints) => hints
+                .into_iter()
+                .try_for_each(|hint| self.read_changed(&view, keyring, hint))?,
+            None => self.read_all(&view, keyring)?,
+        }
+        gauge!(names::DEAD_LETTERS).set(self.dead_letters.values().sum::<u64>() as f64);
+
+        let mut counts = [0_u64; SealState::ALL.len()];
+        for (seal_state, _) in self.credentials.values() {
+            counts[*seal_state as usize] += 1;
+        }
+        counts[SealState::Retiring as usize] += retiring_event_keys(&view, keyring)?;
+        for seal_state in SealState::ALL {
+            gauge!(names::CREDENTIALS, "state" => seal_state.name()).set(counts[seal_state as usize] as f64);
+        }
+        let locked = counts[SealState::Locked as usize];
+        if locked > 0 && locked != keyring.locked_destinations() {
+            error!(
+                destinations = locked,
+                "credentials are sealed by keys that this node has not got; what is owed there waits \
+                 while its shards are here (credentials.keys_file)"
+            );
+        }
+        keyring.set_conflict(self.credentials.values().any(|(_, conflicts)| *conflicts));
+        keyring.set_locked_destinations(locked);
+        Ok(())
+    }
+
+    fn read_all(&mut self, view: &dyn Read, keyring: &Keyring) -> Result<(), StoreError> {
+        self.dead_letters = query::counts::dead_letters(view)?.into_iter().collect();
+        self.credentials.clear();
+        let mut after = None;
+        loop {
+            let (rows, next) = query::config::all_destinations(view, after.as_deref(), PAGE)?;
+            for (partition, tenant, destination) in rows {
+                let of = (partition, tenant, destination.number);
+                self.credentials.insert(of, credentials(keyring, &destination));
+            }
+            after = next;
+            if after.is_none() {
+                return Ok(());
             }
         }
-        after = next;
-        if after.is_none() {
-            break;
+    }
+
+    fn read_changed(&mut self, view: &dyn Read, keyring: &Keyring, hint: Hint) -> Result<(), StoreError> {
+        match hint {
+            Hint::Health { of, .. } => match query::counts::destination(view, of.0, of.1, of.2)?.dead {
+                0 => drop(self.dead_letters.remove(&of)),
+                dead => drop(self.dead_letters.insert(of, dead)),
+            },
+            Hint::Destination { queue } => {
+                let of = queue.destination_ref();
+                let destination = query::config::destination_by_number(view, of.0, of.1, of.2)?;
+                match destination.filter(|destination| !destination.is_removed()) {
+                    Some(destination) => self.credentials.insert(of, credentials(keyring, &destination)),
+                    None => self.credentials.remove(&of),
+                };
+            }
+            Hint::Due { .. } | Hint::Shard(_) => {}
         }
+        Ok(())
     }
-    counts[SealState::Retiring as usize] += retiring_event_keys(view, keyring)?;
-    keyring.set_conflict(conflict);
-    keyring.set_locked_destinations(counts[SealState::Locked as usize]);
-    for seal_state in SealState::ALL {
-        gauge!(names::CREDENTIALS, "state" => seal_state.name()).set(counts[seal_state as usize] as f64);
-    }
-    Ok(counts[SealState::Locked as usize])
+}
+
+fn credentials(keyring: &Keyring, destination: &Destination) -> (SealState, bool) {
+    let current = &destination.spec.credential;
+    let previous = destination.previous.iter().map(|previous| &previous.credential);
+    let states = previous.clone().map(|stored| keyring.seal_state(stored));
+    (
+        states.fold(keyring.seal_state(current), SealState::max),
+        previous.chain([current]).any(|stored| keyring.conflicts(stored)),
+    )
 }
 
 /// Counts keys of private events under a retiring key, up to the first page that has some: 0 says that it may go.

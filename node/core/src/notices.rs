@@ -6,9 +6,10 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use pushrail_api::v1;
-use pushrail_machine::query::notices::{Happened, Lately, Notice, find};
+use pushrail_machine::query::notices::{Candidates, Happened, Notice, find};
 use pushrail_machine::query::{self};
 use pushrail_machine::store::StoreError;
+use pushrail_model::hint::Hint;
 use pushrail_model::ids::TenantId;
 use pushrail_model::time::{Span, Timestamp};
 use pushrail_raft::supervisor::joined;
@@ -33,11 +34,13 @@ const TOLD_MAX: usize = 10_000;
 /// Notices in one call.
 const TOGETHER_MAX: usize = 100;
 
-/// Where the next look begins.
+/// What the next check covers.
 struct Watch {
     term: u64,
     since: Timestamp,
-    minutes_after: Timestamp,
+    candidates: Candidates,
+    /// Whether the hints have named every destination that changed since `since`.
+    has_all_candidates: bool,
     told: HashSet<(TenantId, String)>,
 }
 
@@ -45,8 +48,10 @@ struct Watch {
 /// `operator` is the tenant that gets the notices of all tenants, too.
 pub(crate) async fn run(operations: Operations, operator: Option<TenantId>) -> String {
     let mut watch: Option<Watch> = None;
+    let mut changes = operations.replica().changes();
     loop {
         tokio::time::sleep(INTERVAL).await;
+        let hints = changes.take();
         let now = operations.replica().lease().state_now();
         let works = now > Timestamp::ZERO && !operations.replica().awaits_resume();
         let Some(leadership) = operations.replica().leadership().filter(|_| works) else {
@@ -57,9 +62,16 @@ pub(crate) async fn run(operations: Operations, operator: Option<TenantId>) -> S
         let mut present = begun.unwrap_or_else(|| Watch {
             term: leadership.term,
             since: now.minus(LOOKS_BACK),
-            minutes_after: now.minus(LOOKS_BACK),
+            candidates: Candidates::default(),
+            has_all_candidates: false,
             told: HashSet::new(),
         });
+        present.has_all_candidates &= hints.is_some();
+        for hint in hints.unwrap_or_default() {
+            if let Hint::Health { of, at } = hint {
+                present.candidates.add(of, at);
+            }
+        }
         match look(&operations, operator.as_ref(), &mut present, now).await {
             Ok(()) => {}
             Err(Interrupted::Refused) => debug!("notices were not accepted, looking again"),
@@ -83,16 +95,20 @@ async fn look(
     watch: &mut Watch,
     now: Timestamp,
 ) -> Result<(), Interrupted> {
-    let lately = Lately {
-        since: watch.since,
-        minutes_after: watch.minutes_after,
-        minutes_until: now.minus(SETTLES),
-    };
+    let minutes_until = now.minus(SETTLES);
     let view = operations.replica().view();
-    let found = tokio::task::spawn_blocking(move || Ok((find(&view, lately)?, query::clock(&view)?)));
-    let found: Result<(Vec<Notice>, Timestamp), StoreError> =
+    let (mut candidates, has_all, since) = (watch.candidates.clone(), watch.has_all_candidates, watch.since);
+    let found = tokio::task::spawn_blocking(move || {
+        if !has_all {
+            // A hint follows its entry, so those of the last entries before `since` may be missing too.
+            candidates.add_all(&view, since.minus(SETTLES))?;
+        }
+        let notices = find(&view, &candidates, since, minutes_until)?;
+        Ok((notices, candidates, query::clock(&view)?))
+    });
+    let found: Result<(Vec<Notice>, Candidates, Timestamp), StoreError> =
         joined(found.await).ok_or(Interrupted::Refused)?;
-    let (notices, clock) = found.map_err(Interrupted::Store)?;
+    let (notices, mut candidates, clock) = found.map_err(Interrupted::Store)?;
     let mut events = Vec::new();
     for notice in &notices {
         let key = key(notice);
@@ -126,7 +142,8 @@ async fn look(
     if watch.told.len() > TOLD_MAX {
         watch.told.clear();
     }
-    (watch.since, watch.minutes_after) = (clock, lately.minutes_until);
+    candidates.remove_found(minutes_until);
+    (watch.since, watch.candidates, watch.has_all_candidates) = (clock, candidates, true);
     Ok(())
 }
 

@@ -126,6 +126,10 @@ impl Operations {
         if let Some(refusal) = self.publish_refusal() {
             return vec![Err(refusal); events.len()];
         }
+        let pause = publish::pause(self.replica().delivery_lag(), events.len(), until);
+        if !pause.is_zero() {
+            tokio::time::sleep(pause).await;
+        }
         let mut bytes = HashMap::<&str, usize>::new();
         for event in &events {
             *bytes.entry(&event.tenant).or_default() += publish::bytes(event);

@@ -5,4 +5,6 @@ pub mod plan;
 pub(crate) mod balancer;
 pub(crate) mod ownership;
 
+mod relief;
+mod slots;
 mod spread;

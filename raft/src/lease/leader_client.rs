@@ -20,7 +20,7 @@ use crate::peer::channel::PeerChannel;
 use crate::peer::connections::{Peers, Purpose};
 use crate::peer::wire::{self, proto};
 use crate::propose::transport::LeaderSeen;
-use crate::status::{Build, ClusterStatus, Copying, MemberReport, MemberStatus, Work};
+use crate::status::{Build, ClusterStatus, Copying, DeliveryLoad, MemberReport, MemberStatus, Work};
 
 /// The timeout for one request, in addition to any time that the request itself asks to wait.
 const ANSWER: Duration = Duration::from_millis(1_500);
@@ -101,6 +101,7 @@ impl LeaderClient {
             time_of_day: Timestamp(answer.time_of_day),
             commit: LogIndex(answer.commit),
             length: Span(answer.length).as_duration(),
+            delivery_lag: Span(answer.delivery_lag).as_duration(),
             disk_reserve_reached: (!answer.disk_reserve_undecided).then_some(answer.disk_reserve_reached),
         })
     }
@@ -258,6 +259,7 @@ fn question_to(node: NodeId, report: &MemberReport) -> proto::LeaseQuestion {
         depth: report.work.depth,
         oldest_due_age: Span::from_duration(report.work.oldest_due_age).0,
         shards: report.work.shards,
+        load: report.work.load.as_ref().map(load_to),
         leaving: report.leaving,
         recorded: report.recorded,
         behind: report.behind,
@@ -279,6 +281,7 @@ pub(crate) fn question_from(question: &proto::LeaseQuestion) -> MemberReport {
             depth: question.depth,
             oldest_due_age: Span(question.oldest_due_age).as_duration(),
             shards: question.shards,
+            load: question.load.as_ref().map(load_from),
         },
         leaving: question.leaving,
         recorded: question.recorded,
@@ -286,6 +289,26 @@ pub(crate) fn question_from(question: &proto::LeaseQuestion) -> MemberReport {
         drained: question.drained,
         disk: question.disk.map(Into::into),
         build: question.build.clone().map(build_from),
+    }
+}
+
+fn load_to(load: &DeliveryLoad) -> proto::DeliveryLoad {
+    let busiest = load.busiest.iter();
+    proto::DeliveryLoad {
+        deliveries_per_second: load.deliveries_per_second,
+        busiest: busiest
+            .map(|(shard, rate)| (shard.number().into(), *rate))
+            .collect(),
+        lag: Span::from_duration(load.lag).0,
+    }
+}
+
+fn load_from(load: &proto::DeliveryLoad) -> DeliveryLoad {
+    let of_shard = |(shard, rate): (&u32, &u32)| Some((ShardId::new(u16::try_from(*shard).ok()?)?, *rate));
+    DeliveryLoad {
+        deliveries_per_second: load.deliveries_per_second,
+        busiest: load.busiest.iter().filter_map(of_shard).collect(),
+        lag: Span(load.lag).as_duration(),
     }
 }
 
@@ -316,6 +339,7 @@ pub(crate) fn status_to(status: ClusterStatus) -> proto::ClusterStatusResponse {
             depth: report.work.depth,
             oldest_due_age: Span::from_duration(report.work.oldest_due_age).0,
             shards: report.work.shards,
+            load: report.work.load.as_ref().map(load_to),
             lease_over: member.lease_over,
             matched: member.matched.map(|index| index.0),
             boot: report.boot.0,
@@ -356,6 +380,7 @@ fn status_from(status: proto::ClusterStatusResponse) -> ClusterStatus {
                 depth: member.depth,
                 oldest_due_age: Span(member.oldest_due_age).as_duration(),
                 shards: member.shards,
+                load: member.load.as_ref().map(load_from),
             },
             leaving: member.leaving,
             recorded: member.recorded,

@@ -148,6 +148,7 @@ impl LeaderService {
             commit,
             length: Duration::ZERO,
             disk_reserve_reached: self.disk_reserve_reached(),
+            delivery_lag: self.delivery_lag(),
         };
         if report.behind || !self.reaches(node) {
             return Ok(told);
@@ -166,6 +167,14 @@ impl LeaderService {
             length: LEASE,
             ..told
         })
+    }
+
+    /// Returns the highest lag that a live member reports.
+    fn delivery_lag(&self) -> Duration {
+        let (known, now) = (self.lease_table.members(), self.clock.monotonic());
+        let live = known.values().filter(|known| age(now, known.at) < LEASE);
+        let lags = live.filter_map(|known| Some(known.report.work.load.as_ref()?.lag));
+        lags.max().unwrap_or_default()
     }
 
     fn disk_reserve_reached(&self) -> Option<bool> {

@@ -19,6 +19,7 @@ fn grant(commit: u64, state_time: Timestamp) -> Grant {
         commit: LogIndex(commit),
         length: LEASE,
         disk_reserve_reached: None,
+        delivery_lag: Duration::ZERO,
     }
 }
 

@@ -33,6 +33,7 @@ use crate::peer::wire::{self, WireError, proto};
 use crate::port::Port;
 use crate::propose::forward;
 use crate::propose::proposer::{Arrival, Outcome, ProposerHandle, Reply, ReplyTo};
+use crate::propose::transport::BatchCopy;
 use crate::snapshot::transfer::receive::Receiver;
 use crate::state::verifier::Verifier;
 use crate::tls::accept::PortTls;
@@ -245,10 +246,13 @@ impl Peer for Service {
                     }
                 };
                 let arrival = Arrival {
-                    number,
-                    batch: batch.batch,
-                    weight,
-                    pinned: None,
+                    copy: BatchCopy {
+                        number,
+                        batch: batch.batch,
+                        weight,
+                        pinned: None,
+                        can_wait: batch.can_wait,
+                    },
                     reply,
                     at: Instant::now(),
                 };
@@ -296,6 +300,7 @@ impl Peer for Service {
             length: Span::from_duration(grant.length).0,
             removed: false,
             disk_reserve_reached: grant.disk_reserve_reached == Some(true),
+            delivery_lag: Span::from_duration(grant.delivery_lag).0,
             disk_reserve_undecided: grant.disk_reserve_reached.is_none(),
         }))
     }

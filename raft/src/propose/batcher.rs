@@ -20,7 +20,7 @@ use crate::metrics;
 use crate::propose::announcements::Announcements;
 use crate::propose::batcher::open::Open;
 use crate::propose::proposer::{Outcome, Reply, ReplyTo};
-use crate::propose::transport::{LeaderSeen, Link, Lost, LostTo, Transport};
+use crate::propose::transport::{BatchCopy, LeaderSeen, Link, Lost, LostTo, Transport};
 use crate::propose::{Arrivals, Waiter, not_accepted};
 
 mod open;
@@ -29,6 +29,8 @@ mod open;
 pub(crate) const BATCHES_IN_FLIGHT: usize = 2;
 /// The limit while enough commands are waiting to fill a large batch. A higher one would only add latency.
 const LARGE_BATCHES_IN_FLIGHT: usize = 6;
+/// The number of additional batches that may be in flight because they can wait at the leader.
+const BATCHES_HELD_BACK: usize = 4;
 /// How often the deadlines of pending batches are checked.
 const LOOK: Duration = Duration::from_millis(50);
 /// The backoff after the leader rejects a batch. It doubles with each consecutive rejection, because every retry
@@ -37,7 +39,8 @@ const PAUSE_MIN: Duration = Duration::from_millis(25);
 const PAUSE_MAX: Duration = Duration::from_millis(500);
 
 const _: () = assert!(BATCHES_IN_FLIGHT > 1, "an announcement keeps one place");
-const _: () = assert!(LARGE_BATCHES_IN_FLIGHT as u64 <= limits::SESSION_BATCHES_OPEN_MAX);
+const _: () =
+    assert!((LARGE_BATCHES_IN_FLIGHT + BATCHES_HELD_BACK) as u64 <= limits::SESSION_BATCHES_OPEN_MAX);
 
 /// The queued commands, the pending batches, and the sessions with leaders.
 pub(crate) struct Batcher {
@@ -183,7 +186,9 @@ impl Batcher {
         } else {
             BATCHES_IN_FLIGHT
         };
-        self.open.len() < places && !self.waiting.is_empty()
+        // A batch that the leader holds back must not take the slot of the batch that it is waiting for.
+        let held_back = self.open.values().filter(|open| open.can_wait).count();
+        self.open.len() < places + held_back.min(BATCHES_HELD_BACK) && !self.waiting.is_empty()
     }
 
     /// Returns the session with the current leader, opening it if necessary.
@@ -245,7 +250,14 @@ impl Batcher {
             self.give_up(number, why);
             return true;
         }
-        if !to.link.send(number, open.bytes.clone(), open.weight, open.pinned) {
+        let copy = BatchCopy {
+            number,
+            batch: open.bytes.clone(),
+            weight: open.weight,
+            pinned: open.pinned,
+            can_wait: open.can_wait,
+        };
+        if !to.link.send(copy) {
             self.pause();
             return false;
         }

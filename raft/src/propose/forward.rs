@@ -4,7 +4,6 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures::StreamExt;
 use pushrail_machine::codec;
 use pushrail_model::ids::{BatchNumber, NodeId};
@@ -18,7 +17,7 @@ use crate::error::in_full;
 use crate::peer::connections::{Peers, Purpose};
 use crate::peer::wire::proto;
 use crate::propose::proposer::{Arrival, Outcome, ProposerHandle, Reply, ReplyTo};
-use crate::propose::transport::{LeaderSeen, Link, Lost, LostTo, Transport};
+use crate::propose::transport::{BatchCopy, LeaderSeen, Link, Lost, LostTo, Transport};
 
 /// The timeout for opening the stream.
 const OPEN: Duration = Duration::from_secs(1);
@@ -74,12 +73,9 @@ struct LocalLink {
 }
 
 impl Link for LocalLink {
-    fn send(&mut self, number: BatchNumber, batch: Bytes, weight: usize, pinned: Option<u64>) -> bool {
+    fn send(&mut self, copy: BatchCopy) -> bool {
         self.proposer.try_send(Arrival {
-            number,
-            batch,
-            weight,
-            pinned,
+            copy,
             reply: self.reply.clone(),
             at: Instant::now(),
         });
@@ -93,10 +89,11 @@ struct Forwarded {
 }
 
 impl Link for Forwarded {
-    fn send(&mut self, number: BatchNumber, batch: Bytes, _: usize, _: Option<u64>) -> bool {
+    fn send(&mut self, copy: BatchCopy) -> bool {
         let batch = proto::ForwardBatch {
-            number: number.0,
-            batch,
+            number: copy.number.0,
+            batch: copy.batch,
+            can_wait: copy.can_wait,
         };
         self.outbound.try_send(batch).is_ok()
     }

@@ -18,11 +18,12 @@ use pushrail_machine::answers::{Answers, BatchAnswer};
 use pushrail_machine::codec;
 use pushrail_model::ids::{BatchNumber, NodeId};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep_until, timeout_at};
 
 use crate::config::PROPOSE_DEADLINE;
 use crate::metrics;
 use crate::propose::load::Load;
+use crate::propose::transport::BatchCopy;
 use crate::time::timekeeper::{NoTime, Timekeeper};
 use crate::types::{LeaderId, Payload, Raft, TypeConfig};
 
@@ -30,6 +31,8 @@ use crate::types::{LeaderId, Payload, Raft, TypeConfig};
 const ENTRIES_IN_FLIGHT: u32 = 8;
 /// How long an entry that is not full waits for those in flight: this bounds the cost of a slow disk or network.
 const FILL_WAIT: Duration = Duration::from_millis(5);
+/// How long batches that can wait are held back for another batch, which causes an entry anyway.
+const RIDE_WAIT: Duration = Duration::from_millis(50);
 /// The maximum number of batches waiting to be proposed, each up to about 1 MiB. The pending batches of five nodes fit.
 const QUEUE: usize = 64;
 /// How long a new leader may wait for clock readings from a majority before it rejects batches.
@@ -85,8 +88,8 @@ impl Arrival {
     /// Returns the size and weight that this batch adds to an entry.
     fn load(&self) -> Load {
         Load {
-            bytes: self.batch.len(),
-            weight: self.weight,
+            bytes: self.copy.batch.len(),
+            weight: self.copy.weight,
         }
     }
 }
@@ -106,14 +109,8 @@ impl ReplyTo {
 /// A batch that has arrived at the leader.
 #[derive(Debug)]
 pub(crate) struct Arrival {
-    /// The number that the sending node gave the batch.
-    pub number: BatchNumber,
-    /// The encoded batch, as it will be stored in the log.
-    pub batch: Bytes,
-    /// An estimate of the work needed to apply the batch.
-    pub weight: usize,
-    /// If set, the batch may only be proposed in this term.
-    pub pinned: Option<u64>,
+    /// The batch.
+    pub copy: BatchCopy,
     /// Where to send the outcome.
     pub reply: ReplyTo,
     /// When the batch arrived.
@@ -140,7 +137,7 @@ impl ProposerHandle {
             Ok(()) => {}
             Err(mpsc::error::TrySendError::Closed(arrival)) => refuse_stopped(&arrival),
             Err(mpsc::error::TrySendError::Full(arrival)) => arrival.reply.send(
-                arrival.number,
+                arrival.copy.number,
                 Outcome::Refused {
                     leader: None,
                     why: "too many batches wait at the leader".to_owned(),
@@ -155,7 +152,7 @@ fn refuse_stopped(arrival: &Arrival) {
         leader: None,
         why: "the node is stopping".to_owned(),
     };
-    arrival.reply.send(arrival.number, outcome);
+    arrival.reply.send(arrival.copy.number, outcome);
 }
 
 /// Returns a handle and the proposer's task, which runs until all handles are dropped.
@@ -205,23 +202,30 @@ impl Proposer {
     }
 
     /// Collects batches after `first` until the entry is full, no other entry is in flight, or `FILL_WAIT` has passed.
+    /// While all batches can wait, it first waits up to `RIDE_WAIT` for one that cannot.
     async fn gather(&mut self, first: Arrival, places: &Semaphore) -> Vec<Arrival> {
-        let others_answered = places.acquire_many(ENTRIES_IN_FLIGHT - 1);
-        let mut waited = pin!(tokio::time::timeout_at(first.at + FILL_WAIT, others_answered));
+        let filled =
+            |since: Instant| timeout_at(since + FILL_WAIT, places.acquire_many(ENTRIES_IN_FLIGHT - 1));
+        let mut waited = pin!(filled(first.at));
+        let mut held_until = first.copy.can_wait.then(|| first.at + RIDE_WAIT);
         let mut load = first.load();
-        let pinned = first.pinned;
+        let pinned = first.copy.pinned;
         let mut gathered = vec![first];
         while load.is_wanted() {
             let next = tokio::select! {
                 biased;
                 Some(next) = self.arrivals.recv() => next,
-                _ = &mut waited => break,
+                _ = &mut waited, if held_until.is_none() => break,
+                () = async { sleep_until(held_until.unwrap_or_else(Instant::now)).await }, if held_until.is_some() => break,
             };
             let Some(next) = in_time(next) else { continue };
             let with_next = load.and(next.load());
-            if next.pinned != pinned || !with_next.is_wanted() {
+            if next.copy.pinned != pinned || !with_next.is_wanted() {
                 self.retained = Some(next);
                 break;
+            }
+            if !next.copy.can_wait && held_until.take().is_some() {
+                waited.set(filled(next.at));
             }
             load = with_next;
             gathered.push(next);
@@ -230,12 +234,15 @@ impl Proposer {
     }
 
     async fn propose(&self, gathered: Vec<Arrival>, place: OwnedSemaphorePermit) {
-        let pinned = gathered.first().and_then(|arrival| arrival.pinned);
+        let pinned = gathered.first().and_then(|arrival| arrival.copy.pinned);
         let stamp = match self.time.stamp_within(pinned, CLOCKS_WAIT).await {
             Ok(stamp) => stamp,
             Err(why) => return self.refuse(gathered, &why),
         };
-        let batches: Vec<Bytes> = gathered.iter().map(|arrival| arrival.batch.clone()).collect();
+        let batches: Vec<Bytes> = gathered
+            .iter()
+            .map(|arrival| arrival.copy.batch.clone())
+            .collect();
         let payload = codec::encode_entry_payload(stamp.time, &batches);
         record_size(batches.len(), payload.len());
         let (responder, answer) = ProgressResponder::complete_only();
@@ -274,7 +281,7 @@ impl Proposer {
                 leader,
                 why: why.to_string(),
             };
-            arrival.reply.send(arrival.number, outcome);
+            arrival.reply.send(arrival.copy.number, outcome);
         }
     }
 }
@@ -288,7 +295,7 @@ fn in_time(arrival: Arrival) -> Option<Arrival> {
     let why = "it waited too long at the leader".to_owned();
     arrival
         .reply
-        .send(arrival.number, Outcome::Refused { leader: None, why });
+        .send(arrival.copy.number, Outcome::Refused { leader: None, why });
     None
 }
 
@@ -306,7 +313,7 @@ fn answer_all(gathered: Vec<Arrival>, result: Result<ClientWriteResult<TypeConfi
             let batches = response.data.0;
             if batches.len() == gathered.len() {
                 for (arrival, batch) in gathered.into_iter().zip(batches) {
-                    arrival.reply.send(arrival.number, answered(batch, term));
+                    arrival.reply.send(arrival.copy.number, answered(batch, term));
                 }
                 return;
             }
@@ -318,7 +325,7 @@ fn answer_all(gathered: Vec<Arrival>, result: Result<ClientWriteResult<TypeConfi
         Err(why) => Outcome::Unknown { why },
     };
     for arrival in gathered {
-        arrival.reply.send(arrival.number, outcome.clone());
+        arrival.reply.send(arrival.copy.number, outcome.clone());
     }
 }
 

@@ -20,7 +20,7 @@ use crate::config::PROPOSE_DEADLINE;
 use crate::propose::batcher::BATCHES_IN_FLIGHT;
 use crate::propose::proposer::{Outcome, Reply, ReplyTo};
 use crate::propose::tests::fake_leader::{FakeLeader, FakeTransport};
-use crate::propose::transport::{Link, Lost, LostTo};
+use crate::propose::transport::{BatchCopy, Link, Lost, LostTo};
 
 struct World {
     batcher: BatcherHandle,
@@ -107,6 +107,32 @@ fn command() -> Command {
         actor: None,
         recipients: Vec::new(),
     })
+}
+
+#[tokio::test]
+async fn batches_that_can_wait_take_no_slot_from_others() {
+    let mut world = World::new();
+    let mut leader = world.elect(2, 1).await;
+    let (mut waiting, mut copies) = (Vec::new(), Vec::new());
+    for count in 0..BATCHES_IN_FLIGHT {
+        let (batcher, commands) = (world.batcher.clone(), vec![command(); count * 3]);
+        let deadline = Instant::now() + LONG;
+        waiting.push(tokio::spawn(async move {
+            batcher
+                .propose_all(commands, Urgency::CanWait, None, deadline)
+                .await
+        }));
+        copies.push(leader.copy().await);
+    }
+
+    let _urgent = world.propose(LONG);
+
+    assert!(!leader.copy().await.can_wait);
+    for (count, (proposal, copy)) in waiting.into_iter().zip(copies).enumerate() {
+        assert!(copy.can_wait);
+        leader.answer(&copy, 9);
+        assert_eq!(proposal.await.unwrap().unwrap().responses.len(), count * 3);
+    }
 }
 
 #[tokio::test]

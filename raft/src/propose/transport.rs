@@ -18,10 +18,25 @@ pub(crate) struct LeaderSeen {
     pub term: u64,
 }
 
+/// One copy of a batch on its way to the leader's proposer.
+#[derive(Debug)]
+pub(crate) struct BatchCopy {
+    /// The number that the sending node gave the batch.
+    pub number: BatchNumber,
+    /// The encoded batch, as it will be stored in the log.
+    pub batch: Bytes,
+    /// An estimate of the work needed to apply the batch.
+    pub weight: usize,
+    /// If set, the batch may only be proposed in this term.
+    pub pinned: Option<u64>,
+    /// Whether the batch may wait for an entry that another batch causes.
+    pub can_wait: bool,
+}
+
 /// A link that sends batches to one leader. Until it closes, the outcome of each accepted copy goes to its [`ReplyTo`].
 pub(crate) trait Link: Send + 'static {
-    /// Sends a copy of a batch with the given weight. Returns `false` if the link did not accept it.
-    fn send(&mut self, number: BatchNumber, batch: Bytes, weight: usize, pinned: Option<u64>) -> bool;
+    /// Sends a copy of a batch. Returns `false` if the link did not accept it.
+    fn send(&mut self, copy: BatchCopy) -> bool;
 }
 
 /// Opens links to leaders: directly to the local proposer, or over a stream to another node.

@@ -10,7 +10,7 @@ use pushrail_model::shard::ShardId;
 use pushrail_model::time::Span;
 use pushrail_raft::error::ReadError;
 use pushrail_raft::replica::Replica;
-use pushrail_raft::status::Work;
+use pushrail_raft::status::{DeliveryLoad, Work};
 use pushrail_raft::time::clock::Clock;
 
 use crate::world::{World, eventually, make_tenant};
@@ -67,6 +67,30 @@ async fn every_node_holds_a_lease_and_knows_the_states_time() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn every_node_learns_the_delivery_lag_of_any_member() {
+    let world = World::three().await;
+    let leader = world.leader().await;
+    let follower = world.replica(leader % 3 + 1);
+
+    for lag in [Duration::from_secs(2), Duration::ZERO] {
+        let load = Some(DeliveryLoad {
+            lag,
+            ..DeliveryLoad::default()
+        });
+        follower.report_work(Work {
+            load,
+            ..Work::default()
+        });
+
+        let knows = |node| world.replica(node).delivery_lag() == lag;
+        eventually("all nodes know the lag", || {
+            world.running().into_iter().all(knows)
+        })
+        .await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_leader_sees_what_the_members_report() {
     let world = World::three().await;
     let leader = world.replica(world.leader().await);
@@ -74,9 +98,13 @@ async fn the_leader_sees_what_the_members_report() {
         depth: 17,
         oldest_due_age: Duration::from_secs(3),
         shards: 341,
+        load: Some(DeliveryLoad {
+            lag: Duration::from_secs(2),
+            ..DeliveryLoad::default()
+        }),
     };
     for node in world.running() {
-        world.replica(node).report_work(work);
+        world.replica(node).report_work(work.clone());
         world.replica(node).report_fence(LogIndex(2));
     }
 

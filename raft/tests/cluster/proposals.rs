@@ -11,6 +11,7 @@ use pushrail_raft::error::InitError;
 use pushrail_raft::peer::wire::proto;
 use pushrail_raft::peer::wire::proto::forward_answer::Outcome;
 use pushrail_raft::peer::wire::proto::peer_client::PeerClient;
+use pushrail_raft::replica::Urgency;
 use tonic::Request;
 
 use crate::world::{World, eventually, knows, make_tenant, tenant};
@@ -51,6 +52,36 @@ async fn many_commands_at_a_time_are_each_answered_and_share_entries() {
 
     let entries = indexes.iter().max().unwrap().0 - before.0;
     assert!(entries < 300, "600 commands took {entries} entries");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn commands_that_can_wait_share_the_entry_of_another_node_or_get_their_own() {
+    let world = World::three().await;
+    let propose = |node, name: String| {
+        let commands = vec![tenant(&format!("{name}-a")), tenant(&format!("{name}-b"))];
+        let replica = world.replica(node);
+        tokio::spawn(async move { replica.propose_all(commands, Urgency::CanWait).await.unwrap() })
+    };
+
+    let began = std::time::Instant::now();
+    let alone = propose(1, "alone".to_owned()).await.unwrap();
+    assert!(began.elapsed() >= Duration::from_millis(50));
+    assert_eq!(alone.responses.len(), 2);
+
+    for round in 0..30 {
+        let node = round % 3 + 1;
+        let (riding, mut indexes) = (propose(node, format!("riding-{round}")), Vec::new());
+        while !riding.is_finished() {
+            let name = format!("urgent-{round}-{}", indexes.len());
+            indexes.push(make_tenant(&world.replica(node % 3 + 1), &name).await.index);
+        }
+        let index = riding.await.unwrap().token.index;
+        // On a slow machine, the other node may not propose anything in time.
+        if indexes.contains(&index) {
+            return;
+        }
+    }
+    panic!("no commands shared an entry");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -92,7 +92,7 @@ pub(crate) struct Context<'t, 'b> {
     changes: u32,
     targets: BTreeMap<(Partition, TenantNo, DestinationNo), Option<DestinationContext>>,
     epochs: BTreeMap<ShardId, Epoch>,
-    due: BTreeMap<QueueKey, Timestamp>,
+    due: BTreeMap<QueueKey, (Timestamp, Option<EventSeq>)>,
     changed: BTreeSet<QueueKey>,
     moved: BTreeSet<ShardId>,
 }
@@ -281,10 +281,11 @@ impl<'t, 'b> Context<'t, 'b> {
         self.moved.insert(shard);
     }
 
-    /// Adds a hint that a delivery in `queue` is due at `due`.
-    pub(crate) fn hint_due(&mut self, queue: QueueKey, due: Timestamp) {
-        let earliest = self.due.entry(queue).or_insert(due);
-        *earliest = due.min(*earliest);
+    /// Adds a hint that the delivery of the event `seq` in `queue` is due at `due`.
+    pub(crate) fn hint_due(&mut self, queue: QueueKey, due: Timestamp, seq: EventSeq) {
+        let hint = self.due.entry(queue);
+        hint.and_modify(|hint| *hint = (due.min(hint.0), None))
+            .or_insert((due, (due <= self.now).then_some(seq)));
     }
 
     /// Adds a hint that the destination has changed, so that an owner that has backed off tries `queue` again.
@@ -295,14 +296,18 @@ impl<'t, 'b> Context<'t, 'b> {
     /// Writes the counters, the change log entries and the order of the attempts. Returns the hints, which include the
     /// earliest due time for each queue.
     pub(crate) fn finish(self) -> Result<Vec<Hint>, StoreError> {
-        self.tally.write(self.txn)?;
+        let health = self.tally.write(self.txn)?;
+        let health = health.into_iter().map(|of| Hint::Health { of, at: self.now });
         self.change_chain.write(self.txn, self.format)?;
         let index = self.index.0 + self.id_offset;
         self.record_order.write(self.txn, self.now, index);
         let changed = self.changed.into_iter().map(|queue| Hint::Destination { queue });
         let moved = self.moved.into_iter().map(Hint::Shard);
-        let due = self.due.into_iter().map(|(queue, due)| Hint::Due { queue, due });
-        Ok(moved.chain(changed).chain(due).collect())
+        let due = self
+            .due
+            .into_iter()
+            .map(|(queue, (due, only))| Hint::Due { queue, due, only });
+        Ok(moved.chain(changed).chain(due).chain(health).collect())
     }
 
     fn target_of(&self, tenant: TenantNo, destination: &Destination) -> DestinationContext {

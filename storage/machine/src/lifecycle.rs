@@ -252,7 +252,7 @@ fn enter(context: &mut Context<'_, '_>, target: DestinationContext, key: &Delive
     context.tally.enters(target.queue.shard, key, delivery.state);
     if let DeliveryState::Scheduled { due } = delivery.state {
         tables::mark(context.txn, &DueKey::of(target.queue, due, key.seq));
-        context.hint_due(target.queue, due);
+        context.hint_due(target.queue, due, key.seq);
     }
 }
 

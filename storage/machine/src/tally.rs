@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use pushrail_model::attempt::Attempt;
 use pushrail_model::delivery::{DeliveryKey, DeliveryState};
 use pushrail_model::health::{Counted, LastFailure, Latest};
+use pushrail_model::hint::DestinationRef;
 use pushrail_model::outcome::{Cause, Outcome};
 use pushrail_model::shard::ShardId;
 use pushrail_model::time::Timestamp;
@@ -156,13 +157,18 @@ impl Tally {
         self.destinations.entry(key).or_default()
     }
 
-    /// Applies the pending changes to the stored counters.
-    pub(crate) fn write(self, txn: &mut Txn<'_>) -> Result<(), StoreError> {
+    /// Applies the pending changes to the stored counters. Returns the destinations that started failing or recovered, or
+    /// that gained or lost dead letters.
+    pub(crate) fn write(self, txn: &mut Txn<'_>) -> Result<Vec<DestinationRef>, StoreError> {
+        let mut changed = Vec::new();
         for (key, deltas) in self.destinations {
             if deltas == Deltas::default() {
                 continue;
             }
             let counts = tables::get(txn, &key)?.unwrap_or_default();
+            let health =
+                |counts: &DestinationCounts| (counts.dead, counts.latest.failing, counts.latest.recovered);
+            let before = health(&counts);
             let counts = DestinationCounts {
                 scheduled: moved(&key, counts.scheduled, deltas.scheduled)?,
                 dead: moved(&key, counts.dead, deltas.dead)?,
@@ -175,8 +181,15 @@ impl Tally {
                 latest: counts.latest.followed_by(deltas.latest),
             };
             tables::put(txn, &key, &counts);
+            if health(&counts) != before {
+                changed.push((key.partition, key.tenant, key.destination));
+            }
         }
         for (key, added) in self.minutes {
+            if added.dead > 0 {
+                // The number of dead letters is unchanged if the entry removed as many as it added.
+                changed.push((key.partition, key.tenant, key.destination));
+            }
             let counted = tables::get(txn, &key)?.unwrap_or_default();
             tables::put(txn, &key, &counted.plus(added));
         }
@@ -199,7 +212,9 @@ impl Tally {
                 dead => tables::put(txn, &key, &CauseCount(dead)),
             }
         }
-        Ok(())
+        changed.sort_unstable();
+        changed.dedup();
+        Ok(changed)
     }
 }
 

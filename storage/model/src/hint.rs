@@ -1,7 +1,7 @@
 //! Hints, which tell a node that it may have new work.
 
-use crate::ids::{DestinationNo, TenantNo};
-use crate::shard::ShardId;
+use crate::ids::{DestinationNo, EventSeq, TenantNo};
+use crate::shard::{Partition, ShardId};
 use crate::time::Timestamp;
 
 /// Identifies a destination's delivery queue.
@@ -15,6 +15,16 @@ pub struct QueueKey {
     pub destination: DestinationNo,
 }
 
+/// Identifies a destination.
+pub type DestinationRef = (Partition, TenantNo, DestinationNo);
+
+impl QueueKey {
+    /// Returns the queue's destination.
+    pub fn destination_ref(self) -> DestinationRef {
+        (self.shard.partition(), self.tenant, self.destination)
+    }
+}
+
 /// Tells a node that it may have new work. Hints are an optimization: losing them only delays deliveries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Hint {
@@ -24,6 +34,15 @@ pub enum Hint {
         queue: QueueKey,
         /// When the delivery is due.
         due: Timestamp,
+        /// The delivery's event, if it is due immediately and the entry scheduled no other delivery in this queue.
+        only: Option<EventSeq>,
+    },
+    /// A destination started failing or recovered, or gained or lost dead letters.
+    Health {
+        /// The destination.
+        of: DestinationRef,
+        /// The cluster time of the change.
+        at: Timestamp,
     },
     /// A destination was created or changed, for example paused, resumed or disabled.
     Destination {

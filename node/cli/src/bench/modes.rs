@@ -65,7 +65,9 @@ impl Run<'_> {
         self.work(mode, &load).await?;
 
         let seconds = began.elapsed().as_secs_f64();
-        let cpu = self.nodes.and_then(|nodes| Some(nodes.cpu_time()?.since(cpu_before?)));
+        let cpu = self
+            .nodes
+            .and_then(|nodes| Some(nodes.cpu_time()?.since(cpu_before?)));
         let (published, delivered) = (load.events() - published, self.receiver.arrived() - arrived);
         let rate = |count: usize| (count > 0).then(|| count as f64 / seconds);
         let per_event = |time: Duration| time.as_secs_f64() * 1e3 / published.max(delivered).max(1) as f64;

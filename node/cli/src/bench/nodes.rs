@@ -46,7 +46,11 @@ impl CpuTime {
 impl Nodes {
     /// Starts the nodes, forms their cluster, and waits until the shards are spread. The nodes trust the
     /// certificate `trusted`, which is in PEM format.
-    pub(super) async fn start(count: u32, options: &Options, trusted: Option<&str>) -> Result<Self, CliError> {
+    pub(super) async fn start(
+        count: u32,
+        options: &Options,
+        trusted: Option<&str>,
+    ) -> Result<Self, CliError> {
         let dir = tempfile::Builder::new()
             .prefix("pushrail-bench-")
             .tempdir_in(&options.dir);
@@ -131,7 +135,11 @@ impl Nodes {
     pub(super) fn cpu_time(&self) -> Option<CpuTime> {
         let nodes: Vec<u32> = self.processes.iter().map(Child::id).collect();
         let mut time = CpuTime::default();
-        for (pid, parent, used) in fs::read_dir("/proc").ok()?.flatten().filter_map(|entry| process(&entry.path())) {
+        for (pid, parent, used) in fs::read_dir("/proc")
+            .ok()?
+            .flatten()
+            .filter_map(|entry| process(&entry.path()))
+        {
             if nodes.contains(&pid) || nodes.contains(&parent) {
                 time.nodes += used;
             } else if pid == std::process::id() {
@@ -168,7 +176,12 @@ fn process(dir: &Path) -> Option<(u32, u32, Duration)> {
     Some((pid, field(4)?, TICK * (field(14)? + field(15)?)))
 }
 
-fn spawn(program: &Path, dir: &Path, member: &v1::MemberAddresses, settings: &[String]) -> std::io::Result<Child> {
+fn spawn(
+    program: &Path,
+    dir: &Path,
+    member: &v1::MemberAddresses,
+    settings: &[String],
+) -> std::io::Result<Child> {
     let node = member.node.to_string();
     Command::new(program)
         .args(["serve", "--node-id", &node, "--data-dir"])

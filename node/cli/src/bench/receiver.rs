@@ -94,7 +94,8 @@ impl Receiver {
         // Every tenant has its own connections.
         let files = getrlimit(Resource::Nofile);
         let current = files.maximum;
-        setrlimit(Resource::Nofile, Rlimit { current, ..files }).map_err(failed("raise the limit of open files"))?;
+        setrlimit(Resource::Nofile, Rlimit { current, ..files })
+            .map_err(failed("raise the limit of open files"))?;
         let listener = listen(address).map_err(failed(&tried))?;
         let tls = uses_tls.then(|| tls(address)).transpose();
         let (acceptor, certificate) = tls.map_err(failed("create the receiver's certificate"))?.unzip();
@@ -109,7 +110,11 @@ impl Receiver {
 
     /// Returns the URL of a webhook with this behavior.
     pub(super) fn url(&self, behavior: Behavior) -> String {
-        let scheme = if self.certificate.is_some() { "https" } else { "http" };
+        let scheme = if self.certificate.is_some() {
+            "https"
+        } else {
+            "http"
+        };
         format!("{scheme}://{}{}", self.address, behavior.path())
     }
 
@@ -170,7 +175,10 @@ fn tls(address: SocketAddr) -> Result<(TlsAcceptor, String), Box<dyn std::error:
     let config = ServerConfig::builder_with_provider(Arc::new(default_provider()))
         .with_safe_default_protocol_versions()?
         .with_no_client_auth()
-        .with_single_cert(vec![pair.cert.der().clone()], pair.signing_key.serialize_der().try_into()?)?;
+        .with_single_cert(
+            vec![pair.cert.der().clone()],
+            pair.signing_key.serialize_der().try_into()?,
+        )?;
     Ok((Arc::new(config).into(), pair.cert.pem()))
 }
 

@@ -28,6 +28,7 @@ use crate::delivery::batching::Collector;
 use crate::delivery::inspect::{Inspection, inspect};
 use crate::delivery::launch::Launcher;
 use crate::delivery::link_cache::{LinkCache, Opened};
+use crate::delivery::load::LoadMeter;
 use crate::delivery::message::{Message, Shutdown};
 use crate::delivery::owned_shards::OwnedShards;
 use crate::delivery::pace::PaceLimits;
@@ -42,7 +43,7 @@ const TICK: Duration = Duration::from_millis(100);
 /// Rows among which it looks for a delivery that was never tried.
 const UNTRIED_ROWS: usize = 500;
 /// How often it reports its backlog.
-const REPORT_INTERVAL: Duration = Duration::from_millis(500);
+const REPORT_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The loop's state.
 pub(crate) struct DeliveryLoop {
@@ -54,7 +55,11 @@ pub(crate) struct DeliveryLoop {
     owned: OwnedShards,
     // Set once the node stops.
     shutdown: Option<Shutdown>,
-    report_at: Instant,
+    reported_at: Instant,
+    load: LoadMeter,
+    // When the loop last found nothing that it could start.
+    idle_at: Instant,
+    hurries: bool,
 }
 
 fn limits_of(spec: &DestinationSpec) -> PaceLimits {
@@ -91,12 +96,14 @@ impl DeliveryLoop {
             messages,
             queue,
             shutdown: None,
-            report_at: Instant::now(),
+            reported_at: Instant::now(),
+            load: LoadMeter::default(),
+            idle_at: Instant::now(),
+            hurries: false,
         }
     }
 
-    /// Runs until the node stops, its shards have been taken over or dropped, and no attempt is in flight; or until
-    /// the replica has stopped.
+    /// Runs until the node stops, its shards have been taken over or dropped, and no attempt is in flight.
     pub(crate) async fn run(mut self) -> Result<(), StoreError> {
         loop {
             while let Some(notice) = self.hints.try_next() {
@@ -107,6 +114,7 @@ impl DeliveryLoop {
             }
             let view = self.replica().view();
             let left = self.round(&view)?;
+            self.hurry_recorder();
             // Later rounds use newer views, and the fence tracker knows the attempts that have not started.
             self.replica()
                 .report_fence(self.launcher.fence_tracker.fence(view.applied()));
@@ -126,19 +134,32 @@ impl DeliveryLoop {
                 Remaining::Nothing => TICK,
             };
             tokio::select! {
-                notice = self.hints.next() => match notice {
-                    Some(notice) => self.on_notice(notice),
-                    None => return Ok(()),
-                },
+                () = self.hints.wait() => {}
                 Some(event) = self.messages.recv() => self.on_message(event),
                 () = tokio::time::sleep(wait) => {}
             }
+            // Waiting for the recorder counts as a delay that this node causes.
+            if !self.queue.waits_for_recorder() {
+                self.idle_at = Instant::now();
+            }
+        }
+    }
+
+    /// Has attempts recorded immediately while a shard's release, the shutdown or further attempts wait for that.
+    fn hurry_recorder(&mut self) {
+        let hurries = self.shutdown.is_some() || self.owned.has_leaving() || self.queue.waits_for_recorder();
+        if std::mem::replace(&mut self.hurries, hurries) != hurries {
+            self.launcher.recorder.hurry(hurries);
         }
     }
 
     fn on_notice(&mut self, notice: Notice) {
         match notice {
-            Notice::Hint(Hint::Due { queue, due }) => self.queue.note_due(queue, due),
+            Notice::Hint(Hint::Due { queue, due, only }) => match only {
+                Some(seq) => self.queue.note_row(queue, (due, seq)),
+                None => self.queue.note_due(queue, due),
+            },
+            Notice::Hint(Hint::Health { .. }) => {}
             Notice::Hint(Hint::Destination { queue }) => self.queue.resume(queue),
             Notice::Hint(Hint::Shard(shard)) => {
                 self.owned.note(shard);
@@ -158,7 +179,12 @@ impl DeliveryLoop {
                 slots,
                 result,
                 returned,
+                delivered,
+                mut timing,
+                at,
             } => {
+                timing.overhead += at.elapsed();
+                self.load.add(queue.shard, delivered, timing);
                 self.queue.ended(queue, slots, result, now);
                 for delivery in returned {
                     self.queue.returned(queue, delivery);
@@ -192,7 +218,9 @@ impl DeliveryLoop {
 
     fn round(&mut self, view: &View) -> Result<Remaining, StoreError> {
         let generation = self.replica().lease().store_generation;
-        self.owned.observe(&mut self.queue, view, generation)?;
+        for (shard, is_owned) in self.owned.observe(&mut self.queue, view, generation)? {
+            self.hints.wake_for(shard, is_owned);
+        }
         let now = self.state_now();
         let reached = |of: fn(Shutdown) -> Instant| {
             self.shutdown
@@ -310,7 +338,9 @@ impl DeliveryLoop {
                     decided: now,
                     window_over,
                 };
-                self.launcher.launch(job, slots, view.applied());
+                let late = now.since(row.0).as_duration();
+                self.launcher
+                    .launch(job, slots, view.applied(), late, self.idle_at);
             }
             Inspection::Gone => self.queue.skipped(queue, now),
             Inspection::Held => self.queue.hold(queue, row),
@@ -334,11 +364,11 @@ impl DeliveryLoop {
     }
 
     fn report(&mut self, view: &View) -> Result<(), StoreError> {
-        let now = Instant::now();
-        if now < self.report_at {
+        let elapsed = self.reported_at.elapsed();
+        if elapsed < REPORT_INTERVAL {
             return Ok(());
         }
-        self.report_at = now + REPORT_INTERVAL;
+        self.reported_at = Instant::now();
         let depth = query::counts::shards(view)?
             .into_iter()
             .filter(|(shard, _)| self.owned.delivers(*shard))
@@ -349,10 +379,12 @@ impl DeliveryLoop {
             .oldest_due()
             .map_or(Duration::ZERO, |due| self.state_now().since(due).as_duration());
         let shards = self.owned.count();
+        let load = Some(self.load.report(elapsed));
         self.replica().report_work(Work {
             depth,
             oldest_due_age: age,
             shards: u32::try_from(shards).unwrap_or(u32::MAX),
+            load,
         });
         gauge!(PENDING).set(depth as f64);
         gauge!(OLDEST_PENDING_AGE_SECONDS).set(age.as_secs_f64());

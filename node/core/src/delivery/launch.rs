@@ -2,17 +2,20 @@
 //! finishes, even if it panics.
 
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use pushrail_model::attempt::Attempt;
 use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::LogIndex;
 use pushrail_model::outcome::{Cause, Failure, FailureClass, Outcome};
+use pushrail_raft::replica::Urgency;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio_util::sync::CancellationToken;
 
 use crate::delivery::attempt::{self, AttemptContext, Job};
 use crate::delivery::fence::FenceTracker;
+use crate::delivery::load::Timing;
 use crate::delivery::message::{Message, ReturnedDelivery};
 use crate::delivery::pace::ExchangeResult;
 use crate::delivery::recorder::{CompletedAttempt, RecorderHandle};
@@ -28,8 +31,16 @@ pub(crate) struct Launcher {
 }
 
 impl Launcher {
-    /// Spawns one exchange, decided on a view of index `decided_on`; it takes so many slots of the node.
-    pub(crate) fn launch(&self, job: Job, slots: usize, decided_on: LogIndex) {
+    /// Spawns one exchange, which was decided on a view of index `decided_on` and uses `slots` of the node's slots. It is
+    /// `late` by that much, and only this node's threads have delayed it since `possible_since`.
+    pub(crate) fn launch(
+        &self,
+        job: Job,
+        slots: usize,
+        decided_on: LogIndex,
+        late: Duration,
+        possible_since: Instant,
+    ) {
         let fence_guard = self.fence_tracker.guard(decided_on);
         let queue = job.queue;
         let mut guard = EndGuard {
@@ -38,27 +49,42 @@ impl Launcher {
             slots,
             result: ExchangeResult::Unknown,
             returned: Vec::new(),
+            delivered: 0,
+            timing: Timing {
+                late,
+                ..Timing::default()
+            },
         };
+        let is_ordered = job.due.iter().any(|due| due.delivery.order_group.is_some());
         let kind = job.kind().map_or("unknown", |adapter| adapter.spec().kind);
         let context = Arc::clone(&self.context);
         let recorder = self.recorder.clone();
         let cancel = self.cancel.clone();
         self.attempts.spawn(async move {
+            let began = Instant::now();
+            guard.timing.overhead = began.saturating_duration_since(possible_since);
             tokio::select! {
                 (attempts, returned) = attempt::make(&context, job, fence_guard) => {
                     guard.returned = returned;
                     guard.result = result_of(&attempts);
+                    guard.delivered = attempts.iter().filter(|one| one.outcome == Outcome::Delivered).count();
+                    guard.timing.took = began.elapsed();
                     // Order: the delivery loop learns of the end before it can learn of the recording.
                     drop(guard);
-                    for attempt in attempts {
-                        recorder.record(CompletedAttempt { queue, kind, attempt });
-                    }
+                    // The next event of an ordering key waits for the record, and so does disabling a destination.
+                    let is_urgent = is_ordered || attempts.iter().any(disables);
+                    let attempts = attempts.into_iter().map(|attempt| CompletedAttempt { queue, kind, attempt });
+                    recorder.record(attempts.collect(), if is_urgent { Urgency::Now } else { Urgency::CanWait });
                 }
                 // Abandoned: the shard's next owner repeats the attempt.
                 () = cancel.cancelled() => {}
             }
         });
     }
+}
+
+fn disables(attempt: &Attempt) -> bool {
+    matches!(&attempt.outcome, Outcome::Failed(failure) if failure.disables)
 }
 
 /// A destination that refuses an event works; so does one that asks for patience about some of them. What expired, or was
@@ -94,6 +120,8 @@ struct EndGuard {
     // Empty after a panic: then its deliveries stay unrecorded here, so that this node does not repeat the panic
     // for ever.
     returned: Vec<ReturnedDelivery>,
+    delivered: usize,
+    timing: Timing,
 }
 
 impl Drop for EndGuard {
@@ -103,6 +131,9 @@ impl Drop for EndGuard {
             slots: self.slots,
             result: self.result,
             returned: std::mem::take(&mut self.returned),
+            delivered: self.delivered,
+            timing: self.timing,
+            at: Instant::now(),
         };
         // An error says that the loop has ended.
         self.messages.send(message).ok();

@@ -16,8 +16,8 @@ use pushrail_model::time::Timestamp;
 
 use crate::keyring::{Keyring, Locked};
 
-/// Largest number of cached links; a miss costs one parse of the settings.
-const LINKS_MAX: usize = 8192;
+/// The maximum number of cached links. A miss costs parsing the settings and a new connection.
+const LINKS_MAX: usize = 16_384;
 
 /// The open links by destination.
 pub(crate) struct LinkCache {

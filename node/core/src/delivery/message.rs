@@ -6,6 +6,7 @@ use pushrail_model::attempt::Refusal;
 use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::EventSeq;
 
+use crate::delivery::load::Timing;
 use crate::delivery::pace::ExchangeResult;
 use crate::delivery::recorder::Recorded;
 
@@ -20,6 +21,10 @@ pub(crate) enum Message {
         result: ExchangeResult,
         /// Deliveries to start again.
         returned: Vec<ReturnedDelivery>,
+        /// The number of events that it delivered.
+        delivered: usize,
+        timing: Timing,
+        at: Instant,
     },
     /// This node's state shows these attempts as recorded.
     Recorded(Recorded),

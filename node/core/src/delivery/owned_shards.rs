@@ -124,6 +124,11 @@ impl OwnedShards {
         self.shards.is_empty()
     }
 
+    /// Whether the leader wants any shard released.
+    pub(crate) fn has_leaving(&self) -> bool {
+        !self.requested.is_empty()
+    }
+
     /// Whether the leader wants this shard released.
     pub(crate) fn is_leaving(&self, shard: ShardId) -> bool {
         self.shards.is_leaving(shard)
@@ -177,13 +182,14 @@ impl OwnedShards {
         !self.to_load.is_empty()
     }
 
-    /// Reads the present assignment.
+    /// Reads the current assignment. Returns the shards that it has read, and whether this node owns them.
     pub(crate) fn observe(
         &mut self,
         queue: &mut Queue,
         view: &View,
         generation: u64,
-    ) -> Result<(), StoreError> {
+    ) -> Result<Vec<(ShardId, bool)>, StoreError> {
+        let mut read = Vec::new();
         if self.generation != Some(generation) {
             if self.generation.is_some() {
                 info!(generation, "the store was replaced, building all queues anew");
@@ -203,6 +209,7 @@ impl OwnedShards {
             let mut lost: BTreeSet<ShardId> = self.shards.all().collect();
             for (shard, ownership) in query::assignment::all(view)? {
                 lost.remove(&shard);
+                read.push((shard, ownership.owner == self.node));
                 let change = self.shards.observe(shard, Some(ownership));
                 self.apply_change(queue, shard, change);
             }
@@ -214,10 +221,14 @@ impl OwnedShards {
         }
         while let Some(shard) = self.changed.pop_first() {
             let ownership = query::assignment::of(view, shard)?;
+            read.push((
+                shard,
+                ownership.is_some_and(|ownership| ownership.owner == self.node),
+            ));
             let change = self.shards.observe(shard, ownership);
             self.apply_change(queue, shard, change);
         }
-        Ok(())
+        Ok(read)
     }
 
     fn apply_change(&mut self, queue: &mut Queue, shard: ShardId, change: OwnershipChange) {

@@ -115,6 +115,19 @@ impl Queue {
         self.update_state(queue, None);
     }
 
+    /// Like [`Queue::note_due`], for a row that is due now and is the only new one. If nothing else waits at its
+    /// destination, it starts without a read.
+    pub(crate) fn note_row(&mut self, queue: QueueKey, row: Row) {
+        if !self.shards.contains(&queue.shard) || self.backlogs.contains_key(&queue) {
+            return self.note_due(queue, row.0);
+        }
+        let mut backlog = Backlog::at(row.0);
+        backlog.fill(&[row], AHEAD_MIN, row.0);
+        self.ahead_total += backlog.ahead();
+        self.backlogs.insert(queue, backlog);
+        self.update_state(queue, None);
+    }
+
     /// Resumes a destination that was changed; its next row shows whether it is still held.
     pub(crate) fn resume(&mut self, queue: QueueKey) {
         self.paces.forgive(queue);
@@ -164,9 +177,7 @@ impl Queue {
         self.now = now;
         self.wake(now);
         loop {
-            if self.in_flight.total() >= self.bounds.in_flight
-                || self.unrecorded.count() >= self.bounds.unrecorded
-            {
+            if self.in_flight.total() >= self.bounds.in_flight || self.waits_for_recorder() {
                 return None;
             }
             let queue = self.states.next_turn(&self.in_flight, self.bounds.in_flight)?;
@@ -379,6 +390,11 @@ impl Queue {
         self.unrecorded
             .hanging_in(queue.shard, now)
             .any(|hanging| hanging == queue)
+    }
+
+    /// Whether so many deliveries are unrecorded that nothing more may start.
+    pub(crate) fn waits_for_recorder(&self) -> bool {
+        self.unrecorded.count() >= self.bounds.unrecorded
     }
 
     /// All unrecorded deliveries.

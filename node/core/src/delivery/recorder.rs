@@ -1,25 +1,24 @@
-//! Records attempts in the log. The recorder batches attempts while earlier ones are being recorded, retries each
-//! proposal until it succeeds, and reports an attempt as recorded only once this node has applied it.
+//! Records attempts in the log. A log entry costs as much as dozens of attempts, so the recorder collects the attempts
+//! of all partitions, and lets the leader add them to an entry that a publisher causes. An attempt that something is
+//! waiting for is recorded immediately. It is reported as recorded only once this node has applied it.
 //!
 //! Invariant: no outcome is dropped while the process is running, and the queue treats a delivery as unrecorded until
 //! its outcome is applied. `delivery.unrecorded_max` limits the number of unrecorded deliveries.
 
-use pushrail_machine::command::{Command, RecordAttempts};
-
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use metrics::counter;
+use pushrail_machine::command::{Command, RecordAttempts};
 use pushrail_model::attempt::Attempt;
 use pushrail_model::hint::QueueKey;
-use pushrail_model::ids::EventSeq;
+use pushrail_model::ids::{EventSeq, LogIndex};
 use pushrail_model::limits::{COMMAND_ATTEMPTS_MAX, ENTRY_BYTES_WANTED};
 use pushrail_model::response::{AttemptAnswer, Response};
-use pushrail_model::shard::Partition;
 use pushrail_model::verdict::Verdict;
 use pushrail_raft::error::ReadError;
 use pushrail_raft::faulty::{self, Bug};
-use pushrail_raft::replica::{Proposed, Replica};
+use pushrail_raft::replica::{Replica, Urgency};
 use pushrail_raft::supervisor::joined;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::JoinSet;
@@ -28,18 +27,19 @@ use tracing::{debug, warn};
 
 use crate::metrics::{DELIVERIES_TOTAL, RETRIES_SCHEDULED_TOTAL};
 
-/// Approximate bytes of an attempt's fixed fields in a command.
+/// The approximate size of an attempt's fixed fields in a command.
 const ATTEMPT_BYTES: usize = 256;
-/// Largest size of one command: a few of them fit into an entry.
-const COMMAND_BYTES_WANTED: usize = ENTRY_BYTES_WANTED / 2;
-/// First and longest pause before a failed proposal is repeated.
+/// The limits of one proposal, which leave room for events in its entry.
+const PROPOSAL_BYTES_WANTED: usize = ENTRY_BYTES_WANTED / 2;
+const PROPOSAL_ATTEMPTS_MAX: usize = 1024;
+/// The maximum number of proposals in flight whose order does not matter.
+const PROPOSALS_MAX: usize = 4;
+/// The first and the longest delay before a failed proposal is repeated.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
-/// After a proposal, later attempts gather this long for each attempt in it, because an entry costs as much as many of them.
-/// The longest wait bounds what a crash repeats beyond the requests in flight.
-const GATHER_EACH: Duration = Duration::from_micros(500);
-const GATHER_MAX: Duration = Duration::from_millis(20);
-/// How long one wait for the local state takes; it is repeated.
+/// How long attempts are collected. The leader may add as much again, and a crash repeats the attempts of that time.
+const COLLECT: Duration = Duration::from_millis(50);
+/// How long one wait for the local state takes. It is repeated.
 const APPLY_WAIT: Duration = Duration::from_secs(5);
 
 /// A completed attempt.
@@ -52,172 +52,206 @@ pub(crate) struct CompletedAttempt {
 /// Deliveries whose attempts this node's state shows as recorded.
 pub(crate) type Recorded = Vec<(QueueKey, EventSeq)>;
 
-/// Sends completed attempts to the recorder, which runs as long as one of these lives.
+enum Input {
+    Attempts(Vec<CompletedAttempt>, Urgency),
+    Hurry(bool),
+}
+
+/// Sends completed attempts to the recorder, which runs until all handles are dropped.
 #[derive(Clone)]
 pub(crate) struct RecorderHandle {
-    // The queue's count of unrecorded deliveries bounds this channel by `delivery.unrecorded_max`.
-    attempts: UnboundedSender<CompletedAttempt>,
+    // The queue's count of unrecorded deliveries bounds this channel by `delivery.unrecorded_max`. Sending fails only if
+    // the recorder was aborted: the process is exiting, and another node will repeat the attempts.
+    inputs: UnboundedSender<Input>,
 }
 
 impl RecorderHandle {
-    pub(crate) fn record(&self, completed: CompletedAttempt) {
-        // An error means that the recorder was aborted: the process is ending, and another node will repeat the
-        // attempt.
-        self.attempts.send(completed).ok();
+    /// Records the attempts of one exchange. Urgent attempts are recorded in the order of the calls.
+    pub(crate) fn record(&self, attempts: Vec<CompletedAttempt>, urgency: Urgency) {
+        self.inputs.send(Input::Attempts(attempts, urgency)).ok();
+    }
+
+    /// Sets whether all attempts are urgent, including those that are already waiting.
+    pub(crate) fn hurry(&self, hurries: bool) {
+        self.inputs.send(Input::Hurry(hurries)).ok();
     }
 }
 
-/// Returns a sender and the recorder to spawn. The recorder calls `recorded` for every recorded batch, and ends
-/// when all senders are gone and all attempts recorded.
+/// Returns a handle and the recorder to spawn. The recorder calls `recorded` for every recorded proposal, and exits when
+/// all handles are dropped and all attempts are recorded.
 pub(crate) fn new(
     replica: Replica,
     recorded: impl Fn(Recorded) + Clone + Send + 'static,
 ) -> (RecorderHandle, impl Future<Output = ()> + Send + 'static) {
-    let (attempts, inbox) = unbounded_channel();
-    let recorder = Recorder {
-        replica,
-        recorded,
-        waiting: BTreeMap::new(),
-        proposing: BTreeSet::new(),
-        gather_until: None,
-        tasks: JoinSet::new(),
-    };
-    (RecorderHandle { attempts }, recorder.run(inbox))
+    let (inputs, inbox) = unbounded_channel();
+    (RecorderHandle { inputs }, run(replica, recorded, inbox))
 }
 
-struct Recorder<F> {
+async fn run(
     replica: Replica,
-    recorded: F,
-    waiting: BTreeMap<Partition, VecDeque<CompletedAttempt>>,
-    // One command of a partition at a time; attempts that arrive meanwhile join the next.
-    proposing: BTreeSet<Partition>,
-    gather_until: Option<Instant>,
-    tasks: JoinSet<()>,
-}
-
-impl<F: Fn(Recorded) + Clone + Send + 'static> Recorder<F> {
-    async fn run(mut self, mut inbox: UnboundedReceiver<CompletedAttempt>) {
-        let (answered, mut answers) = unbounded_channel();
-        let mut open = true;
-        while open || !self.waiting.is_empty() || !self.tasks.is_empty() {
-            tokio::select! {
-                completed = inbox.recv(), if open => match completed {
-                    Some(completed) => self.enqueue(completed),
-                    None => open = false,
-                },
-                Some(partition) = answers.recv() => {
-                    self.proposing.remove(&partition);
-                }
-                Some(task) = self.tasks.join_next() => {
-                    // Passes a panic on: without it the partition would never be recorded again.
-                    joined(task);
-                }
-            }
-            if let Some(until) = self.gather_until.take().filter(|until| *until > Instant::now()) {
-                sleep_until(until).await;
-            }
-            while let Ok(completed) = inbox.try_recv() {
-                self.enqueue(completed);
-            }
-            while let Ok(partition) = answers.try_recv() {
-                self.proposing.remove(&partition);
-            }
-            self.send(&answered);
+    recorded: impl Fn(Recorded) + Clone + Send + 'static,
+    mut inbox: UnboundedReceiver<Input>,
+) {
+    let mut pending = Pending::default();
+    let (mut proposing, mut applying) = (JoinSet::new(), JoinSet::new());
+    let mut is_open = true;
+    loop {
+        while let Some((attempts, urgency)) = pending.next_proposal(Instant::now()) {
+            let replica = replica.clone();
+            proposing.spawn(async move { (urgency, record(&replica, attempts, urgency).await) });
         }
-    }
-
-    fn enqueue(&mut self, completed: CompletedAttempt) {
-        if faulty::has(Bug::LoseOutcome) && completed.attempt.delivery.seq.index.is_multiple_of(50) {
-            (self.recorded)(vec![(completed.queue, completed.attempt.delivery.seq)]);
-            return;
-        }
-        let partition = completed.attempt.delivery.partition;
-        self.waiting.entry(partition).or_default().push_back(completed);
-    }
-
-    fn send(&mut self, answered: &UnboundedSender<Partition>) {
-        let free: Vec<Partition> = self
-            .waiting
-            .keys()
-            .filter(|partition| !self.proposing.contains(partition))
-            .copied()
-            .collect();
-        let (mut attempts, mut is_behind) = (0, false);
-        for partition in free {
-            let Some(waiting) = self.waiting.get_mut(&partition) else {
-                continue;
-            };
-            let batch = next_batch(waiting);
-            attempts += batch.len();
-            if waiting.is_empty() {
-                self.waiting.remove(&partition);
-            } else {
-                is_behind = true;
-            }
-            self.proposing.insert(partition);
-            let replica = self.replica.clone();
-            let recorded = self.recorded.clone();
-            let answered = answered.clone();
-            self.tasks.spawn(async move {
-                let proposed = record(&replica, partition, &batch).await;
-                // The partition's next command need not wait for this node's state.
-                answered.send(partition).ok();
-                if await_applied(&replica, &proposed).await {
-                    recorded(
-                        batch
-                            .iter()
-                            .map(|completed| (completed.queue, completed.attempt.delivery.seq))
-                            .collect(),
-                    );
+        let due = pending.next_due();
+        tokio::select! {
+            input = inbox.recv(), if is_open => match input {
+                Some(Input::Attempts(mut attempts, urgency)) => {
+                    if faulty::has(Bug::LoseOutcome) {
+                        let lost = attempts.extract_if(.., |one| one.attempt.delivery.seq.index.is_multiple_of(50));
+                        recorded(lost.map(|one| (one.queue, one.attempt.delivery.seq)).collect());
+                    }
+                    pending.add(attempts, urgency, Instant::now());
                 }
-            });
+                Some(Input::Hurry(hurries)) => pending.hurry(hurries),
+                None => {
+                    is_open = false;
+                    pending.hurry(true);
+                }
+            },
+            () = async { sleep_until(due.unwrap_or_else(Instant::now)).await }, if due.is_some() => {}
+            // `joined` passes a panic on. Otherwise these attempts would never be recorded.
+            Some(task) = proposing.join_next() => {
+                let Some((urgency, (index, deliveries))) = joined(task) else { return };
+                // The next proposal need not wait for this node's state.
+                pending.proposed(urgency);
+                let (replica, recorded) = (replica.clone(), recorded.clone());
+                applying.spawn(async move {
+                    if await_applied(&replica, index).await {
+                        recorded(deliveries);
+                    }
+                });
+            }
+            Some(task) = applying.join_next() => drop(joined(task)),
+            else => return,
         }
-        self.gather_until = (!is_behind).then(|| Instant::now() + gather_time(attempts));
     }
 }
 
-/// How long attempts gather after so many were proposed. A lone one, as behind an ordering key, is hardly delayed.
-fn gather_time(attempts: usize) -> Duration {
-    let attempts = u32::try_from(attempts).unwrap_or(u32::MAX);
-    GATHER_EACH.saturating_mul(attempts).min(GATHER_MAX)
+/// The attempts that are not proposed yet, and the decision when to propose them.
+#[derive(Default)]
+struct Pending {
+    urgent: VecDeque<CompletedAttempt>,
+    /// Urgent attempts have one proposal in flight, which keeps their order.
+    is_proposing_urgent: bool,
+    others: VecDeque<CompletedAttempt>,
+    others_due: Option<Instant>,
+    others_in_flight: usize,
+    hurries: bool,
+    /// Whether an urgent proposal, even an empty one, must end the wait of those that the leader holds back.
+    nudges: bool,
 }
 
-/// Takes as many attempts as one command holds.
-fn next_batch(waiting: &mut VecDeque<CompletedAttempt>) -> Vec<CompletedAttempt> {
+impl Pending {
+    fn add(&mut self, attempts: Vec<CompletedAttempt>, urgency: Urgency, now: Instant) {
+        if urgency == Urgency::Now || self.hurries {
+            self.urgent.extend(attempts);
+        } else if !attempts.is_empty() {
+            self.others.extend(attempts);
+            self.others_due.get_or_insert(now + COLLECT);
+        }
+    }
+
+    fn hurry(&mut self, hurries: bool) {
+        self.hurries = hurries;
+        if hurries {
+            self.urgent.append(&mut self.others);
+            self.others_due = None;
+            self.nudges = self.others_in_flight > 0;
+        }
+    }
+
+    fn next_due(&self) -> Option<Instant> {
+        self.others_due.filter(|_| self.others_in_flight < PROPOSALS_MAX)
+    }
+
+    fn next_proposal(&mut self, now: Instant) -> Option<(Vec<CompletedAttempt>, Urgency)> {
+        if !self.is_proposing_urgent && (self.nudges || !self.urgent.is_empty()) {
+            (self.is_proposing_urgent, self.nudges) = (true, false);
+            return Some((take_proposal(&mut self.urgent), Urgency::Now));
+        }
+        self.next_due()
+            .filter(|due| *due <= now || self.others.len() >= PROPOSAL_ATTEMPTS_MAX)?;
+        let attempts = take_proposal(&mut self.others);
+        self.others_due.take_if(|_| self.others.is_empty());
+        self.others_in_flight += 1;
+        Some((attempts, Urgency::CanWait))
+    }
+
+    fn proposed(&mut self, urgency: Urgency) {
+        match urgency {
+            Urgency::Now => self.is_proposing_urgent = false,
+            Urgency::CanWait => self.others_in_flight -= 1,
+        }
+    }
+}
+
+/// Takes as many attempts as one proposal holds.
+fn take_proposal(waiting: &mut VecDeque<CompletedAttempt>) -> Vec<CompletedAttempt> {
     let mut bytes = 0;
-    let mut batch = Vec::new();
+    let mut taken = Vec::new();
     while let Some(completed) = waiting.front() {
         let observed = &completed.attempt.observed;
         bytes += ATTEMPT_BYTES + observed.excerpt.len() + observed.detail.len();
         let transformed = completed.attempt.transformed.as_ref();
         bytes += transformed.map_or(0, |sent| sent.body.bytes.len() + sent.request.bytes.len());
-        if batch.len() == COMMAND_ATTEMPTS_MAX || (bytes > COMMAND_BYTES_WANTED && !batch.is_empty()) {
+        if taken.len() == PROPOSAL_ATTEMPTS_MAX || (bytes > PROPOSAL_BYTES_WANTED && !taken.is_empty()) {
             break;
         }
-        batch.extend(waiting.pop_front());
+        taken.extend(waiting.pop_front());
     }
-    batch
+    taken
 }
 
-/// Proposes the same attempts until there is an answer. The state ignores repeated ones.
-async fn record(replica: &Replica, partition: Partition, batch: &[CompletedAttempt]) -> Proposed {
-    let command = Command::RecordAttempts(RecordAttempts {
-        partition,
-        attempts: batch.iter().map(|completed| completed.attempt.clone()).collect(),
-    });
+/// Returns the commands for attempts that are sorted by partition.
+fn commands(attempts: &[CompletedAttempt]) -> Vec<Command> {
+    let partition = |completed: &CompletedAttempt| completed.attempt.delivery.partition;
+    let of_partitions = attempts.chunk_by(|one, next| partition(one) == partition(next));
+    let of_commands = of_partitions.flat_map(|attempts| attempts.chunks(COMMAND_ATTEMPTS_MAX));
+    let command = |attempts: &[CompletedAttempt]| RecordAttempts {
+        partition: partition(&attempts[0]),
+        attempts: attempts
+            .iter()
+            .map(|completed| completed.attempt.clone())
+            .collect(),
+    };
+    of_commands.map(command).map(Command::RecordAttempts).collect()
+}
+
+/// Proposes the same attempts until they are applied. The state ignores duplicates.
+async fn record(
+    replica: &Replica,
+    mut attempts: Vec<CompletedAttempt>,
+    urgency: Urgency,
+) -> (LogIndex, Recorded) {
+    // The sort is stable, so the attempts of each ordering key keep their order.
+    attempts.sort_by_cached_key(|completed| completed.attempt.delivery.partition);
     let mut pause = PAUSE_MIN;
     loop {
-        match replica.propose(command.clone()).await {
+        match replica.propose_all(commands(&attempts), urgency).await {
             Ok(proposed) => {
-                if let Response::Attempts(answers) = &proposed.response {
-                    count(batch, answers);
-                    return proposed;
+                let mut results = Vec::with_capacity(attempts.len());
+                for response in proposed.responses {
+                    if let Response::Attempts(of_command) = response {
+                        results.extend(of_command);
+                    } else {
+                        warn!(?response, "attempts were not recorded");
+                    }
                 }
-                warn!(%partition, answer = ?proposed.response, "attempts were not recorded");
+                if results.len() == attempts.len() {
+                    count(&attempts, &results);
+                    let deliveries = attempts.iter().map(|one| (one.queue, one.attempt.delivery.seq));
+                    return (proposed.token.index, deliveries.collect());
+                }
             }
-            Err(error) => {
-                debug!(%partition, %error, attempts = batch.len(), "attempts wait to be recorded")
-            }
+            Err(error) => debug!(%error, attempts = attempts.len(), "attempts are waiting to be recorded"),
         }
         tokio::time::sleep(pause).await;
         pause = (pause * 2).min(PAUSE_MAX);
@@ -225,20 +259,20 @@ async fn record(replica: &Replica, partition: Partition, batch: &[CompletedAttem
 }
 
 /// Returns `false` if the replica has stopped.
-async fn await_applied(replica: &Replica, proposed: &Proposed) -> bool {
+async fn await_applied(replica: &Replica, index: LogIndex) -> bool {
     loop {
-        match replica.await_applied(proposed.index, APPLY_WAIT).await {
+        match replica.await_applied(index, APPLY_WAIT).await {
             Ok(()) => return true,
             Err(ReadError::Stopped) => return false,
-            Err(error) => warn!(%error, "the own state is behind what was recorded"),
+            Err(error) => warn!(%error, "this node has not yet applied its recorded attempts"),
         }
     }
 }
 
-fn count(batch: &[CompletedAttempt], answers: &[AttemptAnswer]) {
-    for (completed, answer) in batch.iter().zip(answers) {
-        // Other answers mean that an earlier proposal, whose answer was lost, had recorded it.
-        if !matches!(answer, AttemptAnswer::Effective | AttemptAnswer::Repeated) {
+fn count(attempts: &[CompletedAttempt], results: &[AttemptAnswer]) {
+    for (completed, result) in attempts.iter().zip(results) {
+        // `Repeated` means that an earlier proposal, whose response was lost, recorded the attempt.
+        if !matches!(result, AttemptAnswer::Effective | AttemptAnswer::Repeated) {
             continue;
         }
         let kind = completed.kind;
@@ -256,90 +290,4 @@ fn count(batch: &[CompletedAttempt], answers: &[AttemptAnswer]) {
 }
 
 #[cfg(test)]
-mod tests {
-    use bytes::Bytes;
-    use pushrail_model::delivery::DeliveryKey;
-    use pushrail_model::ids::{AttemptNumber, DestinationNo, Epoch, NodeId, Run, TenantNo};
-    use pushrail_model::outcome::{Observed, Outcome};
-    use pushrail_model::shard::ShardId;
-    use pushrail_model::time::{Span, Timestamp};
-
-    use super::*;
-
-    fn completed_attempt(index: u64, excerpt_bytes: usize) -> CompletedAttempt {
-        let queue = QueueKey {
-            shard: ShardId::default(),
-            tenant: TenantNo(1),
-            destination: DestinationNo(1),
-        };
-        CompletedAttempt {
-            queue,
-            kind: "webhook",
-            attempt: Attempt {
-                exchange: None,
-                refusals: Vec::new(),
-                transformed_by: None,
-                transformed: None,
-                delivery: DeliveryKey {
-                    partition: queue.shard.partition(),
-                    tenant: queue.tenant,
-                    destination: queue.destination,
-                    seq: EventSeq { index, position: 0 },
-                },
-                place: None,
-                event_type: None,
-                run: Run(1),
-                number: AttemptNumber(1),
-                epoch: Epoch(1),
-                node: NodeId(1),
-                start: Timestamp(index),
-                took: Span::ZERO,
-                outcome: Outcome::Delivered,
-                observed: Observed {
-                    excerpt: Bytes::from(vec![b'x'; excerpt_bytes]),
-                    ..Observed::default()
-                },
-                verdict: Verdict::Settle,
-            },
-        }
-    }
-
-    fn sizes(mut waiting: VecDeque<CompletedAttempt>) -> Vec<usize> {
-        let mut sizes = Vec::new();
-        while !waiting.is_empty() {
-            sizes.push(next_batch(&mut waiting).len());
-        }
-        sizes
-    }
-
-    #[test]
-    fn a_command_holds_a_bounded_number_of_attempts() {
-        assert_eq!(
-            sizes((0..600).map(|index| completed_attempt(index, 10)).collect()),
-            [256, 256, 88]
-        );
-    }
-
-    #[test]
-    fn a_command_holds_a_bounded_number_of_bytes_and_always_one_attempt() {
-        let long = COMMAND_BYTES_WANTED / 3;
-        let mut waiting: VecDeque<CompletedAttempt> =
-            (0..4).map(|index| completed_attempt(index, long)).collect();
-        waiting.push_back(completed_attempt(9, COMMAND_BYTES_WANTED * 2));
-
-        assert_eq!(sizes(waiting), [2, 2, 1]);
-    }
-
-    #[test]
-    fn attempts_keep_their_order() {
-        let mut waiting: VecDeque<CompletedAttempt> =
-            (0..3).map(|index| completed_attempt(index, 0)).collect();
-
-        let order: Vec<u64> = next_batch(&mut waiting)
-            .iter()
-            .map(|completed| completed.attempt.delivery.seq.index)
-            .collect();
-
-        assert_eq!(order, [0, 1, 2]);
-    }
-}
+mod tests;

@@ -274,6 +274,7 @@ fn reported(
         shown.applied_index = report.applied.0;
         shown.lag_entries = lag(report.applied.0);
         shown.queue_depth = report.work.depth;
+        shown.deliveries_per_second = report.work.load.as_ref().map(|load| load.deliveries_per_second);
         shown.format = report.format;
         shown.drained = report.drained;
         show_build(&mut shown, report.build.as_ref());

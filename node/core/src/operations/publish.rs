@@ -54,6 +54,16 @@ pub(super) fn bytes(event: &v1::NewEvent) -> usize {
     event.payload.len() + 1024
 }
 
+/// Returns how long a batch waits before it is published, so that deliveries get the CPU first. `lag` is how late
+/// deliveries start for lack of CPU. A single event never waits, and no batch waits so long that it could time out.
+pub(super) fn pause(lag: Duration, events: usize, until: Instant) -> Duration {
+    /// A batch of this many events waits as long as the lag.
+    const EVENTS: u32 = 1000;
+    let events = u32::try_from(events.saturating_sub(1)).unwrap_or(u32::MAX);
+    let pause = lag.saturating_mul(events) / EVENTS;
+    pause.min(until.saturating_duration_since(Instant::now()) / 5)
+}
+
 /// What publishing needs of the node.
 pub(crate) struct Publisher<'a, L> {
     pub(crate) log: &'a L,

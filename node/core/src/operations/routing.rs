@@ -13,8 +13,8 @@ use pushrail_model::tenant::Tenant;
 
 /// How the types of notices begin.
 pub(crate) const NOTICES: &str = "pushrail.";
-/// Largest number of cached tenants; beyond it the cache is cleared.
-const TENANTS_MAX: usize = 4096;
+/// The maximum number of cached tenants. One with a few routes uses about half a kilobyte.
+const TENANTS_MAX: usize = 32_768;
 
 /// What the filters of an event gave, or why they could not be evaluated.
 pub(crate) type Filtered = Vec<Result<bool, String>>;
@@ -146,7 +146,12 @@ impl RoutingTables {
         });
         let mut tenants = self.lock();
         if tenants.len() >= TENANTS_MAX && !tenants.contains_key(id) {
-            tenants.clear();
+            // The order of a hash map is random, so this evicts a random eighth.
+            let mut position = 0_usize;
+            tenants.retain(|_, _| {
+                position += 1;
+                !position.is_multiple_of(8)
+            });
         }
         tenants.insert(id.clone(), Arc::clone(&routing));
         Ok(routing)

@@ -1,5 +1,6 @@
 //! Assigns unowned shards and moves others toward an even distribution. The balancer runs on the leader. `plan`
-//! computes where each shard should be, and `choose_moves` selects the moves that are possible now.
+//! computes where each shard should be, and `choose_moves` selects the moves that are possible now. Once the counts are
+//! even, `choose_swaps` spreads the slots and the load.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -7,14 +8,17 @@ use std::time::{Duration, Instant};
 
 use pushrail_machine::command::{AssignShards, Command, MoveKind, ShardMove};
 use pushrail_machine::query;
+use pushrail_model::hint::Hint;
 use pushrail_model::ids::{Epoch, NodeId};
-use pushrail_model::shard::{Ownership, ShardId};
+use pushrail_model::shard::{Ownership, SHARDS, ShardId};
 use pushrail_raft::replica::Replica;
-use pushrail_raft::status::{Leadership, MemberReport, MemberView};
+use pushrail_raft::status::{DeliveryLoad, Leadership, MemberReport, MemberView};
 use pushrail_raft::time::clock::Clock;
 use tracing::{debug, info};
 
 use crate::shards::plan::plan;
+use crate::shards::relief::Relief;
+use crate::shards::slots;
 use crate::telemetry::chain;
 
 /// How often the leader checks the assignment.
@@ -31,7 +35,9 @@ const FIRST_WAIT: Duration = Duration::from_secs(1);
 /// Balances shards until it is dropped; does nothing while another node leads. Returns only if it cannot go on,
 /// with the reason: the node must stop.
 pub(crate) async fn run(replica: Replica, clock: Arc<dyn Clock>) -> String {
-    let mut stability = Stability::default();
+    let (mut stability, mut relief) = (Stability::default(), Relief::default());
+    let mut changes = replica.changes();
+    let mut assignment: BTreeMap<ShardId, Ownership> = BTreeMap::new();
     loop {
         tokio::time::sleep(INTERVAL).await;
         let Some(leadership) = replica.leadership().filter(|_| !replica.awaits_resume()) else {
@@ -50,17 +56,20 @@ pub(crate) async fn run(replica: Replica, clock: Arc<dyn Clock>) -> String {
             led_for: now.saturating_duration_since(leadership.since),
             stable_for: stability.of(&eligible(&live, &leadership.members), now),
         };
-        // The rows are few and usually in memory, but the store may block.
-        let assignment = {
+        let is_shard = |hint: &Hint| matches!(hint, Hint::Shard(_));
+        if changes.take().is_none_or(|hints| hints.iter().any(is_shard)) {
+            // The rows are few and usually in memory, but the store may block.
             let view = replica.view();
-            tokio::task::spawn_blocking(move || query::assignment::all(&view)).await
-        };
-        let assignment: BTreeMap<ShardId, Ownership> = match assignment {
-            Ok(Ok(rows)) => rows.into_iter().collect(),
-            Ok(Err(error)) => return chain(&error),
-            Err(error) => return error.to_string(),
-        };
-        let moves = choose_moves(&live, &leadership.members, &assignment, conditions);
+            assignment = match tokio::task::spawn_blocking(move || query::assignment::all(&view)).await {
+                Ok(Ok(rows)) => rows.into_iter().collect(),
+                Ok(Err(error)) => return chain(&error),
+                Err(error) => return error.to_string(),
+            };
+        }
+        let mut moves = choose_moves(&live, &leadership.members, &assignment, conditions);
+        if moves.is_empty() && conditions.is_calm() {
+            moves = choose_swaps(&live, &leadership.members, &assignment, &mut relief, now);
+        }
         if !moves.is_empty() {
             apply_moves(&replica, leadership.term, &assignment, &moves).await;
         }
@@ -168,6 +177,13 @@ struct Conditions {
     stable_for: Duration,
 }
 
+impl Conditions {
+    /// Whether shards may leave healthy nodes.
+    fn is_calm(self) -> bool {
+        self.settled && self.stable_for >= STABLE_TIME
+    }
+}
+
 /// Returns the moves towards the plan that can be made now.
 fn choose_moves(
     live: &BTreeSet<NodeId>,
@@ -200,7 +216,7 @@ fn choose_moves(
         .values()
         .filter(|ownership| ownership.moving_to.is_some())
         .count();
-    let mut may_request = if conditions.settled && conditions.stable_for >= STABLE_TIME {
+    let mut may_request = if conditions.is_calm() {
         RELEASES_MAX.saturating_sub(already_requested)
     } else {
         0
@@ -252,6 +268,43 @@ fn choose_moves(
         }
     }
     moves
+}
+
+/// Returns swaps that spread the slots or, if those are spread, relieve an overloaded node.
+fn choose_swaps(
+    live: &BTreeSet<NodeId>,
+    members: &[MemberView],
+    assignment: &BTreeMap<ShardId, Ownership>,
+    relief: &mut Relief,
+    now: Instant,
+) -> Vec<ShardMove> {
+    let eligible = eligible(live, members);
+    let next_node = |ownership: &Ownership| ownership.moving_to.unwrap_or(ownership.owner);
+    let at: BTreeMap<ShardId, NodeId> = assignment
+        .iter()
+        .map(|(shard, of)| (*shard, next_node(of)))
+        .collect();
+    if at.len() < usize::from(SHARDS) || !at.values().all(|node| eligible.contains(node)) {
+        return Vec::new();
+    }
+    let load = |member: &MemberView| Some((member.node, member.report.as_ref()?.work.load.clone()?));
+    let members = members.iter().filter(|member| eligible.contains(&member.node));
+    let loads: BTreeMap<NodeId, DeliveryLoad> = members.filter_map(load).collect();
+    let mut fixed = relief.fixed(&loads);
+    let moving = assignment.iter().filter(|(_, of)| of.moving_to.is_some());
+    let moving: Vec<ShardId> = moving.map(|(shard, _)| *shard).collect();
+    fixed.extend(&moving);
+    let mut swaps = slots::spread(&at, &fixed, RELEASES_MAX.saturating_sub(moving.len()) / 2);
+    if swaps.is_empty() && moving.is_empty() {
+        swaps = relief.swaps(&at, &loads, now);
+    }
+    let ask = |(shard, to)| ShardMove {
+        shard,
+        from_epoch: assignment[&shard].epoch,
+        to,
+        how: MoveKind::Ask,
+    };
+    swaps.into_iter().flatten().map(ask).collect()
 }
 
 /// Measures how long the same members have been live.

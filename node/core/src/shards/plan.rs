@@ -1,13 +1,15 @@
 //! Plans the fewest moves that distribute shards evenly over the live nodes, for the balancer. The functions are pure.
 //!
 //! Each partition's shards are balanced first, so that a large tenant does not end up on a single node, and then all
-//! shards are balanced together. In both cases, the nodes' shard counts differ by at most one.
+//! shards are balanced together. In both cases, the nodes' shard counts differ by at most one. Where there is a
+//! choice, the plan spreads each slot over the nodes, because tenants often give their destinations the same name.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use pushrail_model::ids::NodeId;
 use pushrail_model::shard::{Partition, ShardId};
 
+use crate::shards::slots::SlotCounts;
 use crate::shards::spread::spread_extras;
 
 /// Returns the shards that should move and their new nodes. `at` has the present or next node of each shard; a
@@ -29,6 +31,10 @@ pub fn plan(live: &BTreeSet<NodeId>, at: &BTreeMap<ShardId, NodeId>) -> BTreeMap
         }
     }
 
+    if is_even(&partitions, nodes.len()) {
+        return BTreeMap::new();
+    }
+
     // Every node gets `base` shards of a partition, and some nodes one more. A node that has more than `base` keeps
     // one of them if it gets an extra, which saves a move.
     let keeps: Vec<Vec<bool>> = partitions
@@ -48,11 +54,27 @@ pub fn plan(live: &BTreeSet<NodeId>, at: &BTreeMap<ShardId, NodeId>) -> BTreeMap
         .collect();
     let spread = spread_extras(&keeps, &extras, nodes.len());
 
+    let mut slots = SlotCounts::of(at);
     partitions
         .values()
         .zip(&spread)
-        .flat_map(|(shards_of, extra)| shards_of.moves(&nodes, extra))
+        .flat_map(|(shards_of, extra)| shards_of.moves(&nodes, extra, &mut slots))
         .collect()
+}
+
+/// Whether nothing needs to move, which is the usual case and is much cheaper to check than to plan.
+fn is_even(partitions: &BTreeMap<Partition, PartitionShards>, nodes: usize) -> bool {
+    let differ_by_one =
+        |counts: &[usize]| counts.iter().max() <= counts.iter().min().map(|min| min + 1).as_ref();
+    let mut totals = vec![0; nodes];
+    partitions.values().all(|shards_of| {
+        let counts: Vec<usize> = shards_of.by_node.iter().map(Vec::len).collect();
+        totals
+            .iter_mut()
+            .zip(&counts)
+            .for_each(|(total, count)| *total += count);
+        shards_of.unassigned.is_empty() && differ_by_one(&counts)
+    }) && differ_by_one(&totals)
 }
 
 /// A partition's shards by node, in the order of the live nodes.
@@ -74,18 +96,33 @@ impl PartitionShards {
     }
 
     /// Moves surplus and unassigned shards to underloaded nodes.
-    fn moves(&self, nodes: &[NodeId], extra: &[bool]) -> Vec<(ShardId, NodeId)> {
+    fn moves(&self, nodes: &[NodeId], extra: &[bool], slots: &mut SlotCounts) -> Vec<(ShardId, NodeId)> {
         let base = self.slots() / nodes.len();
         let target = |place: usize| base + usize::from(extra.get(place).copied().unwrap_or(false));
         let mut surplus = self.unassigned.clone();
-        for (place, shards) in self.by_node.iter().enumerate() {
-            surplus.extend(shards.iter().skip(target(place)));
+        let mut lacking = Vec::new();
+        for (place, (shards, node)) in self.by_node.iter().zip(nodes).enumerate() {
+            let mut shards = shards.clone();
+            shards.sort_by_key(|shard| slots.get(*shard, *node));
+            for shard in shards.iter().skip(target(place)) {
+                slots.remove(*shard, *node);
+                surplus.push(*shard);
+            }
+            lacking.extend(std::iter::repeat_n(
+                *node,
+                target(place).saturating_sub(shards.len()),
+            ));
         }
         let mut moves = Vec::with_capacity(surplus.len());
-        for (place, (shards, node)) in self.by_node.iter().zip(nodes).enumerate() {
-            let lacking = target(place).saturating_sub(shards.len());
-            let at = surplus.len().saturating_sub(lacking);
-            moves.extend(surplus.split_off(at).into_iter().map(|shard| (shard, *node)));
+        // The pair comes first whose node has the fewest shards of that slot, relative to the other nodes.
+        while let Some((_, of_surplus, of_lacking)) = (0..surplus.len())
+            .flat_map(|shard| (0..lacking.len()).map(move |node| (shard, node)))
+            .map(|(shard, node)| (slots.excess(surplus[shard], lacking[node], nodes), shard, node))
+            .min()
+        {
+            let (shard, node) = (surplus.swap_remove(of_surplus), lacking.swap_remove(of_lacking));
+            slots.add(shard, node);
+            moves.push((shard, node));
         }
         moves
     }

@@ -1,6 +1,7 @@
 //! Re-encrypts credentials that use a retiring key or are unencrypted, and deletes previous credentials that have
-//! expired. It scans all destinations in batches.
+//! expired. A new leader scans all destinations in batches. After that, it reads only those that change or expire.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,9 +10,11 @@ use pushrail_machine::command::{Command, Rewrap, RewrapCredentials};
 use pushrail_machine::query::config::{self, Placed};
 use pushrail_machine::store::{Read, StoreError};
 use pushrail_model::destination::PreviousCredential;
+use pushrail_model::hint::{DestinationRef, Hint};
 use pushrail_model::limits;
 use pushrail_model::response::Response;
 use pushrail_model::time::Timestamp;
+use pushrail_raft::hints::Changes;
 use pushrail_raft::replica::Replica;
 use tracing::{debug, info};
 
@@ -24,31 +27,75 @@ const ROWS: usize = 1000;
 /// Time for this node's state to show a command.
 const APPLIED_WITHIN: Duration = Duration::from_secs(2);
 
-/// The position in the list of destinations.
+/// The destinations that remain to be checked.
 pub(crate) struct Credentials {
     keyring: Arc<Keyring>,
-    after: Option<Vec<u8>>,
+    changes: Changes,
+    /// The term in which the last round succeeded.
+    term: Option<u64>,
+    /// While all destinations are being scanned, the key after which the scan continues.
+    scan: Option<Option<Vec<u8>>>,
+    /// Single destinations, by the time at which they are checked.
+    due: BTreeSet<(Timestamp, DestinationRef)>,
 }
 
 impl Credentials {
-    pub(crate) fn new(keyring: Arc<Keyring>) -> Self {
-        Self { keyring, after: None }
+    pub(crate) fn new(keyring: Arc<Keyring>, changes: Changes) -> Self {
+        Self {
+            keyring,
+            changes,
+            term: None,
+            scan: None,
+            due: BTreeSet::new(),
+        }
     }
 
-    /// Checks the next rows. An error means that the node cannot read its state.
-    pub(crate) async fn advance(&mut self, replica: &Replica, term: u64) -> Result<(), String> {
-        let (keyring, after) = (Arc::clone(&self.keyring), self.after.take());
-        let now = replica.lease().state_now();
-        let found = read(replica, move |view| {
-            let (rows, next) = config::all_destinations(view, after.as_deref(), ROWS)?;
-            let mut wanted = Vec::new();
-            for placed in &rows {
-                wanted.extend(rewrap(view, &keyring, placed, now)?);
+    /// Returns the single destinations to check now.
+    fn take_due(&mut self, term: u64, now: Timestamp) -> Vec<DestinationRef> {
+        let hints = self.changes.take();
+        if self.term.take() != Some(term) || hints.is_none() {
+            self.scan = Some(None);
+            self.due.clear();
+        }
+        for hint in hints.unwrap_or_default() {
+            if let Hint::Destination { queue } = hint {
+                self.due.insert((Timestamp::ZERO, queue.destination_ref()));
             }
-            Ok((wanted, next))
+        }
+        let due = std::iter::from_fn(|| {
+            self.due.first().filter(|(at, _)| *at <= now)?;
+            self.due.pop_first()
         });
-        let (wanted, next) = found.await?;
-        self.after = next;
+        due.take(ROWS).map(|(_, of)| of).collect()
+    }
+
+    /// Checks the next destinations. An error means that the node cannot read its state.
+    pub(crate) async fn advance(&mut self, replica: &Replica, term: u64) -> Result<(), String> {
+        let now = replica.lease().state_now();
+        let due = self.take_due(term, now);
+        let (keyring, scan) = (Arc::clone(&self.keyring), self.scan.take());
+        let found = read(replica, move |view| {
+            let (mut rows, next) = match scan {
+                Some(after) => config::all_destinations(view, after.as_deref(), ROWS)?,
+                None => (Vec::new(), None),
+            };
+            for (partition, tenant, number) in due {
+                let destination = config::destination_by_number(view, partition, tenant, number)?;
+                let destination = destination.filter(|destination| !destination.is_removed());
+                rows.extend(destination.map(|destination| (partition, tenant, destination)));
+            }
+            let (mut wanted, mut expiries) = (Vec::new(), Vec::new());
+            for placed @ (partition, tenant, destination) in &rows {
+                wanted.extend(rewrap(view, &keyring, placed, now)?);
+                let until = destination.previous.iter().map(|previous| previous.until);
+                let of = (*partition, *tenant, destination.number);
+                expiries.extend(until.filter(|until| *until > now).map(|until| (until, of)));
+            }
+            Ok((wanted, expiries, next))
+        });
+        let (wanted, expiries, next) = found.await?;
+        self.scan = next.map(Some);
+        self.due.extend(expiries);
         let (sealed, over): (Vec<_>, Vec<_>) = wanted.into_iter().partition(|(why, _)| *why == Why::Key);
         for credentials in sealed
             .chunks(limits::COMMAND_REWRAPS_MAX)
@@ -75,6 +122,7 @@ impl Credentials {
                 }
             }
         }
+        self.term = Some(term);
         Ok(())
     }
 }

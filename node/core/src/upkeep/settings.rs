@@ -18,7 +18,7 @@ const INTERVAL: Duration = Duration::from_millis(250);
 
 /// Runs until it is dropped. Returns only if the node cannot read its state, with the reason.
 pub(super) async fn run(replica: Replica, keyring: Arc<Keyring>) -> String {
-    let mut credentials = Credentials::new(Arc::clone(&keyring));
+    let mut credentials = Credentials::new(Arc::clone(&keyring), replica.changes());
     let mut last_key = None;
     loop {
         tokio::time::sleep(INTERVAL).await;

@@ -15,6 +15,11 @@ fn the_leaders_view_comes_back_as_it_went() {
             depth: 4,
             oldest_due_age: Duration::from_secs(2),
             shards: 341,
+            load: Some(DeliveryLoad {
+                deliveries_per_second: 700,
+                busiest: [(ShardId::new(1023).unwrap(), 650)].into(),
+                lag: Duration::from_millis(300),
+            }),
         },
         leaving: true,
         recorded: true,

@@ -14,9 +14,9 @@ use pushrail_model::token::Token;
 use tokio::time::Instant;
 
 use crate::error::ProposeError;
-use crate::propose::Waiter;
 use crate::propose::load::Load;
-use crate::replica::Proposed;
+use crate::propose::{Urgency, Waiter};
+use crate::replica::ProposedAll;
 
 /// The maximum number of commands in one batch.
 const BATCH_COMMANDS_MAX: usize = 512;
@@ -29,6 +29,8 @@ pub(super) struct Open {
     pub(super) weight: usize,
     /// If set, the batch may only be proposed in this term.
     pub(super) pinned: Option<u64>,
+    /// Whether the leader may hold the batch back, because all its commands can wait.
+    pub(super) can_wait: bool,
     /// The sessions that have a copy in flight.
     pub(super) copies: Vec<u64>,
     /// Whether a copy with an unknown outcome may have entered the log.
@@ -37,8 +39,10 @@ pub(super) struct Open {
     pub(super) sent_before: bool,
     /// A description of the batch's latest status, for error messages.
     pub(super) last_why: String,
-    // One slot per command, in order. A slot is `None` if the command has timed out or accompanies another command.
+    // One slot per caller, in order. A slot is `None` if the caller has timed out.
     waiters: Vec<Option<Waiter>>,
+    // The number of commands of each slot.
+    commands: Vec<usize>,
 }
 
 impl Open {
@@ -47,22 +51,27 @@ impl Open {
         let first = waiting.front()?;
         let pinned = first.pinned;
         let mut load = Load::default();
-        let mut waiters = Vec::new();
+        let (mut waiters, mut commands, mut count) = (Vec::new(), Vec::new(), 0);
         while let Some(next) = waiting.front() {
             let with_next = load.and(next.load());
-            let full = !with_next.is_wanted() || waiters.len() >= BATCH_COMMANDS_MAX;
+            let full = !with_next.is_wanted() || count >= BATCH_COMMANDS_MAX;
             if next.pinned != pinned || (full && !waiters.is_empty()) {
                 break;
             }
             load = with_next;
-            let followers = next.followers;
+            count += next.commands;
+            commands.push(next.commands);
             waiters.push(waiting.pop_front());
-            waiters.extend((0..followers).map(|_| None));
         }
         Some(Self {
             bytes: Bytes::new(),
             weight: load.weight,
             pinned,
+            can_wait: waiters
+                .iter()
+                .flatten()
+                .all(|waiter| waiter.urgency == Urgency::CanWait),
+            commands,
             copies: Vec::new(),
             unknown: false,
             sent_before: false,
@@ -132,20 +141,17 @@ impl Open {
 
     /// Sends each caller its response.
     pub(super) fn settle(self, number: BatchNumber, answers: Answers, token: Token) {
-        if answers.responses.len() != self.waiters.len() {
-            let why = format!(
-                "{} commands had {} answers",
-                self.waiters.len(),
-                answers.responses.len()
-            );
+        let commands: usize = self.commands.iter().sum();
+        if answers.responses.len() != commands {
+            let why = format!("{} commands had {} answers", commands, answers.responses.len());
             tracing::error!(batch = %number, why, "a batch was not answered as it was sent");
             self.refuse(&ProposeError::Unknown { why });
             return;
         }
-        for (waiter, response) in self.waiters.into_iter().zip(answers.responses) {
-            let proposed = Proposed {
-                response,
-                index: answers.index,
+        let mut responses = answers.responses.into_iter();
+        for (waiter, commands) in self.waiters.into_iter().zip(self.commands) {
+            let proposed = ProposedAll {
+                responses: responses.by_ref().take(commands).collect(),
                 token,
             };
             if let Some(waiter) = waiter {

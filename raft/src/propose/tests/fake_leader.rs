@@ -7,6 +7,7 @@ pub(super) struct Copy {
     pub(super) number: BatchNumber,
     pub(super) batch: Batch,
     pub(super) pinned: Option<u64>,
+    pub(super) can_wait: bool,
 }
 
 /// A leader to which the batcher has opened a link.
@@ -47,14 +48,15 @@ impl Transport for FakeTransport {
 }
 
 impl Link for FakeLink {
-    fn send(&mut self, number: BatchNumber, batch: Bytes, weight: usize, pinned: Option<u64>) -> bool {
-        let batch = codec::decode_batch(batch).unwrap();
-        assert_eq!(batch.weight(), weight);
+    fn send(&mut self, copy: BatchCopy) -> bool {
+        let batch = codec::decode_batch(copy.batch).unwrap();
+        assert_eq!(batch.weight(), copy.weight);
         self.copies
             .send(Copy {
-                number,
+                number: copy.number,
                 batch,
-                pinned,
+                pinned: copy.pinned,
+                can_wait: copy.can_wait,
             })
             .is_ok()
     }

@@ -1,5 +1,6 @@
 //! Queries for delivery counts. They read stored counters and never scan the deliveries.
 
+use pushrail_model::hint::DestinationRef;
 use pushrail_model::ids::{DestinationNo, TenantNo};
 use pushrail_model::shard::{Partition, ShardId};
 
@@ -40,22 +41,18 @@ pub fn shards(read: &dyn Read) -> Result<Vec<(ShardId, u64)>, StoreError> {
     Ok(counts.collect())
 }
 
-/// Returns the sums over all destinations. It reads one row per destination.
-pub fn totals(read: &dyn Read) -> Result<DestinationCounts, StoreError> {
-    let rows = tables::rows::<DestinationCountsKey>(read, KeyRange::prefix(&[]), usize::MAX)?;
-    Ok(rows
-        .into_iter()
-        .fold(DestinationCounts::default(), |sum, (_, counts)| {
-            DestinationCounts {
-                scheduled: sum.scheduled + counts.scheduled,
-                dead: sum.dead + counts.dead,
-                delivered: sum.delivered + counts.delivered,
-                expired: sum.expired + counts.expired,
-                delivered_dropped: sum.delivered_dropped + counts.delivered_dropped,
-                expired_dropped: sum.expired_dropped + counts.expired_dropped,
-                discarded: sum.discarded + counts.discarded,
-                discarded_dropped: sum.discarded_dropped + counts.discarded_dropped,
-                latest: sum.latest,
+/// Returns every destination that has dead letters, with their number. It reads one row per destination.
+pub fn dead_letters(read: &dyn Read) -> Result<Vec<(DestinationRef, u64)>, StoreError> {
+    let mut found = Vec::new();
+    tables::scan(
+        read,
+        KeyRange::prefix(&[]),
+        |key: DestinationCountsKey, counts| {
+            if counts.dead > 0 {
+                found.push(((key.partition, key.tenant, key.destination), counts.dead));
             }
-        }))
+            Ok(tables::more(true))
+        },
+    )?;
+    Ok(found)
 }

@@ -6,14 +6,14 @@ use std::ops::ControlFlow;
 use pushrail_model::change::{Action, Change, ObjectState};
 use pushrail_model::destination::Destination;
 use pushrail_model::health::LastFailure;
-use pushrail_model::ids::{ChangeId, DestinationNo, JobId, TenantId, TenantNo};
+use pushrail_model::hint::DestinationRef;
+use pushrail_model::ids::{ChangeId, JobId, TenantId};
 use pushrail_model::job::JobKind;
 use pushrail_model::outcome::Cause;
-use pushrail_model::shard::Partition;
 use pushrail_model::time::{Span, Timestamp};
 
 use crate::keys::{DeadLetterKey, prefix};
-use crate::query::stats::{self, Minute, Scope};
+use crate::query::stats::{self, Scope};
 use crate::query::{changes, config, counts};
 use crate::store::{Direction, KeyRange, Read, StoreError};
 use crate::tables;
@@ -72,49 +72,66 @@ pub struct Notice {
     pub happened: Happened,
 }
 
-/// The time range to search for notices.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Lately {
-    /// Include what happened at or after this time.
-    pub since: Timestamp,
-    /// Include dead letters only of minutes that ended after this time.
-    pub minutes_after: Timestamp,
-    /// Include dead letters only of minutes that ended by this time, so that each minute is complete when it is
-    /// counted.
-    pub minutes_until: Timestamp,
+/// The destinations that may have notices, each with a time at which it changed.
+#[derive(Clone, Debug, Default)]
+pub struct Candidates {
+    /// The earliest change of each destination whose health has not been checked since.
+    health: BTreeMap<DestinationRef, Timestamp>,
+    /// The minutes that may have dead letters, by their start.
+    minutes: BTreeSet<(Timestamp, DestinationRef)>,
 }
 
-type Place = (Partition, TenantNo, DestinationNo);
+impl Candidates {
+    /// Adds a destination whose health or dead letters changed at `at`.
+    pub fn add(&mut self, of: DestinationRef, at: Timestamp) {
+        let earliest = self.health.entry(of).or_insert(at);
+        *earliest = at.min(*earliest);
+        self.minutes.insert((Timestamp(at.0 / MINUTE.0 * MINUTE.0), of));
+    }
 
-/// Returns the notices for a time range. Those at its very start may already have been returned by an earlier call.
-pub fn find(read: &dyn Read, lately: Lately) -> Result<Vec<Notice>, StoreError> {
-    let mut tried = BTreeSet::new();
-    let mut deadly = BTreeSet::new();
-    let since = lately.since.min(lately.minutes_after).minus(MINUTE);
-    stats::minutes(read, Scope::default(), since, Timestamp::MAX, |minute| {
-        let Minute { begins, counted, .. } = minute;
-        let place = (minute.partition, minute.tenant, minute.destination);
-        tried.insert(place);
-        let ends = begins.plus(MINUTE);
-        if counted.dead > 0 && ends > lately.minutes_after && ends <= lately.minutes_until {
-            deadly.insert((place, begins));
-        }
-        ControlFlow::Continue(())
-    })?;
+    /// Adds all destinations that had attempts since `since`. This reads all counters of the hours since then.
+    pub fn add_all(&mut self, read: &dyn Read, since: Timestamp) -> Result<(), StoreError> {
+        stats::minutes(read, Scope::default(), since, Timestamp::MAX, |minute| {
+            let of = (minute.partition, minute.tenant, minute.destination);
+            self.health.insert(of, since);
+            if minute.counted.dead > 0 {
+                self.minutes.insert((minute.begins, of));
+            }
+            ControlFlow::Continue(())
+        })
+    }
+
+    /// Removes the candidates that [`find`] has covered with this `minutes_until`.
+    pub fn remove_found(&mut self, minutes_until: Timestamp) {
+        self.health.clear();
+        self.minutes
+            .retain(|(begins, _)| begins.plus(MINUTE) > minutes_until);
+    }
+}
+
+/// Returns the notices of the candidates, and those of the change log from `changes_since` on. Dead letters are
+/// included only for minutes that ended by `minutes_until`, so that each minute is complete when it is counted.
+pub fn find(
+    read: &dyn Read,
+    candidates: &Candidates,
+    changes_since: Timestamp,
+    minutes_until: Timestamp,
+) -> Result<Vec<Notice>, StoreError> {
     let mut found = Vec::new();
-    for place in tried {
-        found.extend(of_health(read, place, lately.since)?);
+    for (place, since) in &candidates.health {
+        found.extend(of_health(read, *place, *since)?);
     }
-    for (place, begins) in deadly {
-        found.extend(of_dead_letters(read, place, begins)?);
+    let minutes = candidates.minutes.iter();
+    for (begins, place) in minutes.take_while(|(begins, _)| begins.plus(MINUTE) <= minutes_until) {
+        found.extend(of_dead_letters(read, *place, *begins)?);
     }
-    of_changes(read, lately.since, &mut found)?;
+    of_changes(read, changes_since, &mut found)?;
     Ok(found)
 }
 
 fn named(
     read: &dyn Read,
-    (partition, tenant, number): Place,
+    (partition, tenant, number): DestinationRef,
 ) -> Result<Option<(TenantId, Destination)>, StoreError> {
     let destination = config::destination_by_number(read, partition, tenant, number)?;
     let destination = destination.filter(|destination| !destination.is_removed());
@@ -122,7 +139,7 @@ fn named(
     Ok(tenant.map(|tenant| tenant.id).zip(destination))
 }
 
-fn of_health(read: &dyn Read, place: Place, since: Timestamp) -> Result<Vec<Notice>, StoreError> {
+fn of_health(read: &dyn Read, place: DestinationRef, since: Timestamp) -> Result<Vec<Notice>, StoreError> {
     let latest = counts::destination(read, place.0, place.1, place.2)?.latest;
     let failing = latest.failing.map(|at| {
         let happened = Happened::Failing {
@@ -154,7 +171,11 @@ fn of_health(read: &dyn Read, place: Place, since: Timestamp) -> Result<Vec<Noti
 }
 
 /// Returns one notice per cause. Dead letters of notices are not counted, because that would create an endless loop.
-fn of_dead_letters(read: &dyn Read, place: Place, begins: Timestamp) -> Result<Vec<Notice>, StoreError> {
+fn of_dead_letters(
+    read: &dyn Read,
+    place: DestinationRef,
+    begins: Timestamp,
+) -> Result<Vec<Notice>, StoreError> {
     let of_minute = |at: Timestamp| prefix(&[&place.0, &place.1, &place.2, &at]);
     let range = KeyRange {
         start: of_minute(begins),

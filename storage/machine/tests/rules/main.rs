@@ -17,6 +17,7 @@ mod heavy;
 mod held;
 mod lists;
 mod members;
+mod notices;
 mod ordering;
 mod payloads;
 mod properties;

@@ -12,7 +12,7 @@ use pushrail_model::attempt::AttemptRecord;
 use pushrail_model::change::{ChangeDetails, ObjectState};
 use pushrail_model::delivery::{Delivery, DeliveryState};
 use pushrail_model::destination::Destination;
-use pushrail_model::hint::{Hint, QueueKey};
+use pushrail_model::hint::{DestinationRef, Hint, QueueKey};
 use pushrail_model::ids::{EventId, JobId, TenantId};
 use pushrail_model::job::Job;
 use pushrail_model::outcome::Outcome;
@@ -95,7 +95,8 @@ fn event_answer(world: &World, answer: &EventAnswer) -> String {
 
 fn hint(world: &World, hint: &Hint) -> String {
     match hint {
-        Hint::Due { queue, due } => format!("due {} at {}", queue_name(world, *queue), time(*due)),
+        Hint::Due { queue, due, .. } => format!("due {} at {}", queue_name(world, *queue), time(*due)),
+        Hint::Health { of, .. } => format!("health {}", destination_name(world, *of)),
         Hint::Destination { queue } => format!("destination {}", queue_name(world, *queue)),
         Hint::Shard(shard) => format!("shard {shard}"),
     }
@@ -107,14 +108,15 @@ fn event_name(world: &World, id: EventId) -> String {
 }
 
 fn queue_name(world: &World, queue: QueueKey) -> String {
-    let partition = queue.shard.partition();
-    let tenant = query::config::tenant_by_number(&world.store, partition, queue.tenant)
-        .unwrap()
-        .unwrap();
+    destination_name(world, queue.destination_ref())
+}
+
+fn destination_name(world: &World, (partition, tenant, destination): DestinationRef) -> String {
     let destination =
-        query::config::destination_by_number(&world.store, partition, queue.tenant, queue.destination)
-            .unwrap();
-    format!("{}/{}", tenant.id, destination.unwrap().id)
+        query::config::destination_by_number(&world.store, partition, tenant, destination).unwrap();
+    let tenant = query::config::tenant_by_number(&world.store, partition, tenant).unwrap();
+    let destination = destination.map_or("(deleted)".to_owned(), |destination| destination.id.to_string());
+    format!("{}/{destination}", tenant.unwrap().id)
 }
 
 fn time(at: Timestamp) -> String {

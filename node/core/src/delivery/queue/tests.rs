@@ -63,6 +63,12 @@ impl World {
         }
     }
 
+    /// Adds a row whose hint names its event.
+    fn publish_only(&mut self, queue: QueueKey, row: Row) {
+        self.rows.entry(queue).or_default().insert(row);
+        self.queue.note_row(queue, row);
+    }
+
     /// Starts at most `most` deliveries.
     fn start(&mut self, most: usize) -> Vec<(QueueKey, Row)> {
         let mut started = Vec::new();

@@ -329,3 +329,16 @@ async fn before_the_cluster_is_formed_nothing_is_taken() {
     assert_eq!(results, [Err(ApiError::NotFormed), Err(ApiError::NotFormed)]);
     assert!(query::cluster(&cluster.view() as &dyn Read).unwrap().is_none());
 }
+
+#[test]
+fn a_batch_waits_in_proportion_to_its_size_and_the_lag_and_a_single_event_never() {
+    let millis =
+        |lag, events| pause(Duration::from_millis(lag), events, Instant::now() + ANSWER_WITHIN).as_millis();
+
+    assert_eq!([millis(0, 500), millis(5000, 1)], [0, 0]);
+    assert_eq!(
+        [millis(1000, 101), millis(500, 101), millis(1000, 11)],
+        [100, 50, 10]
+    );
+    assert!((500..=980).contains(&millis(5000, 1000)));
+}

@@ -18,7 +18,12 @@ proptest::proptest! {
                 0..=2 => {
                     index += 1;
                     // Some below the cursor, some ahead of time.
-                    world.publish(queue, [row((world.now.0 + amount).saturating_sub(20), index)]);
+                    let row = row((world.now.0 + amount).saturating_sub(20), index);
+                    if what == 0 && row.0 <= world.now {
+                        world.publish_only(queue, row);
+                    } else {
+                        world.publish(queue, [row]);
+                    }
                 }
                 3 => world.now = Timestamp(world.now.0 + amount),
                 4 => if let Some((queue, row)) = under_way.pop() {

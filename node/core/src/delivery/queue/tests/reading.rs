@@ -146,3 +146,13 @@ fn a_long_line_is_read_in_growing_steps() {
     assert_eq!(started.len(), 5_000);
     assert!(world.reads < 100, "{}", world.reads);
 }
+
+#[test]
+fn a_row_that_its_hint_names_starts_without_a_read() {
+    let (mut world, queue) = (World::new(8, 8), key(0, 1, 1));
+
+    world.publish_only(queue, row(900, 1));
+
+    assert_eq!(world.start(usize::MAX), [(queue, row(900, 1))]);
+    assert_eq!(world.reads, 0);
+}

@@ -1,0 +1,143 @@
+//! Tests when the recorder proposes which attempts.
+
+use bytes::Bytes;
+use pushrail_model::delivery::DeliveryKey;
+use pushrail_model::ids::{AttemptNumber, DestinationNo, Epoch, NodeId, Run, TenantNo};
+use pushrail_model::outcome::{Observed, Outcome};
+use pushrail_model::shard::{Partition, ShardId};
+use pushrail_model::time::{Span, Timestamp};
+
+use super::*;
+
+fn completed_attempt(index: u64, excerpt_bytes: usize) -> CompletedAttempt {
+    let queue = QueueKey {
+        shard: ShardId::default(),
+        tenant: TenantNo(1),
+        destination: DestinationNo(1),
+    };
+    CompletedAttempt {
+        queue,
+        kind: "webhook",
+        attempt: Attempt {
+            exchange: None,
+            refusals: Vec::new(),
+            transformed_by: None,
+            transformed: None,
+            delivery: DeliveryKey {
+                partition: queue.shard.partition(),
+                tenant: queue.tenant,
+                destination: queue.destination,
+                seq: EventSeq { index, position: 0 },
+            },
+            place: None,
+            event_type: None,
+            run: Run(1),
+            number: AttemptNumber(1),
+            epoch: Epoch(1),
+            node: NodeId(1),
+            start: Timestamp(index),
+            took: Span::ZERO,
+            outcome: Outcome::Delivered,
+            observed: Observed {
+                excerpt: Bytes::from(vec![b'x'; excerpt_bytes]),
+                ..Observed::default()
+            },
+            verdict: Verdict::Settle,
+        },
+    }
+}
+
+fn attempts(indexes: std::ops::Range<u64>) -> Vec<CompletedAttempt> {
+    indexes.map(|index| completed_attempt(index, 10)).collect()
+}
+
+/// Returns the events and the urgency of the next proposal.
+fn next(pending: &mut Pending, now: Instant) -> Option<(Vec<u64>, Urgency)> {
+    let (attempts, urgency) = pending.next_proposal(now)?;
+    Some((
+        attempts
+            .iter()
+            .map(|one| one.attempt.delivery.seq.index)
+            .collect(),
+        urgency,
+    ))
+}
+
+#[test]
+fn attempts_are_collected_from_the_first_one_on() {
+    let (mut pending, now) = (Pending::default(), Instant::now());
+
+    pending.add(attempts(0..1), Urgency::CanWait, now);
+    pending.add(attempts(1..3), Urgency::CanWait, now + COLLECT / 2);
+
+    assert_eq!(next(&mut pending, now + COLLECT / 2), None);
+    assert_eq!(
+        next(&mut pending, now + COLLECT),
+        Some((vec![0, 1, 2], Urgency::CanWait))
+    );
+    assert_eq!(pending.next_due(), None);
+}
+
+#[test]
+fn urgent_attempts_are_proposed_immediately_and_in_order() {
+    let (mut pending, now) = (Pending::default(), Instant::now());
+    pending.add(attempts(0..1), Urgency::CanWait, now);
+
+    pending.add(attempts(1..2), Urgency::Now, now);
+    assert_eq!(next(&mut pending, now), Some((vec![1], Urgency::Now)));
+    pending.add(attempts(2..4), Urgency::Now, now);
+    assert_eq!(next(&mut pending, now), None);
+    pending.proposed(Urgency::Now);
+
+    assert_eq!(next(&mut pending, now), Some((vec![2, 3], Urgency::Now)));
+}
+
+#[test]
+fn a_hurry_ends_the_wait_here_and_at_the_leader() {
+    let (mut pending, now) = (Pending::default(), Instant::now());
+    pending.add(attempts(0..1), Urgency::CanWait, now);
+    assert!(next(&mut pending, now + COLLECT).is_some());
+
+    pending.hurry(true);
+    assert_eq!(next(&mut pending, now), Some((vec![], Urgency::Now)));
+    pending.proposed(Urgency::Now);
+    pending.add(attempts(1..2), Urgency::CanWait, now);
+
+    assert_eq!(next(&mut pending, now), Some((vec![1], Urgency::Now)));
+}
+
+#[test]
+fn full_proposals_do_not_wait_and_are_limited_in_number() {
+    let (mut pending, now) = (Pending::default(), Instant::now());
+
+    pending.add(attempts(0..10_000), Urgency::CanWait, now);
+
+    let sizes = std::iter::from_fn(|| next(&mut pending, now)).map(|(events, _)| events.len());
+    assert_eq!(sizes.collect::<Vec<_>>(), [PROPOSAL_ATTEMPTS_MAX; PROPOSALS_MAX]);
+}
+
+#[test]
+fn a_proposal_holds_a_bounded_number_of_bytes_and_always_one_attempt() {
+    let long = PROPOSAL_BYTES_WANTED / 3;
+    let mut waiting: VecDeque<_> = (0..4).map(|index| completed_attempt(index, long)).collect();
+    waiting.push_back(completed_attempt(9, PROPOSAL_BYTES_WANTED * 2));
+
+    let sizes = [(); 4].map(|()| take_proposal(&mut waiting).len());
+
+    assert_eq!(sizes, [2, 2, 1, 0]);
+}
+
+#[test]
+fn a_command_holds_a_bounded_number_of_attempts_of_one_partition() {
+    let mut all = attempts(0..600);
+    all[599].attempt.delivery.partition = Partition::new(7).unwrap();
+
+    let shapes = commands(&all).into_iter().map(|command| {
+        let Command::RecordAttempts(command) = command else {
+            panic!("{command:?}")
+        };
+        (command.partition.number(), command.attempts.len())
+    });
+
+    assert_eq!(shapes.collect::<Vec<_>>(), [(0, 256), (0, 256), (0, 87), (7, 1)]);
+}

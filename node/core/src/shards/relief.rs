@@ -1,0 +1,160 @@
+//! Relieves a node that delivers much more than another, by swapping its busy shards for idle ones of the same
+//! partition. The logic is pure.
+//!
+//! Shards do not move back and forth: the imbalance must last, each swap must lower the higher of the two nodes' rates,
+//! and a shard that has moved stays for a while.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use pushrail_model::ids::NodeId;
+use pushrail_model::shard::ShardId;
+use pushrail_raft::status::DeliveryLoad;
+
+use crate::shards::slots::Swap;
+
+/// A node is overloaded if it delivers twice as much as another, and at least this many more events per second.
+const DIFFERENCE_MIN: u32 = 100;
+/// How long a node must be overloaded. After a swap, this is also the time for the reported rates to follow.
+const LASTS: Duration = Duration::from_secs(10);
+/// How long a shard stays on the node to which it was moved.
+const STAYS: Duration = Duration::from_secs(10 * 60);
+
+/// The leader's memory of overloads and swaps.
+#[derive(Debug, Default)]
+pub(crate) struct Relief {
+    overloaded: Option<(NodeId, Instant)>,
+    moved: BTreeMap<ShardId, Instant>,
+}
+
+impl Relief {
+    /// Returns the shards that must not move for other reasons: the busiest, and those that were just swapped.
+    pub(crate) fn fixed(&self, loads: &BTreeMap<NodeId, DeliveryLoad>) -> BTreeSet<ShardId> {
+        let busiest = loads.values().flat_map(|load| load.busiest.keys());
+        busiest.chain(self.moved.keys()).copied().collect()
+    }
+
+    /// Returns the swaps to make now. `at` has the node of each shard.
+    pub(crate) fn swaps(
+        &mut self,
+        at: &BTreeMap<ShardId, NodeId>,
+        loads: &BTreeMap<NodeId, DeliveryLoad>,
+        now: Instant,
+    ) -> Vec<Swap> {
+        self.moved.retain(|_, at| now.duration_since(*at) < STAYS);
+        let rates = loads
+            .iter()
+            .map(|(node, load)| (*node, load.deliveries_per_second));
+        let mut rates: BTreeMap<NodeId, u32> = rates.collect();
+        let before = self.overloaded.take();
+        let Some((heavy, _)) = rates
+            .iter()
+            .max_by_key(|(_, rate)| **rate)
+            .map(|(node, rate)| (*node, *rate))
+        else {
+            return Vec::new();
+        };
+        if lightest(&rates, heavy).is_none() {
+            return Vec::new();
+        }
+        let since = before
+            .filter(|(node, _)| *node == heavy)
+            .map_or(now, |(_, since)| since);
+        if now.duration_since(since) < LASTS {
+            self.overloaded = Some((heavy, since));
+            return Vec::new();
+        }
+        let mut swaps = Vec::new();
+        while let Some((light, difference)) = lightest(&rates, heavy) {
+            let fixed = self.fixed(loads);
+            let idle_beside = |busy: ShardId| {
+                let mut shards = at.iter().filter(|(shard, node)| {
+                    shard.partition() == busy.partition() && **node == light && !fixed.contains(shard)
+                });
+                shards.next().map(|(shard, _)| *shard)
+            };
+            // A shard with most of the difference would only move the overload, and a small one is not worth moving.
+            let busy = loads[&heavy].busiest.iter().filter(|(shard, rate)| {
+                (difference / 20..=difference / 4 * 3).contains(rate)
+                    && at.get(shard) == Some(&heavy)
+                    && !self.moved.contains_key(shard)
+            });
+            let pairs = busy.filter_map(|(shard, rate)| Some((*shard, idle_beside(*shard)?, *rate)));
+            let Some((busy, idle, rate)) = pairs.min_by_key(|(.., rate)| rate.abs_diff(difference / 2))
+            else {
+                break;
+            };
+            rates.entry(heavy).and_modify(|total| *total -= rate);
+            rates.entry(light).and_modify(|total| *total += rate);
+            self.moved.extend([(busy, now), (idle, now)]);
+            swaps.push([(busy, light), (idle, heavy)]);
+        }
+        swaps
+    }
+}
+
+/// Returns the node with the lowest rate and its difference to `heavy`, if `heavy` is overloaded.
+fn lightest(rates: &BTreeMap<NodeId, u32>, heavy: NodeId) -> Option<(NodeId, u32)> {
+    let (light, rate) = rates.iter().min_by_key(|(_, rate)| **rate)?;
+    let difference = rates.get(&heavy)? - rate;
+    (difference >= DIFFERENCE_MIN.max(*rate)).then_some((*light, difference))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::shards::plan::plan;
+    use crate::shards::slots::spread;
+
+    const NODES: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
+
+    /// Balances for an hour, with these rates in shards that node 1 owns at first. `is_busy` tells for each second
+    /// whether they deliver. Returns the nodes' sorted rates and the number of swaps.
+    fn simulate(rates: &[u32], is_busy: impl Fn(u64) -> bool) -> (Vec<u32>, usize) {
+        let mut at = plan(&NODES.into(), &BTreeMap::new());
+        let of_first = at
+            .iter()
+            .filter(|(_, node)| **node == NODES[0])
+            .map(|(shard, _)| *shard);
+        let rates: BTreeMap<ShardId, u32> = of_first.step_by(7).zip(rates.iter().copied()).collect();
+        let load = |at: &BTreeMap<ShardId, NodeId>, node, is_busy: bool| {
+            let mut busiest = rates.clone();
+            busiest.retain(|shard, _| at[shard] == node && is_busy);
+            DeliveryLoad {
+                deliveries_per_second: busiest.values().sum(),
+                busiest,
+                lag: Duration::ZERO,
+            }
+        };
+        let (mut relief, start, mut count) = (Relief::default(), Instant::now(), 0);
+        for second in 0..3600 {
+            let loads = NODES.map(|node| (node, load(&at, node, is_busy(second)))).into();
+            let mut swaps = relief.swaps(&at, &loads, start + Duration::from_secs(second));
+            if second % 300 == 299 && swaps.is_empty() {
+                swaps = spread(&at, &relief.fixed(&loads), 64);
+            }
+            count += swaps.len();
+            at.extend(swaps.into_iter().flatten());
+        }
+        assert!(plan(&NODES.into(), &at).is_empty(), "the counts are still even");
+        let mut totals = NODES
+            .map(|node| load(&at, node, true).deliveries_per_second)
+            .to_vec();
+        totals.sort_unstable();
+        (totals, count)
+    }
+
+    #[test]
+    fn busy_shards_are_spread_once_and_then_stay() {
+        assert_eq!(simulate(&[500; 6], |_| true), (vec![1000; 3], 4));
+        assert_eq!(simulate(&[500, 500], |_| true), (vec![0, 500, 500], 1));
+        assert_eq!(simulate(&[900, 300, 300], |_| true).0, [300, 300, 900]);
+    }
+
+    #[test]
+    fn a_single_busy_shard_light_load_and_bursts_move_nothing() {
+        assert_eq!(simulate(&[5000], |_| true).1, 0);
+        assert_eq!(simulate(&[30; 3], |_| true).1, 0);
+        assert_eq!(simulate(&[500; 6], |second| second % 20 < 8).1, 0);
+    }
+}

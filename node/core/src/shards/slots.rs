@@ -1,0 +1,169 @@
+//! Spreads each slot over the nodes. A destination's slot depends only on its name, so if every tenant has a destination
+//! called `webhook`, one slot of each partition has all the work. The functions are pure.
+//!
+//! Shards are swapped within their partition. That keeps the counts even, so no leader of any release undoes a swap.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use pushrail_model::ids::NodeId;
+use pushrail_model::shard::{SLOTS, ShardId};
+
+/// How much the nodes' numbers of shards in one slot may differ. A slot has 64 shards.
+const DIFFERENCE_MAX: i32 = 3;
+
+/// Two shards of one partition that exchange their nodes, each with its next node.
+pub(crate) type Swap = [(ShardId, NodeId); 2];
+
+/// The number of shards of each slot that each node has.
+pub(crate) struct SlotCounts(BTreeMap<NodeId, [i32; SLOTS as usize]>);
+
+impl SlotCounts {
+    pub(crate) fn of(at: &BTreeMap<ShardId, NodeId>) -> Self {
+        let mut counts = Self(BTreeMap::new());
+        at.iter().for_each(|(shard, node)| counts.add(*shard, *node));
+        counts
+    }
+
+    /// Returns the number of the node's shards in the slot of `shard`.
+    pub(crate) fn get(&self, shard: ShardId, node: NodeId) -> i32 {
+        self.0.get(&node).map_or(0, |counts| counts[slot(shard)])
+    }
+
+    /// Returns a measure of how many more shards of this slot `node` has than the average of `nodes`.
+    pub(crate) fn excess(&self, shard: ShardId, node: NodeId, nodes: &[NodeId]) -> i32 {
+        let own = self.get(shard, node);
+        nodes.iter().map(|other| own - self.get(shard, *other)).sum()
+    }
+
+    pub(crate) fn add(&mut self, shard: ShardId, node: NodeId) {
+        self.0.entry(node).or_default()[slot(shard)] += 1;
+    }
+
+    pub(crate) fn remove(&mut self, shard: ShardId, node: NodeId) {
+        self.0.entry(node).or_default()[slot(shard)] -= 1;
+    }
+
+    /// Whether the slot of `shard` is spread well enough.
+    fn is_even(&self, shard: ShardId) -> bool {
+        let counts = self.0.values().map(|counts| counts[slot(shard)]);
+        counts.clone().max().unwrap_or(0) - counts.min().unwrap_or(0) <= DIFFERENCE_MAX
+    }
+}
+
+fn slot(shard: ShardId) -> usize {
+    usize::from(shard.number() % u16::from(SLOTS))
+}
+
+/// Returns up to `swaps_max` swaps that spread the uneven slots better. No shard of `fixed` moves.
+///
+/// Each swap lowers the sum of the squared counts, so repeated calls end with no swaps.
+pub(crate) fn spread(
+    at: &BTreeMap<ShardId, NodeId>,
+    fixed: &BTreeSet<ShardId>,
+    swaps_max: usize,
+) -> Vec<Swap> {
+    let mut counts = SlotCounts::of(at);
+    if ShardId::all()
+        .take(SLOTS.into())
+        .all(|shard| counts.is_even(shard))
+    {
+        return Vec::new();
+    }
+    let movable = at.iter().filter(|(shard, _)| !fixed.contains(shard));
+    let movable: Vec<(ShardId, NodeId)> = movable.map(|(shard, node)| (*shard, *node)).collect();
+    let partitions = movable.chunk_by(|one, next| one.0.partition() == next.0.partition());
+    let mut partitions: Vec<Vec<(ShardId, NodeId)>> = partitions.map(<[_]>::to_vec).collect();
+    let mut swaps = Vec::new();
+    // Each round makes the best swap of every partition.
+    for _ in 0..SLOTS / 2 {
+        for shards in &mut partitions {
+            if swaps.len() == swaps_max {
+                return swaps;
+            }
+            let Some([(one, here), (other, there)]) = best_pair(shards, &counts) else {
+                continue;
+            };
+            shards.retain(|(shard, _)| ![one, other].contains(shard));
+            for (shard, from, to) in [(one, here, there), (other, there, here)] {
+                counts.remove(shard, from);
+                counts.add(shard, to);
+            }
+            swaps.push([(one, there), (other, here)]);
+        }
+    }
+    swaps
+}
+
+/// Returns the two shards, with their current nodes, whose swap helps most. The first is in an uneven slot.
+fn best_pair(shards: &[(ShardId, NodeId)], counts: &SlotCounts) -> Option<[(ShardId, NodeId); 2]> {
+    let gain = |(shard, from): (ShardId, NodeId), to| counts.get(shard, from) - counts.get(shard, to) - 1;
+    let uneven = shards.iter().filter(|(shard, _)| !counts.is_even(*shard));
+    let pairs = uneven.flat_map(|one| shards.iter().map(move |other| [*one, *other]));
+    let gains = pairs.map(|[one, other]| (gain(one, other.1) + gain(other, one.1), [one, other]));
+    gains.filter(|(gain, _)| *gain > 0).max().map(|(_, pair)| pair)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::shards::plan::plan;
+
+    fn nodes(count: u64) -> BTreeSet<NodeId> {
+        (1..=count).map(NodeId).collect()
+    }
+
+    /// Returns an assignment like that of release 9aaaee1, which gives a slot of every partition to the same node.
+    fn by_slot(count: u64) -> BTreeMap<ShardId, NodeId> {
+        let node = |shard: ShardId| NodeId(1 + u64::from(shard.number() % 16) % count);
+        let mut at: BTreeMap<_, _> = ShardId::all().map(|shard| (shard, node(shard))).collect();
+        at.extend(plan(&nodes(count), &at));
+        at
+    }
+
+    fn is_even(at: &BTreeMap<ShardId, NodeId>) -> bool {
+        let counts = SlotCounts::of(at);
+        ShardId::all().all(|shard| counts.is_even(shard))
+    }
+
+    #[test]
+    fn a_new_cluster_needs_no_swaps() {
+        for count in 1..=7 {
+            let at = plan(&nodes(count), &BTreeMap::new());
+
+            assert!(is_even(&at), "{count} nodes");
+            assert_eq!(spread(&at, &BTreeSet::new(), 64), [] as [Swap; 0]);
+        }
+    }
+
+    #[test]
+    fn slots_stay_spread_when_a_node_leaves_and_returns() {
+        for count in 3..=5 {
+            let mut at = plan(&nodes(count), &BTreeMap::new());
+            for live in [count - 1, count] {
+                at.extend(plan(&nodes(live), &at));
+
+                assert!(is_even(&at), "{live} of {count} nodes");
+            }
+        }
+    }
+
+    #[test]
+    fn swaps_spread_an_existing_cluster_and_the_plan_undoes_none() {
+        for count in 2..=5 {
+            let mut at = by_slot(count);
+            let fixed: BTreeSet<ShardId> = ShardId::all().step_by(128).collect();
+            assert!(!is_even(&at));
+
+            for _ in 0..12 {
+                let swaps = spread(&at, &fixed, 64);
+                assert!(swaps.len() <= 64);
+                assert!(swaps.iter().flatten().all(|(shard, _)| !fixed.contains(shard)));
+                at.extend(swaps.into_iter().flatten());
+                assert!(plan(&nodes(count), &at).is_empty());
+            }
+
+            assert!(is_even(&at), "{count} nodes");
+            assert_eq!(spread(&at, &fixed, 64), [] as [Swap; 0]);
+        }
+    }
+}
