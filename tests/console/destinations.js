@@ -27,7 +27,7 @@ scenario(
     await signIn(page, shop.key, `${shop.base}/destinations`);
     await press(page, "Add destination");
     await inspect(page, "catalogue");
-    await press(page, "webhook");
+    await press(page, "Webhook");
     await field(page, "Name").fill("shop");
     await field(page, "URL").fill(MARKUP);
     await press(page, "Create destination");
@@ -117,6 +117,7 @@ scenario("each of the eighteen types has its rules and all its fields, and typed
   assert.equal(await page.locator("tbody a").count(), 18);
   for (const { kind, settings, credential, rules } of kinds) {
     await page.goto(`${shop.base}/catalogue/${kind}`);
+    assert.notEqual(await page.innerText("h1"), `Add destination: ${kind}`, "the type needs a display name");
     const drawn = await page.locator(".field [name*='.']").evaluateAll((all) => all.map(({ name }) => name));
     assert.deepEqual(drawn.sort(), [...paths("settings", settings), ...paths("credential", credential)].sort());
     assert.equal(await page.locator(".rules tbody tr").count(), rules.length);
@@ -137,6 +138,10 @@ scenario("each of the eighteen types has its rules and all its fields, and typed
   await press(page, "Create destination");
   assert.doesNotMatch(await page.content(), /confidential/);
   assert.equal((await shop.destination("archive")).settings.batch.events, 7);
+  await press(page, "Open the destination");
+  await sees(page, /^Amazon S3$/);
+  await page.goto(`${shop.base}/destinations?q=amazon`);
+  await page.getByRole("cell", { name: "Amazon S3" }).waitFor();
 });
 
 scenario(

@@ -6,4 +6,5 @@ pub(super) mod chart;
 pub(super) mod form;
 pub(super) mod marks;
 pub(super) mod table;
+pub(super) mod type_names;
 pub(super) mod words;

@@ -13,7 +13,7 @@ use crate::params::Params;
 use crate::view::form::{Control, Field, Form};
 use crate::view::marks::Shape;
 use crate::view::table::{Cell, Row, Table};
-use crate::view::words;
+use crate::view::{type_names, words};
 use crate::visit::Visit;
 use crate::{kind_fields, typed_secrets};
 
@@ -38,7 +38,7 @@ pub(super) async fn list(visit: &Visit) -> Outcome {
         .filter_map(|kinds| {
             let rows = kinds.iter().map(|kind| {
                 Row::of([
-                    Cell::link(&kind.kind, visit.object("catalogue", &kind.kind)),
+                    Cell::link(type_names::of(&kind.kind), visit.object("catalogue", &kind.kind)),
                     Cell::Text(kind.description.replace('`', "")),
                 ])
             });
@@ -94,7 +94,8 @@ fn form(visit: &Visit, kind: &Kind) -> Form {
     let (credential, optional) = kind_fields::draw("credential", &kind.credential)
         .into_iter()
         .partition(|field| field.is_required || is_short);
-    let mut form = Form::new(format!("Add destination: {}", kind.kind), "Create destination")
+    let title = format!("Add destination: {}", type_names::of(&kind.kind));
+    let mut form = Form::new(title, "Create destination")
         .section("", main)
         .section("Credential", credential)
         .folded("Credential options", optional)

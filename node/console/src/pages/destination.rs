@@ -16,7 +16,7 @@ use crate::params::invalid;
 use crate::view::chart::{self, Bars, Window};
 use crate::view::marks::{Exchange, Figures, Shape, State, Time};
 use crate::view::table::{Filters, Table};
-use crate::view::words;
+use crate::view::{type_names, words};
 use crate::visit::Visit;
 
 #[derive(Template)]
@@ -24,6 +24,7 @@ use crate::visit::Visit;
 struct DestinationPage<'a> {
     visit: &'a Visit,
     href: String,
+    type_name: String,
     state: State,
     why: String,
     is_active: bool,
@@ -147,6 +148,7 @@ async fn page(visit: &Visit, id: &str, test: Option<(State, Exchange)>) -> Outco
     let page = DestinationPage {
         visit,
         href: visit.object("destinations", id),
+        type_name: type_names::of(&destination.kind).to_owned(),
         state: State::of_destination(&destination),
         why: destination
             .health

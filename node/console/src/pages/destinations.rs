@@ -12,7 +12,7 @@ use crate::frame::Outcome;
 use crate::view::chart::{Bars, Window};
 use crate::view::marks::State;
 use crate::view::table::{Cell, Filters, ListPage, Row, Table};
-use crate::view::words;
+use crate::view::{type_names, words};
 use crate::visit::Visit;
 
 const COLUMNS: &[(&str, &str)] = &[
@@ -51,9 +51,15 @@ pub(super) async fn list(visit: &Visit) -> Outcome {
     let mut found = visit.call(request).await?;
     let query = params.text("q").to_lowercase();
     found.destinations.retain(|one| {
-        [&one.destination, &one.kind, &one.description]
-            .iter()
-            .any(|text| text.to_lowercase().contains(&query))
+        let type_name = type_names::of(&one.kind);
+        [
+            one.destination.as_str(),
+            one.kind.as_str(),
+            type_name,
+            one.description.as_str(),
+        ]
+        .iter()
+        .any(|text| text.to_lowercase().contains(&query))
     });
     found
         .destinations
@@ -124,7 +130,7 @@ fn row(visit: &Visit, destination: &Destination, bars: Bars) -> Row {
     Row::of([
         Cell::State(State::of_destination(destination)),
         Cell::link(id, visit.object("destinations", id)),
-        Cell::text(&destination.kind),
+        Cell::text(type_names::of(&destination.kind)),
         Cell::Text(health.why),
         Cell::Text(words::success(health.recent_delivered, health.recent_failed)),
         counted(counts.scheduled, "waiting"),

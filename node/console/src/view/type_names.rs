@@ -1,0 +1,54 @@
+//! The display names of the destination types. The API identifies a type only by an ID such as `postgres`.
+
+const NAMES: &[(&str, &str)] = &[
+    ("amplitude", "Amplitude"),
+    ("azure_blob", "Azure Blob Storage"),
+    ("bigquery", "Google BigQuery"),
+    ("clickhouse", "ClickHouse"),
+    ("cloudevents", "CloudEvents"),
+    ("gcs", "Google Cloud Storage"),
+    ("kafka", "Apache Kafka"),
+    ("mixpanel", "Mixpanel"),
+    ("mongodb", "MongoDB"),
+    ("mysql", "MySQL"),
+    ("nats", "NATS JetStream"),
+    ("postgres", "PostgreSQL"),
+    ("rabbitmq", "RabbitMQ"),
+    ("s3", "Amazon S3"),
+    ("segment", "Twilio Segment"),
+    ("snowflake", "Snowflake"),
+    ("sqs", "Amazon SQS"),
+    ("webhook", "Webhook"),
+];
+
+/// Returns the display name of a destination type, or its ID if the type is unknown.
+pub(crate) fn of(kind: &str) -> &str {
+    match NAMES.iter().find(|(id, _)| *id == kind) {
+        Some(&(_, name)) => name,
+        None => kind,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // This crate does not depend on the adapters. Their tests ensure that each type has a page named after its ID.
+    #[test]
+    fn every_destination_type_has_a_display_name() {
+        let pages = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../adapters/pages")).unwrap();
+
+        let mut kinds: Vec<String> = pages
+            .map(|page| page.unwrap().file_name().into_string().unwrap())
+            .filter_map(|file| file.strip_suffix(".md").map(str::to_owned))
+            .collect();
+        kinds.sort();
+
+        assert_eq!(kinds, NAMES.iter().map(|(id, _)| *id).collect::<Vec<&str>>());
+    }
+
+    #[test]
+    fn an_unknown_type_is_shown_by_its_id() {
+        assert_eq!([of("postgres"), of("new_type")], ["PostgreSQL", "new_type"]);
+    }
+}
