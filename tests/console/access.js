@@ -1,4 +1,4 @@
-// Who gets in, and what a key, a portal link and another site can do.
+// Tests sign-in, and what an API key, a portal link and another site are allowed to do.
 
 import assert from "node:assert/strict";
 import { createInterface } from "node:readline";
@@ -39,7 +39,7 @@ scenario(
     await sees(page, MARKUP);
     await inspect(page, "tenants");
     await field(page, "Search").fill("initech");
-    await press(page, "Show");
+    await press(page, "Apply");
     await sees(page, "Deliveries appear here");
     await inspect(page, "empty");
     await page.goto(`${nodes[2]}/console/cluster`);
@@ -56,7 +56,7 @@ scenario(
 );
 
 scenario(
-  "a tenant's key and an operator's link show and change nothing of another tenant",
+  "a tenant's key and an operator's link cannot read or change another tenant",
   async (page) => {
     const [own, other] = [await tenant("own"), await tenant("other")];
     await other.webhook("hidden", 200);
@@ -95,7 +95,7 @@ scenario(
 );
 
 scenario(
-  "a portal works in the page that its link names, and ends with its key",
+  "a portal can be embedded only by the origin in its link, and its session ends when the key is revoked",
   async (page) => {
     const shop = await tenant("embedded");
     await shop.webhook("hook", 200);
@@ -111,27 +111,27 @@ scenario(
     const portal = page.frames()[1];
     assert.equal(portal.url(), `${shop.base}/live`);
     for (const name of ["Destinations", "hook", "Pause"]) await press(portal, name);
-    await sees(portal, "Paused.");
+    await sees(portal, "The destination is paused.");
     assert.equal((await api("changes?tenant=embedded")).changes[0].actor.name, "embedded/portal");
     await press(portal, "Live");
     await sees(portal, "Live deliveries");
 
     await api("api-keys/embedded", undefined, "DELETE");
-    await sees(portal, "This session has ended");
+    await sees(portal, "Your session has ended");
     for (const node of nodes) assert.equal(await status(url.replace(nodes[0], node)), 401);
   },
   /frame-ancestors|status of 401/,
 );
 
 scenario(
-  "a reader's link changes nothing, is no session, and ends with its time and its tenant",
+  "a reader's link is read-only, is not a session token, and is invalid after it expires or its tenant is deleted",
   async (page) => {
     const shop = await tenant("read");
     await shop.webhook("hook", 200);
     const url = await link(ADMIN, "--tenant=read", "--role=reader");
     await page.goto(url);
     for (const name of ["Destinations", "hook"]) await press(page, name);
-    await sees(page, "Read only");
+    await sees(page, "Read-only");
     assert.equal(await page.locator("main form[method=post]").count(), 0);
     assert.equal(await post(page, page.url(), { action: "pause" }), 403);
     assert.equal(await status(page.url(), { cookie: `pushrail-portal=${url.split("=")[1]}` }), 401);
@@ -154,13 +154,13 @@ scenario(
 );
 
 scenario(
-  "no other site makes a signed-in browser act",
+  "another site cannot make changes through a signed-in browser",
   async (page) => {
     const shop = await tenant("signed-in");
     await shop.webhook("hook", 200);
     const target = `${shop.base}/destinations/hook`;
     await signIn(page, shop.key, `${target}?action=pause`);
-    // Another port of the same host: the browser sends the cookie along.
+    // The site uses another port of the same host, so the browser sends the cookie.
     const other = await site(
       "127.0.0.1",
       `<iframe src="${target}"></iframe><form method="post" action="${target}"><button name="action" value="pause">Go</button></form>`,
@@ -172,14 +172,14 @@ scenario(
     ]);
     await press(page, "Go");
 
-    await sees(page, "only its own pages");
+    await sees(page, "it came from another site");
     assert.equal((await shop.destination("hook")).state, "active");
   },
   /frame-ancestors|status of 403|favicon/,
 );
 
 scenario(
-  "the sandbox's console needs no key, and leads to a receiver whose answers can be chosen",
+  "the sandbox's console needs no key, and links to a receiver whose response can be selected",
   async (page) => {
     const sandbox = pushrail(["sandbox", "-o", "json"]);
     const places = JSON.parse((await createInterface(sandbox.stdout)[Symbol.asyncIterator]().next()).value);
@@ -192,13 +192,13 @@ scenario(
     await Promise.all([receiver.waitForResponse("**/api/answer"), receiver.getByLabel("401").click()]);
     await receiver.close();
     await call("events?type=order.paid", "{}");
-    await sees(page, "401, credential refused");
+    await sees(page, "401, credential rejected");
 
-    // No key signs this link, so a node that asks for keys refuses it.
+    // No key signs this link, so a node that requires keys rejects it.
     const { url } = await (await call("portal-links", '{"role": "tenant"}')).json();
     assert.deepEqual([await status(`http://${places.http[0]}${url}`), await status(nodes[0] + url)], [303, 401]);
     sandbox.kill("SIGKILL");
-    await sees(page, "The node does not answer");
+    await sees(page, "The server is not responding");
   },
   /net::ERR_|favicon/,
 );

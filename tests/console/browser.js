@@ -1,4 +1,4 @@
-// The browser, and what is checked of every page: no error, no request elsewhere, no finding of axe, nothing too wide.
+// Starts the browser, and checks every page for errors, external requests, accessibility violations and overflow.
 
 import assert from "node:assert/strict";
 import { createRequire } from "node:module";
@@ -21,7 +21,7 @@ export const browser = await require("playwright-core").chromium.launch({
   ],
 });
 
-/** Declares a test with a browser of its own. `expected` matches the errors that it brings about. */
+/** Declares a test with its own browser context. `expected` matches the errors that the test causes on purpose. */
 export function scenario(name, body, expected) {
   test(name, async () => {
     const permissions = ["clipboard-read", "clipboard-write"];
@@ -58,7 +58,7 @@ export function scenario(name, body, expected) {
   });
 }
 
-/** Checks a page narrow and dark, then wide and light. */
+/** Checks a page in a narrow window with the dark theme, and then in a wide window with the light theme. */
 export async function inspect(page, name) {
   await page.waitForLoadState();
   await page.evaluate(axe);
@@ -82,14 +82,14 @@ export async function inspect(page, name) {
 export const field = (page, label) => page.getByLabel(label, { exact: true });
 export const sees = (page, text) => page.getByText(text).filter({ visible: true }).first().waitFor();
 
-/** Presses a button or a link, and waits for the page that it may lead to. */
+/** Presses a button or a link, and waits for any resulting page to load. */
 export async function press(page, name) {
   const named = (role) => page.getByRole(role, { name, exact: true });
   await named("button").or(named("link")).first().click();
   await page.waitForLoadState();
 }
 
-/** Opens an address by way of the sign-in page. */
+/** Opens a URL, and signs in on the page that it redirects to. */
 export async function signIn(page, key, url) {
   await page.goto(url);
   await field(page, "API key").fill(key);

@@ -1,4 +1,4 @@
-// Three nodes that ask for keys, and a receiver. The nodes end with this process, also when it is killed.
+// Starts receivers and three nodes that require API keys. The nodes exit with this process, even if it is killed.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -12,7 +12,7 @@ import { setTimeout } from "node:timers/promises";
 
 export const PATIENCE_MS = 45_000;
 export const ADMIN = randomBytes(24).toString("hex");
-/** Would add an element, were it not shown as text. */
+/** Markup that adds an element to the page unless it is escaped. */
 export const MARKUP = `"'></pre></textarea><img id="injected" src=x>`;
 
 const children = [];
@@ -93,7 +93,7 @@ export async function api(path, body, method = body ? "POST" : "GET") {
 await eventually(() => api("cluster:init", { members }));
 for (const node of nodes) await eventually(async () => assert.ok((await fetch(`${node}/readyz`)).ok));
 
-/** Starts a receiver, which answers with its `status` and keeps its `requests`. */
+/** Starts a receiver, which responds with its `status` and records its `requests`. */
 export async function receiver(status = 200) {
   const hook = { status, requests: [] };
   const { port } = await serve(async (request, response) => {
@@ -113,7 +113,7 @@ export async function tenant(id, fields = {}) {
     key: (await api("api-keys", { api_key: id, role: "tenant", tenant: id })).secret,
     call,
     destination,
-    /** Adds a routed webhook whose retries lie beyond the test's end. */
+    /** Adds a webhook with a route. Its retries are not due until after the test has ended. */
     async webhook(name, status, route = {}) {
       const hook = await receiver(status);
       const retry = { waits: { explicit: Array(5).fill("3600s") } };
@@ -124,7 +124,7 @@ export async function tenant(id, fields = {}) {
     async publish(event_type, payload = '{"total": 12}', attributes = {}) {
       return (await call("events:publish", { event: { event_type, payload, attributes } })).receipt.event;
     },
-    /** Waits until a destination has so many deliveries in a state. */
+    /** Waits until a destination has the given number of deliveries in a state. */
     counts: (name, state, count) =>
       eventually(async () => assert.equal((await destination(name)).counts[state], count)),
   };

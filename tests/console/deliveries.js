@@ -1,4 +1,4 @@
-// Live deliveries, the search, and an event's story.
+// Tests the live view, the search, and an event's timeline.
 
 import assert from "node:assert/strict";
 import { exec, execFileSync } from "node:child_process";
@@ -11,7 +11,7 @@ const rows = (page, count) => eventually(async () => assert.equal(await page.loc
 
 async function search(page, query) {
   await field(page, "Search").fill(query);
-  await press(page, "Show");
+  await press(page, "Apply");
 }
 
 /** Presses a button that copies a command, and runs the command. */
@@ -19,12 +19,12 @@ async function runCopied(page, button, key = "") {
   await page.evaluate(() => navigator.clipboard.writeText(""));
   await press(page, button);
   const command = await eventually(
-    async () => (await page.evaluate(() => navigator.clipboard.readText())) || assert.fail("nothing is copied"),
+    async () => (await page.evaluate(() => navigator.clipboard.readText())) || assert.fail("nothing was copied"),
   );
   await promisify(exec)(command, { env: { PATH: process.env.PATH, PUSHRAIL_API_KEY: key } });
 }
 
-scenario("deliveries appear as they happen, wait during a pause, and follow filters and keys", async (page) => {
+scenario("deliveries appear as they happen, are held during a pause, and obey filters and shortcuts", async (page) => {
   const shop = await tenant("acme");
   await shop.webhook("fulfilment", 202, { pattern: "order.*" });
   await shop.webhook("analytics", 200);
@@ -36,7 +36,7 @@ scenario("deliveries appear as they happen, wait during a pause, and follow filt
   await rows(page, 46);
   await sees(page, /503, .*retry 1 of 5/);
   await field(page, "Delivered in the last hour: 44").waitFor();
-  await field(page, "Success: 95.65 %").waitFor();
+  await field(page, "Success rate: 95.65%").waitFor();
   await sees(page, "Times in UTC+05:30");
   const time = page.locator("time").first();
   const local = new Date(Date.parse(await time.getAttribute("datetime")) + 5.5 * 3600_000);
@@ -58,7 +58,7 @@ scenario("deliveries appear as they happen, wait during a pause, and follow filt
   await press(page, "Resume");
   await press(page, "Next page");
   await rows(page, 1);
-  await press(page, "Back to the newest");
+  await press(page, "Back to latest");
 
   await field(page, "Result").selectOption("failed");
   await search(page, "");
@@ -86,7 +86,7 @@ scenario("deliveries appear as they happen, wait during a pause, and follow filt
 });
 
 scenario(
-  "an event's story shows all as text, and the event is retried, sent again and copied as curl",
+  "an event's timeline escapes all content, and the event can be retried, replayed and copied as curl",
   async (page) => {
     const shop = await tenant("story");
     const hook = await shop.webhook("shop", 503);
@@ -99,7 +99,7 @@ scenario(
     await inspect(page, "events");
     await page.getByRole("cell", { name: event }).click();
     for (const text of [
-      "Not to big-orders: its filter gave false",
+      "Not routed to big-orders: the filter returned false",
       "shop: next attempt",
       `answer ${MARKUP}`,
       `POST ${hook.url}`,
@@ -109,21 +109,21 @@ scenario(
     await inspect(page, "event");
 
     hook.status = 200;
-    await press(page, "Try now");
+    await press(page, "Retry now");
     await sees(page, "shop: 200, delivered");
-    await press(page, "Send again");
+    await press(page, "Replay event");
     await sees(page, "Attempt 1 of replay 1");
     await runCopied(page, "Copy as curl");
     const { headers, body } = hook.requests.at(-1);
     assert.deepEqual([headers["user-agent"].split("/")[0], headers["webhook-id"], body], ["curl", event, payload]);
-    await runCopied(page, "Copy as curl to publish", shop.key);
+    await runCopied(page, "Copy publish command", shop.key);
     await eventually(() => assert.notEqual(hook.requests.at(-1).headers["webhook-id"], event));
     assert.equal(hook.requests.at(-1).body, payload);
   },
 );
 
 scenario(
-  "a private event shows the commands that open it, and nothing of payload or answer",
+  "a private event shows the commands that decrypt it, but not its payload or the response",
   async (page) => {
     const [recipient] = execFileSync("age-keygen", { encoding: "utf8", stdio: "pipe" }).match(/age1\w+/);
     const shop = await tenant("private", { recipients: [recipient] });
@@ -132,9 +132,9 @@ scenario(
     await signIn(page, shop.key, `${shop.base}/events?q=${event}`);
 
     for (const verb of ["get", "explain"])
-      await sees(page, `sealed; to open it: pushrail events ${verb} ${event} --tenant private`);
-    assert.doesNotMatch(await page.content(), /confidential|injected|age-encryption|as curl/);
-    await press(page, "Send again");
+      await sees(page, `To decrypt it, run: pushrail events ${verb} ${event} --tenant private`);
+    assert.doesNotMatch(await page.content(), /confidential|injected|age-encryption|as curl|publish command/);
+    await press(page, "Replay event");
     await sees(page, `pushrail events replay ${event}`);
     await press(page, "Go back");
     await sees(page, "Routed to 1 destination");

@@ -1,4 +1,4 @@
-// A destination's life, from the catalogue to its removal.
+// Tests creating, editing and deleting destinations and their routes.
 
 import assert from "node:assert/strict";
 import { createHmac } from "node:crypto";
@@ -10,7 +10,7 @@ async function testWithShownSecret(page, hook) {
   await press(page, "Copy");
   const secret = await page.evaluate(() => navigator.clipboard.readText());
   await press(page, "Send test event");
-  await sees(page, "The test event arrived");
+  await sees(page, "The test event was delivered");
   const { headers, body } = hook.requests.at(-1);
   const mac = createHmac("sha256", Buffer.from(secret.replace("whsec_", ""), "base64"));
   assert.equal(
@@ -21,7 +21,7 @@ async function testWithShownSecret(page, hook) {
 }
 
 scenario(
-  "a customer creates, tests, rotates, pauses and removes a destination",
+  "a customer creates, tests, rotates, pauses and deletes a destination",
   async (page) => {
     const [shop, hook] = [await tenant("customer"), await receiver()];
     await signIn(page, shop.key, `${shop.base}/destinations`);
@@ -53,9 +53,9 @@ scenario(
       assert.equal((await shop.destination("shop")).state, state);
     }
     await press(page, "Edit");
-    await page.getByText("Remove…").click();
-    await press(page, "Remove shop");
-    await sees(page, "Add the first one");
+    await page.getByText("Delete…").click();
+    await press(page, "Delete shop");
+    await sees(page, "No destinations yet");
     await press(page, "Changes");
     for (const text of ["Credential rotated: shop", "customer/console"]) await sees(page, text);
     await inspect(page, "changes");
@@ -64,7 +64,7 @@ scenario(
 );
 
 scenario(
-  "filters and transforms are tried and saved, and an edit overwrites nobody's change",
+  "filters and transforms are tested and saved, and an edit does not overwrite a concurrent change",
   async (page) => {
     const shop = await tenant("scripts");
     const hook = await shop.webhook("shop", 200, { route: "all" });
@@ -79,7 +79,7 @@ scenario(
     await field(page, "Method").selectOption("PUT");
     await field(page, "Headers").fill('{"x-shop": "1"}');
     await field(page, "Transform").fill("({sum: data.total})");
-    await press(page, "Try the transform");
+    await press(page, "Preview transform");
     await sees(page, '{"sum":12}');
     await inspect(page, "edit");
     await press(page, "Save");
@@ -87,15 +87,15 @@ scenario(
 
     await press(page, "all");
     await field(page, "Filter").fill("data.total > 100");
-    await press(page, "Try on recent events");
-    await sees(page, "0 of the last 1 event would be sent");
+    await press(page, "Test on recent events");
+    await sees(page, "Checked 1 recent event: 0 would be sent");
     await inspect(page, "route");
     await press(page, "Save");
     assert.equal((await shop.call("routes/all")).route.filter, "data.total > 100");
     await press(page, "all");
-    await page.getByText("Remove…").click();
-    await press(page, "Remove this route");
-    await sees(page, "No route leads here");
+    await page.getByText("Delete…").click();
+    await press(page, "Delete route");
+    await sees(page, "This destination has no routes");
     await press(page, "Add route");
     await field(page, "Event types").fill("order.*");
     await press(page, "Add route");
@@ -108,7 +108,7 @@ scenario(
   /status of 4(09|12)/,
 );
 
-scenario("each of the eighteen types has its rules and all its fields, and typed values are stored", async (page) => {
+scenario("each destination type shows its name, rules and fields, and entered values are stored", async (page) => {
   const [shop, hook] = [await tenant("types"), await receiver()];
   const { kinds } = await api("kinds");
   const paths = (prefix, fields) =>
@@ -138,7 +138,7 @@ scenario("each of the eighteen types has its rules and all its fields, and typed
   await press(page, "Create destination");
   assert.doesNotMatch(await page.content(), /confidential/);
   assert.equal((await shop.destination("archive")).settings.batch.events, 7);
-  await press(page, "Open the destination");
+  await press(page, "View destination");
   await sees(page, /^Amazon S3$/);
   await page.goto(`${shop.base}/destinations?q=amazon`);
   await page.getByRole("cell", { name: "Amazon S3" }).waitFor();
@@ -159,13 +159,13 @@ scenario(
     await field(page, "Headers (credential)").fill('{"authorization": "Bearer entered"}');
     for (const name of ["Save", "Send test event"]) await press(page, name);
 
-    await sees(page, "The test event arrived");
+    await sees(page, "The test event was delivered");
     assert.equal(second.requests[0].headers.authorization, "Bearer entered");
   },
   /status of 400/,
 );
 
-scenario("two hundred destinations stand on one page", async (page) => {
+scenario("two hundred destinations fit on one page", async (page) => {
   const [shop, { url }] = [await tenant("many"), await receiver()];
   for (let round = 0; round < 20; round++) {
     await Promise.all(

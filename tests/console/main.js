@@ -1,4 +1,4 @@
-// All tests of the console, one after the other, with one cluster and one browser. Each test has tenants of its own.
+// Runs all console tests in sequence, with one cluster and one browser. Each test has its own tenants.
 
 import { after } from "node:test";
 import { browser } from "./browser.js";

@@ -1,4 +1,4 @@
-# Installs the packages of the console's checks beside the build's files, and names that folder in CONSOLE_PACKAGES.
+# Installs the npm packages for the console's checks in the build directory, and sets CONSOLE_PACKAGES to their folder.
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 target=$(realpath -m "${CARGO_TARGET_DIR:-$here/../../target}")
 export CONSOLE_PACKAGES=$target/console

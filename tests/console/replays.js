@@ -1,4 +1,4 @@
-// Replays by the histogram, and dead letters by cause.
+// Tests replaying a time range from the histogram, and handling dead letters by cause.
 
 import assert from "node:assert/strict";
 import { field, inspect, press, scenario, sees, signIn } from "./browser.js";
@@ -26,19 +26,19 @@ scenario("dragging selects failures, and their replay is watched, paused and can
   await shop.counts("shop", "dead", 145);
   hook.status = 200;
   await signIn(page, shop.key, `${shop.base}/replay?destination=shop`);
-  await sees(page, "145 failures selected");
+  await sees(page, "145 failed deliveries selected");
 
   await drag(page, 5, 20);
-  await sees(page, /^0 failures selected/);
+  await sees(page, /^0 failed deliveries selected/);
   await page.goto(page.url());
-  await sees(page, /^0 failures selected/);
+  await sees(page, /^0 failed deliveries selected/);
   assert.equal(await page.locator(".histogram .in").count(), 16);
   await field(page, "Until").selectOption({ index: 59 });
-  await field(page, "Delivered ones too").check();
+  await field(page, "Include successful deliveries").check();
   await sees(page, "175 deliveries selected");
-  await field(page, "Delivered ones too").uncheck();
+  await field(page, "Include successful deliveries").uncheck();
   await drag(page, 59, 48);
-  await sees(page, "145 failures selected");
+  await sees(page, "145 failed deliveries selected");
   await inspect(page, "replay");
 
   await page.fill("#rate", "1");
@@ -46,18 +46,18 @@ scenario("dragging selects failures, and their replay is watched, paused and can
   await sees(page, /^([2-9]|\d\d) of 145/);
   await press(page, "Pause");
   await inspect(page, "job");
-  for (const name of ["Resume", "Cancel the rest"]) await press(page, name);
+  for (const name of ["Resume", "Cancel job"]) await press(page, name);
   const [job] = (await shop.call("jobs")).jobs;
   const minutes = Math.round((Date.parse(job.until) - Date.parse(job.since)) / 60_000);
   assert.deepEqual([job.state, job.rate_limit, job.destination, minutes], ["cancelled", 1, "shop", 12]);
   for (const name of ["Replay", "Earlier"]) await press(page, name);
-  await sees(page, /^0 failures selected/);
+  await sees(page, /^0 failed deliveries selected/);
   for (const name of ["Later", `Replay ${145 - job.taken} deliveries`]) await press(page, name);
   await sees(page, /^done$/);
   await shop.counts("shop", "delivered", 175);
 });
 
-scenario("dead letters are replayed and discarded by cause, and sent again one by one", async (page) => {
+scenario("dead letters are replayed and discarded by cause, and replayed individually", async (page) => {
   const shop = await tenant("letters");
   const hook = await shop.webhook("shop", 200);
   for (const [index, status] of [400, 413, 401, 401].entries()) {
@@ -68,7 +68,7 @@ scenario("dead letters are replayed and discarded by cause, and sent again one b
   hook.status = 200;
   await signIn(page, shop.key, `${shop.base}/destinations/shop`);
 
-  await press(page, "credential refused");
+  await press(page, "credential rejected");
   await inspect(page, "dead-letters");
   await press(page, "Replay 2 dead letters");
   await shop.counts("shop", "delivered", 2);
@@ -83,7 +83,7 @@ scenario("dead letters are replayed and discarded by cause, and sent again one b
   await page.getByText("Discard…").click();
   await press(page, "Discard 2 dead letters");
   await shop.counts("shop", "discarded", 2);
-  for (const name of ["Dead letters", "order.paid", "Send again to shop"]) await press(page, name);
+  for (const name of ["Dead letters", "order.paid", "Replay to shop"]) await press(page, name);
   await shop.counts("shop", "delivered", 3);
   await press(page, "Dead letters");
   await sees(page, "No dead letters");

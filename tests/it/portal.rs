@@ -1,4 +1,4 @@
-//! Links to the portal count only where the key ring is that signed them. `tests/console` has the pages themselves.
+//! A portal link is valid only with the key ring that signed it. `tests/console` tests the pages themselves.
 
 use harness::cluster::Shape;
 use harness::http;

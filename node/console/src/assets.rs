@@ -20,7 +20,7 @@ const FILES: &[(&str, &str, &[u8])] = files! {
     "image/svg+xml": "icon.svg";
 };
 
-/// Serves one file. Browsers ask again for all but fonts, so an upgrade reaches them at once.
+/// Serves one file. Browsers revalidate everything except fonts, so they see an upgrade immediately.
 pub(super) async fn file(Path(name): Path<String>, request: HeaderMap) -> Response {
     let Some(&(_, content_type, bytes)) = FILES.iter().find(|(known, ..)| *known == name) else {
         return StatusCode::NOT_FOUND.into_response();

@@ -21,7 +21,7 @@ pub struct Session {
     pub origins: Vec<String>,
 }
 
-/// Who submits a form.
+/// The visitor who submits a form.
 #[derive(Clone, Copy)]
 pub enum Visitor<'a> {
     /// A visitor who is signing in or out.
@@ -55,8 +55,8 @@ pub trait Backend: Send + Sync {
 
     /// Calls the gRPC method at `path` with the session's permissions, and returns the encoded response.
     ///
-    /// The node rejects an update that redirects a destination's secret unless `credential`, a JSON object, has that
-    /// secret. It saves both at once. Other methods ignore `credential`.
+    /// The node rejects an update that redirects a destination's secret unless `credential`, a JSON object, contains
+    /// that secret. It saves both atomically. Other methods ignore `credential`.
     async fn call(
         &self,
         path: &str,

@@ -3,7 +3,7 @@
 use prost::Message;
 use pushrail_api::v1::{self, Consistency};
 
-/// A request, with its method and the type of its answer.
+/// An API request, with its method and its response type.
 pub(super) trait Call: Message {
     type Answer: Message + Default;
     const PATH: &'static str;

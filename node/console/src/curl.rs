@@ -5,16 +5,16 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-/// The option by which a command sends the reader's own key.
+/// The curl option that sends the user's own API key.
 pub(super) const WITH_KEY: &str = " -H \"authorization: Bearer $PUSHRAIL_API_KEY\"";
 
-/// Returns the command.
+/// Returns a shell command that sends the request with curl.
 pub(super) fn command(method: &str, url: &str, headers: &[(String, String)], body: &[u8]) -> String {
     let source = match str::from_utf8(body) {
         Ok(text) if !text.contains(is_unsafe) => format!("printf %s {}", quoted(text)),
         Ok(_) | Err(_) => format!("printf %s {} | base64 -d", STANDARD.encode(body)),
     };
-    // With `@` in front, curl would read headers from a file.
+    // If a header starts with `@`, curl reads headers from the file of that name.
     let headers = headers.iter().filter(|(name, _)| !name.starts_with('@'));
     let headers: String = headers
         .map(|(name, value)| format!(" -H {}", quoted(&format!("{name}: {value}"))))
@@ -26,7 +26,7 @@ pub(super) fn command(method: &str, url: &str, headers: &[(String, String)], bod
     )
 }
 
-/// A terminal acts on control characters that are pasted into it.
+/// Returns whether a terminal would interpret this character when it is pasted.
 fn is_unsafe(letter: char) -> bool {
     letter.is_control() && letter != '\n'
 }
@@ -40,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_shell_hands_any_payload_to_curl_unchanged() {
+    fn a_shell_passes_any_payload_to_curl_unchanged() {
         for body in [
             &b"it's $(echo a) `echo b` \\n %s\n\""[..],
             b"@file",

@@ -10,7 +10,7 @@ use crate::params::address;
 use crate::view::words;
 use crate::visit::{Visit, base_of};
 
-/// A tenant's places: the name, its page, and the other pages that belong to it.
+/// The navigation entries of a tenant: the label, the page that it links to, and the other pages that belong to it.
 const PLACES: [(&str, &str, &[&str]); 6] = [
     ("Live", "live", &["waiting"]),
     ("Events", "events", &[]),
@@ -20,12 +20,12 @@ const PLACES: [(&str, &str, &[&str]); 6] = [
     ("Changes", "changes", &[]),
 ];
 
-/// What a page answers, or the API's error.
+/// A page's response, or the API's error.
 pub(super) type Outcome = Result<Reply, Status>;
 
-/// An answer.
+/// A page's response.
 pub(super) enum Reply {
-    /// A rendered template, which gets the frame.
+    /// A rendered template, which is wrapped in the layout.
     Page {
         title: String,
         html: String,
@@ -34,7 +34,7 @@ pub(super) enum Reply {
     Bare(Response),
 }
 
-/// Answers with a page.
+/// Responds with a page.
 pub(super) fn page(title: &str, content: &impl Template) -> Outcome {
     Ok(Reply::Page {
         title: title.to_owned(),
@@ -43,28 +43,29 @@ pub(super) fn page(title: &str, content: &impl Template) -> Outcome {
     })
 }
 
-/// Leads to another page.
+/// Redirects to another page.
 pub(super) fn redirect(to: &str) -> Outcome {
     Ok(Reply::Bare(Redirect::to(to).into_response()))
 }
 
-/// Leads to a page that shows a change, on whichever node, and names it in a note.
+/// Redirects to a page that confirms a change. The consistency token makes the change visible on any node.
 pub(super) fn done(to: &str, what: &str, token: &str) -> Outcome {
     redirect(&address(to, &[("done", what), ("applied", token)]))
 }
 
-/// The address only selects a note, so a link cannot put its own words on a page.
+/// Returns a confirmation message. The URL only selects one, so a link cannot put arbitrary text on a page.
 fn note(done: &str) -> &'static str {
     match done {
-        "saved" => "Saved.",
-        "removed" => "Removed.",
-        "paused" => "Paused. Deliveries wait until it is resumed.",
+        "saved" => "Your changes were saved.",
+        "removed" => "Deleted.",
+        "paused" => "The destination is paused. Its deliveries are queued until you resume it.",
         "recounted" => {
-            "Nothing was discarded, since the number has changed. Pause the destination if more keep coming."
+            "Nothing was discarded because the number of dead letters has changed. Review them and try again. \
+             If new ones keep appearing, pause the destination first."
         }
-        "resumed" => "Resumed.",
-        "sent" => "The event is being sent again.",
-        "retried" => "The delivery is being tried now.",
+        "resumed" => "The destination was resumed.",
+        "sent" => "The event is being replayed.",
+        "retried" => "The delivery is being retried.",
         _ => "",
     }
 }
@@ -93,7 +94,7 @@ struct ErrorPage {
     why: String,
 }
 
-/// Puts a page, or an error, into the frame.
+/// Wraps a page or an error in the layout.
 pub(super) fn respond(visit: &Visit, outcome: Outcome) -> Response {
     let (title, html, status) = match outcome {
         Ok(Reply::Bare(response)) => return response,
@@ -101,13 +102,13 @@ pub(super) fn respond(visit: &Visit, outcome: Outcome) -> Response {
         Err(error) => {
             let titles = [
                 (Code::NotFound, "Not found"),
-                (Code::PermissionDenied, "Not allowed"),
-                (Code::Unauthenticated, "This session has ended"),
+                (Code::PermissionDenied, "Permission denied"),
+                (Code::Unauthenticated, "Your session has ended"),
             ];
             let title = titles
                 .iter()
                 .find(|(code, _)| *code == error.code())
-                .map_or("That did not work", |(_, title)| *title);
+                .map_or("Request failed", |(_, title)| *title);
             let why = words::sentence(error.message());
             (
                 title.to_owned(),

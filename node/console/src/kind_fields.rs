@@ -12,17 +12,17 @@ use crate::view::words;
 /// A JSON object.
 pub(super) type Object = Map<String, Value>;
 
-/// Reads settings or a credential as the API shows them.
+/// Parses settings or a credential that the API returned.
 pub(super) fn object(json: &str) -> Object {
     pushrail_model::json::parse_object(json).unwrap_or_default()
 }
 
-/// A value as people type it.
+/// Formats a value as a user would type it, which means that strings have no quotes.
 pub(super) fn text(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
-/// The form's fields, named by their paths: `settings.batch.events`.
+/// Builds the form's fields. Each is named after its path, such as `settings.batch.events`.
 pub(super) fn draw(prefix: &str, fields: &[KindField]) -> Vec<Field> {
     let mut drawn = Vec::new();
     for field in fields {
@@ -32,7 +32,7 @@ pub(super) fn draw(prefix: &str, fields: &[KindField]) -> Vec<Field> {
                 drawn.extend(draw(&path, &field.fields));
                 continue;
             }
-            // A single line would drop the line breaks of a key or a certificate.
+            // A single-line input would drop the line breaks of a key or a certificate.
             _ if field.example.contains("-----") || field.form.contains("PEM") => Control::Lines,
             FieldType::Map => Control::Lines,
             FieldType::Secret => Control::Secret,
@@ -55,7 +55,7 @@ pub(super) fn draw(prefix: &str, fields: &[KindField]) -> Vec<Field> {
     drawn
 }
 
-/// "Token URL" for `settings.token_url`.
+/// Derives a label from a path, such as "Token URL" from `settings.token_url`.
 fn label(path: &str) -> String {
     let parts = path.split(['.', '_']).skip(1).map(|word| match word {
         "url" | "uri" | "id" | "ca" | "api" | "tls" | "sasl" => word.to_uppercase(),
@@ -71,7 +71,7 @@ fn hint(field: &KindField) -> String {
             FieldType::Choice | FieldType::Flag | FieldType::Secret
         );
     match (field.presence(), has_example) {
-        (Presence::Made, _) => format!("Leave it empty, and Pushrail makes one. {}", field.description),
+        (Presence::Made, _) => format!("{} Leave it empty to generate one.", field.description),
         (_, true) => format!("{} Example: `{}`", field.description, field.example),
         (_, false) => field.description.clone(),
     }
@@ -88,12 +88,12 @@ pub(super) fn read(prefix: &str, fields: &[KindField], form: &Params) -> Result<
                 .map(Value::Object),
             (_, "") => None,
             (FieldType::Map, given) => {
-                // The parser's own message may repeat a secret.
+                // The parser's own message may quote a secret.
                 let map = pushrail_model::json::parse_object(given).map_err(|error| {
                     let (line, column) = (error.line(), error.column());
                     invalid(
                         &path,
-                        &format!("must be a JSON object; see line {line}, column {column}"),
+                        &format!("must be a JSON object (error at line {line}, column {column})"),
                     )
                 })?;
                 Some(Value::Object(map))
@@ -121,7 +121,7 @@ pub(super) fn fill(prefix: &str, fields: &[KindField], stored: &Object, form: &m
     }
 }
 
-/// The change that turns the stored settings into the form's. An emptied field goes back to its default.
+/// Returns the settings that the form changes. A field that was cleared is reset to its default.
 pub(super) fn changes(fields: &[KindField], stored: &Object, form: &Params) -> Result<Object, Status> {
     let mut untouched = Params::default();
     fill("settings", fields, stored, &mut untouched);
@@ -145,7 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_edit_changes_only_what_was_touched() {
+    fn an_edit_changes_only_the_modified_fields() {
         let field = |name: &str, of: FieldType, fields| KindField {
             name: name.to_owned(),
             r#type: of.into(),

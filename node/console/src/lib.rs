@@ -35,20 +35,20 @@ use crate::frame::{Outcome, Reply};
 use crate::params::Params;
 use crate::visit::Visit;
 
-/// What the console needs.
+/// The console's backend and settings.
 #[derive(Clone)]
 pub struct Console {
     /// The node that checks sessions and handles calls.
     pub backend: Arc<dyn Backend>,
-    /// Whether callers reach this port from this machine alone, and without a key.
+    /// Whether this port is reachable only from this machine and requires no API key.
     pub is_local: bool,
     /// Whether this port uses TLS.
     pub has_tls: bool,
-    /// The page of the sandbox's receiver.
+    /// The URL of the sandbox receiver's page.
     pub receiver_page: Option<String>,
 }
 
-/// The console's paths.
+/// Returns the router for all paths under `/console`.
 pub fn router(console: Console) -> Router {
     Router::new()
         .route("/console/assets/{name}", get(assets::file))
@@ -88,7 +88,7 @@ async fn dispatch(visit: &mut Visit, body: Body) -> Outcome {
             false if visit.writes() => Visitor::Admitted(visit.session.as_ref()),
             false => {
                 return Err(Status::permission_denied(
-                    "this session may read, and change nothing",
+                    "this session is read-only, so you cannot make changes",
                 ));
             }
         };
@@ -104,6 +104,6 @@ async fn dispatch(visit: &mut Visit, body: Body) -> Outcome {
         _ => {}
     }
     let page = pages::find(visit, &path);
-    page.ok_or_else(|| Status::not_found("there is no such page"))?
+    page.ok_or_else(|| Status::not_found("this page does not exist"))?
         .await
 }

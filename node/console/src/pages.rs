@@ -26,7 +26,7 @@ use crate::visit::Visit;
 
 type Page<'a> = BoxFuture<'a, Outcome>;
 
-/// Returns what answers the path below `/console`.
+/// Returns the handler for a path below `/console`.
 pub(super) fn find<'a>(visit: &'a Visit, path: &[&'a str]) -> Option<Page<'a>> {
     match path {
         [] | ["t", _] => Some(tenants::home(visit).boxed()),
@@ -63,7 +63,7 @@ fn view<'a>(visit: &'a Visit, path: &[&'a str]) -> Option<Page<'a>> {
     })
 }
 
-/// These show a form, and take it when it is posted.
+/// Returns a handler that shows a form on GET and processes it on POST.
 fn form<'a>(visit: &'a Visit, path: &[&'a str]) -> Option<Page<'a>> {
     Some(match *path {
         ["catalogue", kind] => catalogue::add(visit, kind).boxed(),

@@ -9,14 +9,15 @@ use tonic::{Code, Status};
 use tonic_types::{ErrorDetails, StatusExt as _};
 use url::form_urlencoded;
 
-/// Fields by name. An absent field reads as an empty one.
+/// The fields of a query string or a form, by name. A missing field is treated as empty.
 #[derive(Clone, Default)]
 pub(super) struct Params(BTreeMap<String, String>);
 
 impl Params {
-    /// Reads a query or a form. Browsers send each line break as CRLF, which would change a script.
+    /// Parses a query string or a form. Browsers send line breaks as CRLF, which is converted back to LF so that
+    /// scripts are saved unchanged.
     pub(super) fn parse(encoded: &[u8]) -> Self {
-        // `collect` would first hold every repetition of a name.
+        // `collect` would buffer every occurrence of a repeated name.
         let mut fields = BTreeMap::new();
         for (name, value) in form_urlencoded::parse(encoded) {
             fields.insert(name.into_owned(), value.replace("\r\n", "\n"));
@@ -36,12 +37,12 @@ impl Params {
         !self.get(name).is_empty()
     }
 
-    /// The field without spaces around it.
+    /// Returns a field without leading and trailing whitespace.
     pub(super) fn text(&self, name: &str) -> String {
         self.get(name).trim().to_owned()
     }
 
-    /// A whole number; zero where the field is empty.
+    /// Parses a field as an integer. An empty field is zero.
     pub(super) fn number<T: FromStr + Default>(&self, name: &str) -> Result<T, Status> {
         match self.get(name).trim() {
             "" => Ok(T::default()),
@@ -56,27 +57,27 @@ impl Params {
                 let length = parse_duration(text).and_then(|length| length.try_into().ok());
                 length
                     .map(Some)
-                    .ok_or_else(|| invalid(name, "must be a length of time, such as 30m or 24h"))
+                    .ok_or_else(|| invalid(name, "must be a duration, such as 30m or 24h"))
             }
         }
     }
 
-    /// A time, given in microseconds since 1970.
+    /// Parses a field as a time in microseconds since the Unix epoch.
     pub(super) fn time(&self, name: &str) -> Result<Option<prost_types::Timestamp>, Status> {
         let micros = pushrail_model::time::Timestamp(self.number(name)?);
         Ok(pushrail_api::convert::moment(micros).filter(|_| self.has(name)))
     }
 
-    /// The field `cause`. An unknown one is refused, since it would otherwise select all.
+    /// Parses the field `cause`. An unknown cause is rejected, because ignoring it would select all causes.
     pub(super) fn cause(&self) -> Result<Cause, Status> {
         match self.get("cause") {
             "" => Ok(Cause::Unspecified),
             name => Cause::from_str_name(&format!("CAUSE_{}", name.to_uppercase()))
-                .ok_or_else(|| invalid("cause", "is not known")),
+                .ok_or_else(|| invalid("cause", "must be a failure cause, such as `network` or `auth`")),
         }
     }
 
-    /// The query of the same list at this page; empty where there is no such page.
+    /// Returns the query string for another page of the same list, or an empty string if the page token is empty.
     pub(super) fn at_page(&self, token: &str) -> String {
         if token.is_empty() {
             return String::new();
@@ -87,7 +88,7 @@ impl Params {
     }
 }
 
-/// A path with the fields that are not empty.
+/// Builds a URL from a path and query parameters. Empty parameters are omitted.
 pub(super) fn address(path: &str, fields: &[(&str, &str)]) -> String {
     let given = fields.iter().filter(|(_, value)| !value.is_empty());
     match form_urlencoded::Serializer::new(String::new())
@@ -100,7 +101,7 @@ pub(super) fn address(path: &str, fields: &[(&str, &str)]) -> String {
     }
 }
 
-/// Refuses a field as the API would.
+/// Returns an error for an invalid field, in the same format as the API.
 pub(super) fn invalid(field: &str, why: &str) -> Status {
     let details = ErrorDetails::with_bad_request_violation(field, why);
     Status::with_error_details(Code::InvalidArgument, format!("{field}: {why}"), details)

@@ -11,22 +11,23 @@ use pushrail_api::origin;
 const SOURCES: &str = "default-src 'none'; script-src 'self'; style-src 'self'; font-src 'self'; img-src 'self'; \
                        connect-src 'self'; form-action 'self'; base-uri 'none'";
 
-/// Refuses what the API refuses, and a form that does not show that it comes from one of our pages.
+/// Applies the API's origin check, and also rejects a form unless its headers prove that a console page sent it.
 pub(super) fn check(request: &Parts, is_local: bool) -> Result<(), &'static str> {
     let headers = &request.headers;
-    origin::check(headers, &request.uri, is_local)
-        .map_err(|_| "The console answers only its own pages, under its own address.")?;
+    origin::check(headers, &request.uri, is_local).map_err(
+        |_| "This request was rejected because it came from another site or used an unexpected host name.",
+    )?;
     let is_own = headers.contains_key(ORIGIN)
         && headers
             .get("sec-fetch-site")
             .is_none_or(|site| site == "same-origin");
     match request.method != Method::POST || is_own {
         true => Ok(()),
-        false => Err("The console takes forms only from its own pages."),
+        false => Err("This form was rejected because it was not submitted from a console page."),
     }
 }
 
-/// Adds the headers of every page.
+/// Adds the security headers that every page has.
 pub(super) fn protect(headers: &mut HeaderMap, ancestors: &[String]) {
     let ancestors = match ancestors {
         [] => "'none'".to_owned(),

@@ -16,12 +16,12 @@ use crate::visit::{Visit, base_of};
 
 const CONSOLE: &str = "pushrail-console";
 const PORTAL: &str = "pushrail-portal";
-/// Cookies of one name that are checked, since each check reads a key. A browser sends at most two.
+/// The maximum number of cookies of one name to check, because each check reads a key. A browser sends at most two.
 const COOKIES_MAX: usize = 8;
-/// Browsers keep such a cookie in a frame of another site, and for that site alone.
+/// Cookie attributes that let a browser store the cookie in another site's iframe, separately for each such site.
 const EMBEDDED: &str = "SameSite=None; Secure; Partitioned";
 
-/// Finds the visitor's session, and says whether the visitor may come in.
+/// Finds the visitor's session, and returns whether the visitor may access the console.
 pub(super) fn admit(visit: &mut Visit) -> Result<bool, Status> {
     for token in [PORTAL, CONSOLE]
         .map(|name| cookies(&visit.parts.headers, name))
@@ -42,7 +42,7 @@ pub(super) fn admit(visit: &mut Visit) -> Result<bool, Status> {
     Ok(visit.is_admitted)
 }
 
-/// Answers a visitor without a session.
+/// Responds to a visitor who has no session.
 pub(super) fn turn_away(visit: &mut Visit) -> Outcome {
     if visit.header("sec-fetch-dest") == "iframe" || !cookies(&visit.parts.headers, PORTAL).is_empty() {
         return ended(visit);
@@ -54,7 +54,7 @@ pub(super) fn turn_away(visit: &mut Visit) -> Outcome {
     ))
 }
 
-/// Asks for a key, and exchanges it for a session.
+/// Shows the sign-in form, and exchanges the submitted API key for a session.
 pub(super) fn sign_in(visit: &Visit) -> Outcome {
     let next = visit.params.get("next");
     let is_ours = next.starts_with("/console/") && next.bytes().all(|byte| byte.is_ascii_graphic());
@@ -75,7 +75,7 @@ pub(super) fn sign_in(visit: &Visit) -> Outcome {
         None => None,
     };
     let key = Field::new("key", "API key", Control::Key).required();
-    let key = key.hint("An administrator makes one with `pushrail keys create`.");
+    let key = key.hint("An administrator can create a key with `pushrail keys create`.");
     let form = Form::new("Sign in to Pushrail", "Sign in")
         .hidden("next", next)
         .section("", vec![key]);
@@ -89,7 +89,7 @@ pub(super) fn sign_out(visit: &Visit) -> Outcome {
     with_cookies("/console/sign-in", cookies)
 }
 
-/// Exchanges a link for a session, and leaves the link's address at once.
+/// Exchanges a portal link for a session, and redirects so that the link does not stay in the address bar.
 pub(super) fn enter(visit: &mut Visit) -> Outcome {
     let Some(session) = visit
         .console
@@ -110,11 +110,11 @@ pub(super) fn enter(visit: &mut Visit) -> Outcome {
     with_cookies(&format!("{base}/live"), cookies)
 }
 
-/// This page has neither data nor a form, so any site may show it.
+/// Reports that the session has ended. The page contains no data and no form, so any site may embed it.
 fn ended(visit: &mut Visit) -> Outcome {
     visit.ancestors = vec!["*".to_owned()];
     Err(Status::unauthenticated(
-        "open the portal again from the page that led you here",
+        "to continue, open the portal again from the application that linked to it",
     ))
 }
 
@@ -147,7 +147,7 @@ fn without_portal(visit: &Visit, base: &str) -> Vec<String> {
         .to_vec()
 }
 
-/// An empty token removes the cookie.
+/// Formats a `Set-Cookie` value. An empty token removes the cookie.
 fn cookie(name: &str, token: &str, path: &str, scope: &str) -> String {
     let end = if token.is_empty() { "; Max-Age=0" } else { "" };
     format!("{name}={token}; Path={path}; HttpOnly; {scope}{end}")

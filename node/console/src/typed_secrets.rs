@@ -1,4 +1,4 @@
-//! Keeps the secrets that a visitor typed out of the pages, also when they were typed into a field that is not secret.
+//! Prevents pages from showing a secret that a visitor entered, even if it was entered in a field that is not secret.
 
 use pushrail_api::v1::{FieldType, Kind};
 use tonic::Status;
@@ -44,12 +44,13 @@ pub(super) fn form_again(
         }
     }
     if is_reset {
-        form.notice = "Fields that may contain a secret were reset. Fill them in again.";
+        form.notice =
+            "Fields that may contain a secret were reset. Re-enter their values before you submit the form.";
     }
     form.page(&values, refusal)
 }
 
-/// Rejects a private key that was typed into a setting, as happens with a file that also has a certificate.
+/// Rejects a private key that was typed into a setting, for example by pasting a file with a certificate and its key.
 pub(super) fn check_settings(kind: &Kind, typed: &Params, stored: &Params) -> Result<(), Status> {
     for field in &kind.settings {
         let name = format!("settings.{}", field.name);

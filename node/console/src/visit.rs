@@ -14,24 +14,24 @@ use crate::backend::Session;
 use crate::calls::Call;
 use crate::params::{Params, address};
 
-/// A request.
+/// One request to the console.
 pub(super) struct Visit {
     pub(super) console: Console,
     pub(super) parts: Parts,
-    /// The form of a POST; otherwise the query.
+    /// The form fields of a POST request, or the query parameters of any other request.
     pub(super) params: Params,
-    /// The tenant that the address names; empty: none.
+    /// The tenant that the request refers to. Empty if there is none.
     pub(super) tenant: String,
     /// Whether the visitor has a session, or needs none.
     pub(super) is_admitted: bool,
     pub(super) session: Option<Session>,
-    /// The origins that may embed the answer.
+    /// The origins that may embed the response.
     pub(super) ancestors: Vec<String>,
 }
 
 impl Visit {
     pub(super) fn new(console: Console, mut parts: Parts, params: Params) -> Self {
-        // The session alone says who calls.
+        // Only the session may identify the caller.
         for name in [AUTHORIZATION.as_str(), ACTOR, ACTOR_BIN] {
             parts.headers.remove(name);
         }
@@ -57,12 +57,13 @@ impl Visit {
         self.params = params;
     }
 
-    /// Calls the API about the page's tenant. After a change, `applied` in the address names the state that holds it.
+    /// Calls the API for the page's tenant. After a change, the URL's `applied` parameter is the consistency token that
+    /// reads must satisfy.
     pub(super) async fn call<C: Call>(&self, request: C) -> Result<C::Answer, Status> {
         self.call_with(request, String::new()).await
     }
 
-    /// The same, with the credential fields that were entered along with an update of a destination.
+    /// Like `call`, but also passes the credential fields that were entered with a destination update.
     pub(super) async fn call_with<C: Call>(
         &self,
         mut request: C,
@@ -76,34 +77,34 @@ impl Visit {
         let answer = backend
             .call(C::PATH, request, credential, self.session.as_ref(), &self.parts)
             .await?;
-        C::Answer::decode(answer).map_err(|_| Status::internal("the answer cannot be read"))
+        C::Answer::decode(answer).map_err(|_| Status::internal("the API response could not be decoded"))
     }
 
     pub(super) fn is_post(&self) -> bool {
         self.parts.method == Method::POST
     }
 
-    /// Whether to offer changes. The guard decides whether they are made.
+    /// Returns whether to show the controls that make changes. The node still authorizes every call.
     pub(super) fn writes(&self) -> bool {
         self.session.as_ref().is_none_or(|session| session.writes)
     }
 
-    /// The one tenant that the visitor may see; `None`: all.
+    /// Returns the only tenant that the visitor may see. `None` means all tenants.
     pub(super) fn own_tenant(&self) -> Option<&str> {
         self.session.as_ref()?.tenant.as_deref()
     }
 
-    /// Where the tenant's pages are.
+    /// Returns the base path of the tenant's pages.
     pub(super) fn base(&self) -> String {
         base_of(&self.tenant)
     }
 
-    /// The address of one of the tenant's lists.
+    /// Returns the URL of one of the tenant's lists.
     pub(super) fn list(&self, page: &str, filters: &[(&str, &str)]) -> String {
         address(&format!("{}/{page}", self.base()), filters)
     }
 
-    /// The address of one of the tenant's objects.
+    /// Returns the URL of one of the tenant's objects.
     pub(super) fn object(&self, list: &str, id: &str) -> String {
         format!("{}/{list}/{id}", self.base())
     }
@@ -117,14 +118,14 @@ impl Visit {
             .unwrap_or_default()
     }
 
-    /// Whether the browser speaks TLS, with this node or with a proxy.
+    /// Returns whether the browser uses TLS, either to this node or to a proxy.
     pub(super) fn is_secure(&self) -> bool {
         self.console.has_tls
             || self.header("x-forwarded-proto") == "https"
             || self.header("origin").starts_with("https:")
     }
 
-    /// Where the visitor would publish an event of this type.
+    /// Returns the URL at which the visitor can publish an event of this type.
     pub(super) fn publish_url(&self, event_type: &str) -> String {
         let scheme = if self.is_secure() { "https" } else { "http" };
         let host = self
@@ -139,7 +140,7 @@ impl Visit {
     }
 }
 
-/// Where a tenant's pages are.
+/// Returns the base path of a tenant's pages.
 pub(super) fn base_of(tenant: &str) -> String {
     format!("/console/t/{tenant}")
 }

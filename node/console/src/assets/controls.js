@@ -1,10 +1,10 @@
-// What all pages share: rows that are links, filters that apply at once, and buttons that copy.
+// Controls that all pages share: clickable rows, filters that apply immediately, and copy buttons.
 
 import { remember } from "./dom.js";
 import { ask } from "./refresh.js";
 
 export function startControls() {
-  // The note on what was done is not part of an address that is passed on.
+  // Remove the confirmation from the URL, so that a shared link does not show it.
   remember({ done: "", applied: "" });
   let usesPointer = false;
   for (const type of ["pointerdown", "keydown"]) {
@@ -13,7 +13,7 @@ export function startControls() {
     });
   }
   document.addEventListener("change", ({ target }) => {
-    // Arrow keys pass over each option, so keyboards use the button.
+    // Arrow keys fire a change for every option that they pass, so keyboard users submit with the button.
     if (usesPointer && target instanceof HTMLSelectElement && target.closest(".filters")) target.form?.requestSubmit();
   });
   document.addEventListener("click", (event) => {
@@ -23,7 +23,7 @@ export function startControls() {
       event.preventDefault();
       void copy(target);
     } else if (target.matches("form[method=post] button") && event.detail > 1) {
-      // A double click sends a form once.
+      // Prevent a double click from submitting a form twice.
       event.preventDefault();
     } else if (!target.closest("a") && !getSelection()?.toString()) {
       target.closest("tbody tr")?.querySelector("a")?.click();
@@ -36,7 +36,7 @@ export function startControls() {
 }
 
 /**
- * Copies what a link leads to, or the text before a button. Without a clipboard it shows or selects that text.
+ * Copies the content at a link's URL, or the text before a button. Without a clipboard, it opens or selects that text.
  * @param {Element} control
  */
 async function copy(control) {

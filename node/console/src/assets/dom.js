@@ -1,7 +1,7 @@
-// Finds and updates elements, and keeps a page's state in its address.
+// Finds and updates elements, and keeps a page's state in its URL.
 
 /**
- * Returns an element that the page's template has.
+ * Returns an element that must exist on the page.
  * @template {Element} T
  * @param {string} selector
  * @param {new () => T} type
@@ -14,7 +14,7 @@ export function one(selector, type, within = document) {
 }
 
 /**
- * Makes a node like another. What is equal stays, and with it focus, selection and what the reader unfolded.
+ * Updates a node to match another. Unchanged nodes are kept, which preserves focus, selection and expanded sections.
  * @param {ChildNode} shown
  * @param {ChildNode} fresh
  */
@@ -41,7 +41,7 @@ export function update(shown, fresh) {
 }
 
 /**
- * Writes fields into the address; an empty one is removed.
+ * Sets query parameters in the URL, and removes those that are empty.
  * @param {Record<string, string | number>} fields
  */
 export function remember(fields) {

@@ -1,4 +1,4 @@
-// The keyboard's shortcuts. They can be turned off, since speech input sets off single keys.
+// Keyboard shortcuts. They can be disabled, because speech input can trigger single-key shortcuts by accident.
 
 import { one } from "./dom.js";
 
@@ -11,7 +11,7 @@ export function startKeys() {
     enabled.checked = localStorage.getItem(SETTING) !== "off";
     enabled.addEventListener("change", () => localStorage.setItem(SETTING, enabled.checked ? "on" : "off"));
   } catch {
-    // An embedded page may have no storage; the choice then counts for this page.
+    // An embedded page may have no storage. The setting then applies only to this page.
   }
   one("#show-keys", HTMLElement).addEventListener("click", () => dialog.showModal());
 
@@ -30,7 +30,7 @@ export function startKeys() {
   if (location.hash === "#search") search();
 }
 
-/** Goes to this page's search, or else to the search for events, unless a form's input would be lost. */
+/** Focuses this page's search field, or else opens the event search unless form input or a secret would be lost. */
 function search() {
   const field = document.querySelector("input[type=search]");
   const events = document.querySelector("nav a[href$='/events']");

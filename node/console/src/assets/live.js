@@ -1,4 +1,4 @@
-// Keeps the live list new. New rows wait while it is paused, scrolled or in use, so that nothing moves under the reader.
+// Updates the live list. New rows are held back while it is paused, scrolled or in use, so that it does not shift.
 
 import { one, remember, update } from "./dom.js";
 import { load, repeat } from "./refresh.js";

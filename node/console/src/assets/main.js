@@ -1,4 +1,4 @@
-// Starts what moves on a page. Pages are complete without it, except for the replay's histogram.
+// Starts the interactive parts of a page. Only the replay page requires JavaScript.
 
 import { startControls } from "./controls.js";
 import { startKeys } from "./keys.js";

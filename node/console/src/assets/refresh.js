@@ -1,4 +1,4 @@
-// Asks the node again and again for what changes, and says so while the node does not answer.
+// Polls the node for updates, and shows a warning while the node is not responding.
 
 import { one, update } from "./dom.js";
 import { localize } from "./times.js";
@@ -6,14 +6,14 @@ import { localize } from "./times.js";
 const ANSWER_WITHIN_MS = 30_000;
 
 /**
- * Asks the node. Where the session has ended, the page is loaded again, and says so.
+ * Sends a request to the node. If the session has ended, reloads the page so that the user sees this.
  * @param {string} url
  */
 export async function ask(url) {
   const response = await fetch(url, { signal: AbortSignal.timeout(ANSWER_WITHIN_MS) });
   const hasEnded = response.redirected || response.status === 401;
   if (hasEnded) location.reload();
-  if (hasEnded || !response.ok) throw new Error(`${url} answered ${response.status}`);
+  if (hasEnded || !response.ok) throw new Error(`${url} returned status ${response.status}`);
   return response;
 }
 
@@ -28,7 +28,7 @@ export async function load(url) {
 }
 
 /**
- * Repeats a task while the page is visible. A slow node is asked less often.
+ * Repeats a task while the page is visible. A slow node is polled less often.
  * @param {number} pauseMs
  * @param {() => Promise<void>} task
  */
@@ -47,7 +47,7 @@ export function repeat(pauseMs, task) {
   setTimeout(turn, pauseMs);
 }
 
-/** Renews the part marked `data-refresh` for as long as the node marks it. */
+/** Refreshes the element marked `data-refresh` until the node renders it without that attribute. */
 export function startRefresh() {
   repeat(1500, async () => {
     const shown = document.querySelector("[data-refresh]");

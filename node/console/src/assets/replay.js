@@ -1,4 +1,4 @@
-// The replay's histogram. The fields "From" and "Until" hold the selection; dragging only sets them.
+// The histogram of the replay page. The fields "From" and "Until" store the selection, and dragging only sets them.
 
 import { one, remember } from "./dom.js";
 import { ask } from "./refresh.js";
@@ -23,7 +23,7 @@ class Replay {
   rate = one("#rate", HTMLInputElement);
   /** @type {Part[]} */
   parts = [];
-  /** Why the count is not complete; empty once it is. */
+  /** The message to show while the count is incomplete. Empty once it is complete. */
   pending = "";
 
   listen() {
@@ -50,7 +50,7 @@ class Replay {
     this.form.addEventListener("change", () => this.share());
   }
 
-  /** Adds up the node's answers, and draws each as it comes. A later count ends this one. */
+  /** Sums the pages of counts, and redraws after each one. Starting another count cancels this one. */
   async count() {
     const parts = this.bars.map(() => ({ delivered: 0, failed: 0, replayed: 0 }));
     [this.parts, this.pending] = [parts, "Counting…"];
@@ -68,7 +68,7 @@ class Replay {
         .catch(() => null);
       if (this.parts !== parts) return;
       if (!counts) {
-        this.pending = "Counting failed. Load the page again.";
+        this.pending = "Could not count the deliveries. Reload the page to try again.";
         break;
       }
       for (const [index, part] of counts.parts.entries()) {
@@ -83,7 +83,7 @@ class Replay {
     this.draw();
   }
 
-  /** @param {number[]} edges Where the bars begin and the last one ends, in microseconds. */
+  /** @param {number[]} edges The start of each bar and the end of the last one, in microseconds. */
   label(edges) {
     const options = () => edges.map((edge) => new Option(moment(new Date(edge / 1000)), String(edge)));
     this.since.append(...options().slice(0, -1));
@@ -142,7 +142,7 @@ class Replay {
   /** @param {number} count */
   describe(count) {
     const deliveries = `${count.toLocaleString("en")} ${count === 1 ? "delivery" : "deliveries"}`;
-    const failures = `${count.toLocaleString("en")} ${count === 1 ? "failure" : "failures"}`;
+    const failures = `${count.toLocaleString("en")} ${count === 1 ? "failed delivery" : "failed deliveries"}`;
     one("#selected", HTMLElement).textContent =
       this.pending || `${this.delivered.checked ? deliveries : failures} selected`;
     const start = one("#start", HTMLButtonElement);
@@ -152,6 +152,6 @@ class Replay {
     const length = seconds < 120 ? `${seconds} s` : `${Math.round(seconds / 60)} min`;
     one("#estimate", HTMLElement).textContent = start.disabled
       ? ""
-      : `New events go on beside it. Takes about ${length}.`;
+      : `Takes about ${length}. New events are still delivered during the replay.`;
   }
 }

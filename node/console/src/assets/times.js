@@ -1,4 +1,4 @@
-// Shows times in the reader's zone. The offset stands once on a page, and beside each time that has another.
+// Shows times in the user's time zone. The UTC offset is in the footer, and next to any time whose offset differs.
 
 const clock = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
 const day = new Intl.DateTimeFormat("en-GB", { day: "numeric", month: "short" });
@@ -11,7 +11,7 @@ function offset(time) {
 }
 
 /**
- * Returns "14:03:11", with the date unless it is today.
+ * Formats a time such as "14:03:11", with the date unless it is today.
  * @param {Date} time
  */
 export function moment(time) {

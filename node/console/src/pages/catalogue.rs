@@ -25,7 +25,7 @@ struct Catalogue {
 
 pub(super) async fn list(visit: &Visit) -> Outcome {
     let mut kinds = visit.call(ListKindsRequest {}).await?.kinds;
-    // Most people come for a webhook.
+    // Webhooks come first, because most users want one.
     kinds.sort_by_key(|kind| {
         (
             kind.family != "webhooks",
@@ -44,7 +44,7 @@ pub(super) async fn list(visit: &Visit) -> Outcome {
             });
             Some((
                 words::capital(&kinds.first()?.family),
-                Table::new(&[("Type", "kind"), ("What it gets", "soft below")], rows),
+                Table::new(&[("Type", "kind"), ("Description", "soft below")], rows),
             ))
         });
     frame::page(
@@ -64,7 +64,7 @@ pub(super) async fn add(visit: &Visit, kind: &str) -> Outcome {
         .kind
         .unwrap_or_default();
     if !visit.is_post() {
-        // The address fills in nothing, so that no link can prepare a destination.
+        // Ignore the query parameters, so that a link cannot prefill the form.
         return form(visit, &kind).page(&Params::parse(b"pattern=**"), None);
     }
     create(visit, &kind).await.or_else(|refusal| {
@@ -86,10 +86,10 @@ fn form(visit: &Visit, kind: &Kind) -> Form {
         0,
         Field::new("destination", "Name", Control::Line)
             .required()
-            .hint("Letters, digits, `-`, `_` and `.`"),
+            .hint("The destination's ID: up to 128 letters, digits and the characters `-`, `_` and `.`"),
     );
     main.push(route::pattern());
-    // A short credential is shown whole: a password is optional, yet most servers need one.
+    // Show all fields of a short credential, because most servers need a password even though it is optional.
     let is_short = kind.credential.len() <= 3;
     let (credential, optional) = kind_fields::draw("credential", &kind.credential)
         .into_iter()
@@ -101,12 +101,16 @@ fn form(visit: &Visit, kind: &Kind) -> Form {
         .folded("Credential options", optional)
         .folded("More settings", more);
     form.lead = format!(
-        "{} An event can arrive twice: {}.",
+        "{} An event can be sent more than once. To help with duplicates, {}.",
         kind.description, kind.repeats
     );
     form.back = visit.list("catalogue", &[]);
     form.rules = Some(Table::new(
-        &[("Answer", ""), ("Result", "tight"), ("Why", "soft below")],
+        &[
+            ("Response", ""),
+            ("Result", "tight"),
+            ("Explanation", "soft below"),
+        ],
         kind.rules.iter().map(rule),
     ));
     form
@@ -114,7 +118,7 @@ fn form(visit: &Visit, kind: &Kind) -> Form {
 
 fn rule(rule: &KindRule) -> Row {
     let result = match rule.class() {
-        _ if rule.disables_destination => Shape::Dead.says("disables it"),
+        _ if rule.disables_destination => Shape::Dead.says("destination disabled"),
         RuleClass::Delivered => Shape::Delivered.says("delivered"),
         RuleClass::Transient => Shape::Retrying.says("retried"),
         RuleClass::Permanent | RuleClass::Unspecified => Shape::Dead.says("dead letter"),
@@ -126,7 +130,7 @@ async fn create(visit: &Visit, kind: &Kind) -> Outcome {
     let form = &visit.params;
     typed_secrets::check_settings(kind, form, &Params::default())?;
     let pattern = form.text("pattern");
-    // Order: a wrong pattern is refused before anything is made.
+    // Order: an invalid pattern is rejected before anything is created.
     if !pattern.is_empty() {
         visit
             .call(TestRouteRequest {
@@ -145,9 +149,9 @@ async fn create(visit: &Visit, kind: &Kind) -> Outcome {
     };
     let made = visit.call(request).await?;
     let id = made.destination.unwrap_or_default().destination;
-    // The secret is shown this once, so a refused route does not replace the page.
+    // The secret is shown only once, so this page must be shown even if the route is rejected.
     let routed = if pattern.is_empty() {
-        "It gets events once it has a route.".to_owned()
+        "Add a route so that this destination receives events.".to_owned()
     } else {
         let request_id = format!("{}-route", form.get("request_id"));
         match visit
@@ -159,9 +163,11 @@ async fn create(visit: &Visit, kind: &Kind) -> Outcome {
             })
             .await
         {
-            Ok(_) => format!("It gets new events whose type matches {pattern}"),
+            Ok(_) => {
+                format!("This destination will receive new events whose type matches the pattern {pattern}")
+            }
             Err(refusal) => format!(
-                "It gets no events yet, since its route was refused: {}",
+                "This destination will not receive events yet, because its route could not be created: {}",
                 refusal.message()
             ),
         }
@@ -170,7 +176,7 @@ async fn create(visit: &Visit, kind: &Kind) -> Outcome {
         visit,
         kind,
         &id,
-        format!("{id} is created"),
+        format!("Destination {id} created"),
         routed,
         &made.credential,
     )

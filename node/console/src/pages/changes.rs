@@ -14,7 +14,7 @@ const COLUMNS: &[(&str, &str)] = &[
     ("By", ""),
     ("Details", "soft lines below"),
 ];
-/// Bytes of a value that a row shows.
+/// The maximum number of bytes of a value that a row shows.
 const VALUE_BYTES_MAX: usize = 200;
 
 pub(super) async fn list(visit: &Visit) -> Outcome {
@@ -27,11 +27,11 @@ pub(super) async fn list(visit: &Visit) -> Outcome {
     };
     let found = visit.call(request).await?;
     let filters = Some(
-        Filters::new(params, "Who made the change")
+        Filters::new(params, "Changed by (exact name)")
             .destinations(&destinations::first(visit).await?.destinations),
     );
     let table = Table::new(COLUMNS, found.changes.iter().map(row))
-        .empty("No change matches. Clear the filters to see all.")
+        .empty("No changes match. Clear the filters to see all changes.")
         .paged(params, &found.next_page_token);
     ListPage {
         title: "Changes",
@@ -45,7 +45,9 @@ pub(super) async fn list(visit: &Visit) -> Outcome {
 fn row(change: &Change) -> Row {
     let what = words::capital(&words::name(change.fact().as_str_name(), "CHANGE_FACT_"))
         .replace('_', " ")
-        .replace("Api", "API");
+        .replace("Api", "API")
+        .replace("expunged", "erased")
+        .replace("Expunge", "Erasure");
     let objects = [
         &change.route,
         &change.job,

@@ -12,8 +12,8 @@ const COLUMNS: &[(&str, &str)] = &[
     ("Node", ""),
     ("State", ""),
     ("Address", "soft wide"),
-    ("Lag, entries", "num"),
-    ("Last heard", "num wide"),
+    ("Lag (entries)", "num"),
+    ("Last seen", "num wide"),
     ("Shards", "num wide"),
     ("Waiting", "num"),
     ("Oldest due", "num wide"),
@@ -25,20 +25,20 @@ pub(super) async fn show(visit: &Visit) -> Outcome {
     let (leader, warning) = match status.leader_node {
         0 => (
             "none".to_owned(),
-            "No node leads, so nothing is accepted or delivered.".to_owned(),
+            "The cluster has no leader, so no events are accepted or delivered.".to_owned(),
         ),
         node => (format!("node {node}"), warning(&status)),
     };
     let figures = [
         ("Leader", leader),
         ("Committed entries", words::number(status.committed_index)),
-        ("Shards without owner", status.shards_unowned.to_string()),
+        ("Unassigned shards", status.shards_unowned.to_string()),
         ("This node", status.answering_node.to_string()),
-        ("Its log on disk", words::bytes(status.log_bytes)),
+        ("Raft log on this node", words::bytes(status.log_bytes)),
     ];
     let figures = Figures(figures.map(|(name, value)| (name, value, String::new())).into());
     let table = Table::new(COLUMNS, status.members.iter().map(row))
-        .empty("The nodes will stand here once the cluster is formed:")
+        .empty("Nodes appear here after the cluster is initialized. For instructions, run:")
         .command("pushrail cluster init --help".to_owned());
     ListPage {
         title: "Cluster",
@@ -53,9 +53,10 @@ pub(super) async fn show(visit: &Visit) -> Outcome {
 
 fn warning(status: &ClusterStatusResponse) -> String {
     if status.awaits_resume {
-        "The cluster was restored. Nothing is accepted or delivered until it is resumed.".to_owned()
+        "The cluster was restored from a backup. No events are accepted or delivered until you resume it."
+            .to_owned()
     } else if status.disk_reserve_reached {
-        "The disks are nearly full, so no event is accepted. Deliveries go on.".to_owned()
+        "Too many nodes are low on disk space, so new events are rejected. Deliveries continue.".to_owned()
     } else {
         words::capital(&status.clocks_apart)
     }
@@ -66,11 +67,11 @@ fn row(member: &Member) -> Row {
     let state = match (member.live, member.copying) {
         (None, _) => Shape::Waiting.says("unknown"),
         (_, Some(copy)) => Shape::Retrying.says(format!(
-            "has copied {} of {}",
+            "copying data: {} of {}",
             words::bytes(copy.sent_bytes),
             words::bytes(copy.total_bytes)
         )),
-        (Some(false), _) => Shape::Dead.says("not heard from"),
+        (Some(false), _) => Shape::Dead.says("unreachable"),
         _ if member.disk_free_bytes < member.disk_reserve_bytes => Shape::Retrying.says("disk nearly full"),
         _ if member.removing => Shape::Waiting.says("leaving"),
         _ if member.joining => Shape::Retrying.says("joining"),

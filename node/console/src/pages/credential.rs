@@ -28,10 +28,13 @@ pub(super) async fn rotate(visit: &Visit, id: &str) -> Outcome {
         field.is_required = false;
     }
     let overlap = Field::new("overlap", "Overlap", Control::Line).placeholder("24h");
-    fields.push(overlap.hint("How long the old credential counts too. `0s` ends it at once."));
+    let hint = "How long the previous credential stays valid, up to 7 days. `0s` invalidates it immediately.";
+    fields.push(overlap.hint(hint));
     let mut form =
         Form::new(format!("Rotate the credential of {id}"), "Rotate credential").section("", fields);
-    form.lead = "An empty field keeps its value, unless Pushrail makes it.".to_owned();
+    form.lead = "Fields that you leave empty keep their current values. The exception is a webhook's \
+                 signing secret, for which Pushrail generates a new value."
+        .to_owned();
     form.back = visit.object("destinations", id);
     match visit.is_post() {
         true => save(visit, id, &kind).await.or_else(|refusal| {
@@ -50,7 +53,7 @@ async fn save(visit: &Visit, id: &str, kind: &Kind) -> Outcome {
             .any(|field| field.presence() == Presence::Made)
     {
         return Err(Status::invalid_argument(
-            "nothing is rotated: fill in what is new",
+            "enter a new value in at least one credential field",
         ));
     }
     let request = RotateCredentialRequest {
@@ -61,18 +64,18 @@ async fn save(visit: &Visit, id: &str, kind: &Kind) -> Outcome {
         ..Default::default()
     };
     let answer = visit.call(request).await?;
-    let lead = "Every attempt from now on uses the new one.".to_owned();
+    let lead = "All new attempts use the new credential.".to_owned();
     show(
         visit,
         kind,
         id,
-        format!("The credential of {id} is rotated"),
+        format!("Credential of {id} rotated"),
         lead,
         &answer.credential,
     )
 }
 
-/// The credential in a form, as the API takes it.
+/// Converts the form's credential fields to the JSON that the API accepts.
 pub(super) fn given(kind: &Kind, form: &Params) -> Result<String, Status> {
     Ok(Value::Object(kind_fields::read("credential", &kind.credential, form)?).to_string())
 }

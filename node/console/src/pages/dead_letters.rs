@@ -19,10 +19,10 @@ use crate::view::words;
 use crate::visit::Visit;
 
 const COLUMNS: &[(&str, &str)] = &[
-    ("Died", "soft"),
+    ("Failed at", "soft"),
     ("Event", ""),
     ("Destination", ""),
-    ("Last answer", "below"),
+    ("Last result", "below"),
     ("Attempts", "num wide"),
 ];
 
@@ -33,7 +33,7 @@ struct DeadLetters<'a> {
     filters: Filters,
     causes: Table,
     letters: Table,
-    /// What a job would take, in words; `None`: no job is offered.
+    /// The dead letters that a job would process, such as "2 dead letters". `None` hides the buttons.
     chosen: Option<String>,
     total: u64,
     request_id: String,
@@ -80,7 +80,8 @@ pub(super) async fn list(visit: &Visit) -> Outcome {
         causes: by_cause(visit, &counted),
         letters: Table::new(COLUMNS, rows)
             .empty(
-                "No dead letters. A delivery that fails for good waits here until you replay or discard it.",
+                "No dead letters. A delivery that fails permanently or runs out of retries is kept here until you \
+                 replay it, you discard it, or it expires.",
             )
             .paged(params, &found.next_page_token),
         chosen,
@@ -90,7 +91,7 @@ pub(super) async fn list(visit: &Visit) -> Outcome {
     frame::page("Dead letters", &page)
 }
 
-/// Counts those of a destination, or of all; the largest group comes first.
+/// Counts dead letters by cause, with the largest group first. An empty `destination` means all destinations.
 pub(super) async fn causes(visit: &Visit, destination: &str) -> Result<Vec<DeadLetterCause>, Status> {
     let request = ListDeadLetterCausesRequest {
         destination: destination.to_owned(),
@@ -129,7 +130,7 @@ pub(super) async fn start(visit: &Visit) -> Outcome {
     let kind = match form.get("action") {
         "replay" => DeadLetterJobKind::Replay,
         "discard" => DeadLetterJobKind::Discard,
-        _ => return Err(invalid("action", "is not known")),
+        _ => return Err(invalid("action", "must be `replay` or `discard`")),
     };
     if kind == DeadLetterJobKind::Discard && !is_as_shown(visit).await? {
         let again = [
@@ -154,7 +155,8 @@ pub(super) async fn start(visit: &Visit) -> Outcome {
     )
 }
 
-/// Whether there are as many dead letters as the button said: a job takes all that are dead when it starts.
+/// Returns whether the number of dead letters still matches the button's label. This matters because a job processes
+/// all dead letters that exist when it starts.
 async fn is_as_shown(visit: &Visit) -> Result<bool, Status> {
     let cause = visit.params.cause()?;
     let counted = causes(visit, visit.params.get("destination")).await?;

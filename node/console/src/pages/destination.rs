@@ -40,7 +40,7 @@ struct DestinationPage<'a> {
     destination: Destination,
 }
 
-/// Returns a destination and its kind.
+/// Returns a destination and its type.
 pub(super) async fn load(visit: &Visit, id: &str) -> Result<(Destination, Kind), Status> {
     let found = visit
         .call(GetDestinationRequest {
@@ -92,7 +92,7 @@ pub(super) async fn act(visit: &Visit, id: &str) -> Outcome {
                 .await?;
             page(visit, id, Some(tested(answer))).await
         }
-        _ => Err(invalid("action", "is not known")),
+        _ => Err(invalid("action", "must be `pause`, `resume` or `test`")),
     }
 }
 
@@ -117,7 +117,7 @@ async fn page(visit: &Visit, id: &str, test: Option<(State, Exchange)>) -> Outco
             list("live", "delivered"),
         ),
         (
-            "Success",
+            "Success rate",
             words::success(total.delivered, total.failed_attempts),
             list("live", "failed"),
         ),
@@ -184,7 +184,7 @@ fn settings(destination: &Destination) -> Vec<(String, String)> {
             "rate limit",
             match destination.rate_limit {
                 0 => String::new(),
-                rate => format!("{rate} a second"),
+                rate => format!("{rate} per second"),
             },
         ),
         ("transform", destination.transform.clone()),
@@ -203,7 +203,7 @@ fn tested(test: TestDestinationResponse) -> (State, Exchange) {
         format!("{first}\n{headers}\n{}", words::body(body, usize::MAX))
     };
     let state = match &test.failure {
-        None => Shape::Delivered.says("The test event arrived"),
+        None => Shape::Delivered.says("The test event was delivered"),
         Some(failure) => Shape::Dead.says(format!("The test failed: {}", failure.why)),
     };
     let sent = test.request.map(|request| {

@@ -50,14 +50,16 @@ fn form(id: &str, kind: &Kind) -> Form {
         .into_iter()
         .partition(|field| field.is_required);
     main.push(Field::new("description", "Description", Control::Line));
-    let transform =
-        "JavaScript that makes what is sent: `({id: data.id})`, or a function `handler(webhook)`.";
+    let transform = "JavaScript that changes what is sent. Enter an expression such as `({id: data.id})`, or a \
+                     function `handler(webhook)`.";
     let delivery = vec![
-        Field::new("rate_limit", "Rate limit", Control::Number).hint("Events a second; 0 for no limit."),
-        Field::new("concurrency", "Concurrency", Control::Number).hint("Requests at a time, 1 to 256."),
+        Field::new("rate_limit", "Rate limit", Control::Number)
+            .hint("The maximum number of events per second. Enter 0 for no limit."),
+        Field::new("concurrency", "Concurrency", Control::Number)
+            .hint("The maximum number of concurrent requests, from 1 to 256."),
         Field::new("retry.window", "Retry window", Control::Line)
             .required()
-            .hint("How long a delivery is retried, such as `24h`."),
+            .hint("How long a failed delivery is retried, such as `24h`. The maximum is 7 days."),
         Field::new("transform", "Transform", Control::Lines).hint(transform),
     ];
     let mut credential = kind_fields::draw("credential", &sent_fields(kind));
@@ -70,13 +72,14 @@ fn form(id: &str, kind: &Kind) -> Form {
         .folded("More settings", more)
         .folded("Credential", credential)
         .section("Delivery", delivery);
-    form.lead = "If you change where a stored secret is sent, enter it again under Credential. Empty fields there keep \
-                 their values."
+    form.lead = "If you change where a stored secret is sent, you must re-enter the secret under \
+                 Credential. Empty credential fields keep their current values."
         .to_owned();
-    form.trial = "Try the transform";
+    form.trial = "Preview transform";
     form.removal = Some((
-        format!("Remove {id}"),
-        "Its routes go with it. Waiting deliveries and dead letters are cancelled for good.",
+        format!("Delete {id}"),
+        "This deletes the destination and its routes, and cancels its waiting deliveries and dead letters. \
+         It cannot be undone.",
     ));
     form
 }
@@ -150,7 +153,9 @@ async fn preview(visit: &Visit, id: &str) -> Result<String, Status> {
     };
     let answer = visit.call(request).await?;
     let result = match answer.result {
-        Some(result) if result.cancel => format!("{} would be cancelled.", answer.event),
+        Some(result) if result.cancel => {
+            format!("The transform would cancel the delivery of {}.", answer.event)
+        }
         Some(result) => format!(
             "{} would be sent as:\n{}",
             answer.event,

@@ -19,16 +19,16 @@ const COLUMNS: &[(&str, &str)] = &[
     ("Health", "tight"),
     ("Name", ""),
     ("Type", "soft wide"),
-    ("Why", "below"),
-    ("Success, 15 min", "num"),
+    ("Reason", "below"),
+    ("Success (15 min)", "num"),
     ("Waiting", "num wide"),
-    ("Dead", "num wide"),
+    ("Dead letters", "num wide"),
     ("Last hour", "wide"),
 ];
-/// The API's largest page.
+/// The largest page size that the API allows.
 const PAGE_SIZE: u32 = 1000;
 
-/// The first destinations, for filters and sums.
+/// Returns the first page of destinations, which filters and totals are based on.
 pub(super) async fn first(visit: &Visit) -> Result<ListDestinationsResponse, Status> {
     visit
         .call(ListDestinationsRequest {
@@ -71,7 +71,7 @@ pub(super) async fn list(visit: &Visit) -> Outcome {
             ..window.request()
         })
         .await;
-    // The API refuses more than 10,000 rows; the list is of use without its charts.
+    // The API rejects a query for more than 10,000 rows. The list is still useful without its charts.
     let stats = stats.map(|stats| stats.rows).unwrap_or_default();
     let groups = stats.chunk_by(|one, other| one.destination == other.destination);
     let stats: BTreeMap<_, _> = groups
@@ -87,13 +87,13 @@ pub(super) async fn list(visit: &Visit) -> Outcome {
     let table = Table::new(COLUMNS, rows)
         .paged(params, &found.next_page_token)
         .empty(match params.has("q") || params.has("health") {
-            true => "No destination matches. Clear the filters to see all.",
-            false => "A destination is where events go: a webhook, a queue, a database. Add the first one.",
+            true => "No destinations match. Clear the filters to see all destinations.",
+            false => "No destinations yet. Add one to send events to a webhook, a queue or a database.",
         });
     let filters = Filters::new(params, "Name, type or description").select(
         "health",
         "Health",
-        [("", "Any health"), ("trouble", "In trouble")],
+        [("", "All destinations"), ("trouble", "Unhealthy only")],
     );
     let action = visit
         .writes()

@@ -1,4 +1,4 @@
-//! The page of one event: its timeline, its payload, and the actions that send it again.
+//! The page of one event: its timeline, its payload, and the actions that replay or retry it.
 
 use askama::Template;
 use axum::response::IntoResponse as _;
@@ -24,7 +24,7 @@ struct EventPage<'a> {
     payload: String,
     is_readable: bool,
     can_replay: bool,
-    /// Whether the story goes on.
+    /// Whether the timeline has upcoming steps.
     is_open: bool,
 }
 
@@ -44,7 +44,7 @@ pub(super) async fn show(visit: &Visit, id: &str) -> Outcome {
     frame::page(&event.event_type, &page)
 }
 
-/// The command that repeats an attempt's request; without an attempt, the one that publishes the payload.
+/// Returns a curl command that repeats an attempt's request. If no attempt is given, the command publishes the payload.
 pub(super) async fn as_curl(visit: &Visit, id: &str) -> Outcome {
     let (event, explained) = load(visit, id).await?;
     let command = if visit.params.has("attempt") {
@@ -61,7 +61,9 @@ pub(super) async fn as_curl(visit: &Visit, id: &str) -> Outcome {
             body,
         }) = sent
         else {
-            return Err(Status::not_found("the event has no such attempt at a webhook"));
+            return Err(Status::not_found(
+                "this event has no webhook attempt with that ID",
+            ));
         };
         curl::command(
             &method,
@@ -126,25 +128,25 @@ pub(super) async fn try_now(visit: &Visit, id: &str) -> Outcome {
     frame::done(&visit.object("events", id), "retried", &answer.token)
 }
 
-/// Fails with the reasons where no delivery was started.
+/// Returns an error that lists the reasons if no delivery was started.
 fn started(visit: &Visit, id: &str, results: &[DeliveryResult]) -> Result<(), Status> {
     use pushrail_api::v1::delivery_result::Outcome as Delivery;
     let private = format!(
-        "the payload is sealed, so it needs `{}`",
+        "the payload is sealed (encrypted), so you must replay it with `{}`",
         sent::with_identity("replay", &visit.tenant, id)
     );
     let mut reasons = Vec::new();
     for result in results {
         reasons.push(match result.outcome() {
             Delivery::Started => return Ok(()),
-            Delivery::Underway => "the delivery is still under way",
-            Delivery::NotWaiting => "the delivery no longer waits for a retry",
+            Delivery::Underway => "the delivery is still in progress",
+            Delivery::NotWaiting => "the delivery is no longer waiting for a retry",
             Delivery::Discarded => "the delivery was discarded",
-            Delivery::DestinationRemoved => "the destination was removed",
-            Delivery::PayloadGone => "the payload is gone",
+            Delivery::DestinationRemoved => "the destination was deleted",
+            Delivery::PayloadGone => "the payload is no longer stored",
             Delivery::KeyNeeded => &private,
             Delivery::Cancelled => "the transform cancelled the delivery",
-            Delivery::Unknown | Delivery::Unspecified => "there is no such delivery",
+            Delivery::Unknown | Delivery::Unspecified => "the delivery was not found",
         });
     }
     reasons.sort_unstable();

@@ -48,22 +48,22 @@ pub(super) async fn list(visit: &Visit) -> Outcome {
             ("Time", "soft"),
             ("Type", ""),
             ("Attributes", "soft below"),
-            ("Id", "id soft wide"),
+            ("ID", "id soft wide"),
         ],
         rows,
     )
     .paged(params, &found.next_page_token);
     let table = match params.has("q") || params.has("unrouted") {
         true => table
-            .empty("No event matches. Search for a type such as order.*, or an attribute such as order=17."),
+            .empty("No events match. Search for a type such as order.*, or an attribute such as order=17."),
         false => table
             .empty("Events appear here once they are published.")
             .command(example(visit)),
     };
-    let filters = Filters::new(params, "Type, id, attribute=value, or key:idempotency-key").select(
+    let filters = Filters::new(params, "Event type, ID, attribute=value, or key:idempotency-key").select(
         "unrouted",
         "Routing",
-        [("", "All events"), ("true", "Without a route")],
+        [("", "All events"), ("true", "No matching route")],
     );
     ListPage {
         title: "Events",
@@ -88,7 +88,7 @@ pub(super) async fn waiting(visit: &Visit) -> Outcome {
         Row::of([
             delivery
                 .due
-                .map_or_else(|| Cell::text("in its turn"), |due| Cell::time(Some(due))),
+                .map_or_else(|| Cell::text("after earlier events"), |due| Cell::time(Some(due))),
             Cell::link(&delivery.event_type, visit.object("events", &delivery.event)),
             Cell::text(&delivery.destination),
             Cell::State(match delivery.attempts_made {
@@ -102,11 +102,11 @@ pub(super) async fn waiting(visit: &Visit) -> Outcome {
             ("Due", "soft"),
             ("Event", ""),
             ("Destination", ""),
-            ("Waits for", "below"),
+            ("Next attempt", "below"),
         ],
         rows,
     )
-    .empty("Nothing waits. A delivery stands here until its next attempt.")
+    .empty("No waiting deliveries. A delivery is listed here while it waits for its next attempt.")
     .paged(params, &found.next_page_token);
     let filters = Some(
         Filters::new(params, "Event type").destinations(&destinations::first(visit).await?.destinations),
@@ -120,14 +120,14 @@ pub(super) async fn waiting(visit: &Visit) -> Outcome {
     .show()
 }
 
-/// The event that the id of an event or a delivery names.
+/// Returns the event that an event ID or a delivery ID refers to.
 pub(super) fn named(id: &str) -> Option<EventId> {
     id.parse()
         .ok()
         .or_else(|| Some(id.parse::<DeliveryId>().ok()?.event))
 }
 
-/// A command that publishes an event; none in a portal, whose visitors have no key.
+/// Returns a command that publishes an example event. It is empty in a portal, whose visitors have no API key.
 pub(super) fn example(visit: &Visit) -> String {
     let key = match &visit.session {
         Some(session) if session.is_portal => return String::new(),

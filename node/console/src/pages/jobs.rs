@@ -48,8 +48,7 @@ pub(super) async fn table(visit: &Visit) -> Result<Table, Status> {
             Cell::text(&job.actor),
         ])
     });
-    Ok(Table::new(COLUMNS, rows)
-        .empty("Replays appear here with their progress. Select a time above to start one."))
+    Ok(Table::new(COLUMNS, rows).empty("No jobs yet. Select a time range above to start a replay."))
 }
 
 pub(super) async fn show(visit: &Visit, id: &str) -> Outcome {
@@ -111,7 +110,7 @@ pub(super) async fn act(visit: &Visit, id: &str) -> Outcome {
                 .await?
                 .token
         }
-        _ => return Err(invalid("action", "is not known")),
+        _ => return Err(invalid("action", "must be `pause`, `resume` or `cancel`")),
     };
     frame::done(&visit.object("jobs", id), "", &token)
 }
@@ -123,7 +122,7 @@ fn title(job: &DeadLetterJob) -> String {
     } else {
         &job.destination
     };
-    format!("{kind} for {at}")
+    format!("{kind} job for {at}")
 }
 
 fn state(job: &DeadLetterJob) -> State {

@@ -61,7 +61,7 @@ pub(super) async fn show(visit: &Visit) -> Outcome {
         return frame::redirect(&visit.list("events", &[("q", &query)]));
     }
     let all = destinations::first(visit).await?;
-    let filters = Filters::new(&visit.params, "Event type or id, status, or attribute=value")
+    let filters = Filters::new(&visit.params, "Event type or ID, status code, or attribute=value")
         .select("outcome", "Result", OUTCOMES)
         .destinations(&all.destinations);
     let page = Live {
@@ -73,7 +73,7 @@ pub(super) async fn show(visit: &Visit) -> Outcome {
     frame::page("Live deliveries", &page)
 }
 
-/// The list alone; nothing where the browser has it already.
+/// Returns only the list of attempts, or status 204 if the browser already has the current version.
 pub(super) async fn rows(visit: &Visit) -> Outcome {
     let found = attempts(visit).await?;
     Ok(Reply::Bare(match version(&found) == visit.params.get("unless") {
@@ -82,7 +82,7 @@ pub(super) async fn rows(visit: &Visit) -> Outcome {
     }))
 }
 
-/// The figures alone.
+/// Returns only the headline statistics.
 pub(super) async fn headline(visit: &Visit) -> Outcome {
     let figures = figures(visit, &destinations::first(visit).await?).await?;
     Ok(Reply::Bare(Html(figures.to_string()).into_response()))
@@ -109,7 +109,7 @@ async fn figures(visit: &Visit, all: &ListDestinationsResponse) -> Result<Figure
             visit.list("live", &[("outcome", "delivered")]),
         ),
         (
-            "Success",
+            "Success rate",
             words::success(total.delivered, total.failed_attempts),
             visit.list("live", &[("outcome", "failed")]),
         ),
@@ -124,7 +124,7 @@ async fn figures(visit: &Visit, all: &ListDestinationsResponse) -> Result<Figure
             visit.list("dead-letters", &[]),
         ),
         (
-            "Destinations in trouble",
+            "Unhealthy destinations",
             sum(|one| {
                 one.health
                     .as_ref()
@@ -181,9 +181,14 @@ async fn table(visit: &Visit, found: &ListAttemptsResponse) -> Result<Rows, Stat
         ],
     });
     let table = Table::new(COLUMNS, rows).paged(&visit.params, &found.next_page_token);
-    let table = match ["q", "outcome", "destination"].iter().any(|name| visit.params.has(name)) {
-        true => table.empty("No attempt matches yet. Clear the filters to see all."),
-        false => table.empty("Deliveries appear here as they happen, once a destination has a route and an event is published.").command(events::example(visit)),
+    let is_filtered = ["q", "outcome", "destination"]
+        .iter()
+        .any(|name| visit.params.has(name));
+    let table = match is_filtered {
+        true => table.empty("No attempts match yet. Clear the filters to see all attempts."),
+        false => table
+            .empty("Deliveries appear here when a published event matches a destination's route.")
+            .command(events::example(visit)),
     };
     Ok(Rows {
         version: version(found),
@@ -191,7 +196,8 @@ async fn table(visit: &Visit, found: &ListAttemptsResponse) -> Result<Rows, Stat
     })
 }
 
-/// An attempt does not name its event's type. Most events are among the newest; the others are looked up one by one.
+/// Looks up the event types, which attempts do not include. One call for the newest events finds most of them, and the
+/// rest are fetched individually.
 async fn event_types(visit: &Visit, attempts: &[Attempt]) -> Result<BTreeMap<String, String>, Status> {
     let newest = visit.call(ListEventsRequest::default()).await?.events;
     let mut types: BTreeMap<_, _> = newest

@@ -15,7 +15,7 @@ use crate::view::marks::micros;
 use crate::view::table::{Filters, Table};
 use crate::visit::Visit;
 
-/// Bars of the histogram: as many as the API counts.
+/// The number of bars in the histogram, which is the maximum that the API allows.
 const BARS: u32 = 60;
 
 #[derive(Template)]
@@ -26,7 +26,7 @@ struct Replay<'a> {
     since_micros: i64,
     until_micros: i64,
     earlier: String,
-    /// Empty where the window ends now.
+    /// The URL of the next time range. Empty if this one ends now.
     later: String,
     bars: u32,
     jobs: Table,
@@ -70,7 +70,7 @@ pub(super) async fn show(visit: &Visit) -> Outcome {
     frame::page("Replay", &page)
 }
 
-/// One call's part of the counts, as JSON.
+/// Returns one page of the histogram's counts as JSON.
 pub(super) async fn counts(visit: &Visit) -> Outcome {
     let params = &visit.params;
     let request = CountReplayRequest {

@@ -40,12 +40,12 @@ pub(super) async fn table(visit: &Visit, destination: &str) -> Result<Table, Sta
         &[("Event types", "id"), ("Filter", "id"), ("Route", "soft")],
         rows,
     )
-    .empty("No route leads here, so this destination gets no events."))
+    .empty("This destination has no routes, so it receives no events."))
 }
 
 pub(super) async fn add(visit: &Visit, id: &str) -> Outcome {
     let (to, _) = destination::load(visit, id).await?;
-    let form = Form::new(format!("Add a route to {id}"), "Add route");
+    let form = Form::new(format!("Add route to {id}"), "Add route");
     answer(
         visit,
         form,
@@ -66,18 +66,19 @@ pub(super) async fn edit(visit: &Visit, id: &str) -> Outcome {
         .await?
         .route
         .unwrap_or_default();
-    let mut form = Form::new(format!("Edit a route to {}", route.destination), "Save");
+    let mut form = Form::new(format!("Edit route to {}", route.destination), "Save");
     form.removal = Some((
-        "Remove this route".to_owned(),
-        "New events no longer take it. Waiting deliveries go on.",
+        "Delete route".to_owned(),
+        "The route will no longer apply to new events. Deliveries that are already waiting are still sent.",
     ));
     answer(visit, form, &route).await
 }
 
-/// The field for a route's pattern.
+/// Returns the form field for a route's pattern.
 pub(super) fn pattern() -> Field {
-    Field::new("pattern", "Event types", Control::Line)
-        .hint("Which events it gets: `order.paid`, `order.*`, or `**` for all.")
+    Field::new("pattern", "Event types", Control::Line).hint(
+        "A pattern for the event types to send, such as `order.paid` or `order.*`. Use `**` for all events.",
+    )
 }
 
 async fn answer(visit: &Visit, form: Form, route: &Route) -> Outcome {
@@ -88,12 +89,12 @@ async fn answer(visit: &Visit, form: Form, route: &Route) -> Outcome {
         values.set("version", route.version);
     }
     let filter = Field::new("filter", "Filter", Control::Lines)
-        .hint("JavaScript that must be true of an event, such as `data.total > 100`.");
+        .hint("A JavaScript condition, such as `data.total > 100`. An event is sent only if it is true.");
     let mut form = form
         .section("", vec![pattern().required(), filter])
         .hidden("version", values.get("version"));
     form.back = visit.object("destinations", &route.destination);
-    form.trial = "Try on recent events";
+    form.trial = "Test on recent events";
     let refusal = if !visit.is_post() {
         None
     } else if values.has("try") {
@@ -116,7 +117,7 @@ async fn answer(visit: &Visit, form: Form, route: &Route) -> Outcome {
     form.page(&values, refusal)
 }
 
-/// Returns what was done, and the state that holds it.
+/// Creates, updates or deletes the route. Returns the confirmation to show and the change's consistency token.
 async fn save(visit: &Visit, present: &Route) -> Result<(&'static str, String), Status> {
     let form = &visit.params;
     let (pattern, filter, request_id) = (form.text("pattern"), form.text("filter"), form.text("request_id"));
@@ -150,22 +151,22 @@ async fn save(visit: &Visit, present: &Route) -> Result<(&'static str, String), 
     }
 }
 
-/// Says how a script fared with the newest events.
+/// Summarizes the results of a test on the most recent events.
 pub(super) fn recent(recent: &RecentEvents) -> String {
     let mut lines = vec![format!(
-        "{} of the last {} would be sent.",
-        recent.matched,
-        words::count(recent.events.into(), "event", "events")
+        "Checked {}: {} would be sent.",
+        words::count(recent.events.into(), "recent event", "recent events"),
+        recent.matched
     )];
     if recent.failed > 0 {
         lines.push(format!(
-            "The script fails for {}, such as {}: {}",
+            "The script failed for {} of them. The latest failure was for {}: {}",
             recent.failed, recent.failed_event, recent.error
         ));
     }
     if recent.unreadable > 0 {
         lines.push(format!(
-            "Not tried, since sealed or erased: {}.",
+            "{} of them could not be tested because the payload is private or no longer stored.",
             recent.unreadable
         ));
     }

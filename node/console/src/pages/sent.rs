@@ -11,9 +11,9 @@ use serde_json::Value;
 use crate::kind_fields;
 use crate::view::words;
 
-/// A request.
+/// A reconstructed request.
 pub(super) struct Sent<'a> {
-    /// Method and URL; only of a webhook, whose body is the payload itself.
+    /// The method and URL. They are set only for a webhook, because only its request body is the payload itself.
     pub(super) target: Option<(String, String)>,
     pub(super) headers: Vec<(String, String)>,
     /// The payload, or why it cannot be shown.
@@ -30,7 +30,7 @@ impl<'a> Sent<'a> {
             _ if attempt.transformed_by.is_empty() || event.payload_dropped.is_some() => payload(event),
             Some(one) if one.sent_sealed => Err(sealed("explain", event)),
             Some(one) => Ok(one.sent_payload.as_deref().unwrap_or_default()),
-            None => Err("What the transform made is not part of this story.".to_owned()),
+            None => Err("The output of the transform is not available on this page.".to_owned()),
         };
         let overrides = transformed
             .and_then(|one| one.sent_request.as_deref())
@@ -67,7 +67,7 @@ impl<'a> Sent<'a> {
         }
     }
 
-    /// The request as text, with the beginning of its body.
+    /// Formats the request as text, with the start of its body.
     pub(super) fn text(&self, body_bytes_max: usize) -> String {
         let target = self
             .target
@@ -88,24 +88,24 @@ impl<'a> Sent<'a> {
     }
 }
 
-/// The event's payload, or why it cannot be shown.
+/// Returns the event's payload, or why it cannot be shown.
 pub(super) fn payload(event: &Event) -> Result<&[u8], String> {
     match event.payload_dropped {
-        Some(_) => Err("The payload was erased, or its retention has ended.".to_owned()),
+        Some(_) => Err("The payload was erased, or its retention period has ended.".to_owned()),
         None if event.sealed => Err(sealed("get", event)),
         None => Ok(&event.payload),
     }
 }
 
-/// Stands in place of what only the tenant's identity opens.
+/// Returns the text that replaces content which only the tenant's identity can decrypt.
 pub(super) fn sealed(verb: &str, event: &Event) -> String {
     format!(
-        "sealed; to open it:\n{}",
+        "This content is sealed (encrypted). To decrypt it, run:\n{}",
         with_identity(verb, &event.tenant, &event.event)
     )
 }
 
-/// The command that works on a private event.
+/// Returns the `pushrail events` command for a private event, which needs the tenant's identity file.
 pub(super) fn with_identity(verb: &str, tenant: &str, event: &str) -> String {
     format!("pushrail events {verb} {event} --tenant {tenant} --identity FILE")
 }

@@ -10,12 +10,12 @@ use crate::pages::sent::{self, Sent};
 use crate::view::marks::{Exchange, Shape, State, Time, micros};
 use crate::view::words;
 
-/// Bytes of the payload that each attempt repeats.
+/// The maximum number of payload bytes that are shown with each attempt.
 const BODY_BYTES_MAX: usize = 2048;
-/// Up to so many deliveries, the last exchange of each is unfolded.
+/// If an event has at most this many deliveries, the last request and response of each are expanded.
 const UNFOLDED_MAX: usize = 4;
 
-/// One stop.
+/// One entry of the timeline.
 #[derive(Default)]
 pub(super) struct Stop {
     at: Option<Timestamp>,
@@ -28,9 +28,9 @@ pub(super) struct Stop {
     pub(super) exchange: Option<Exchange>,
     pub(super) is_unfolded: bool,
     pub(super) has_curl: bool,
-    /// The delivery that can be tried at once.
+    /// The delivery that can be retried immediately.
     pub(super) retry: String,
-    /// The destination to which a dead letter can be sent again.
+    /// The destination to which a dead letter can be replayed.
     pub(super) replay: String,
 }
 
@@ -56,7 +56,7 @@ impl Stop {
     }
 }
 
-/// All stops.
+/// Returns all entries of an event's timeline.
 pub(super) fn stops(event: &Event, story: &ExplainEventResponse) -> Vec<Stop> {
     let mut later = Vec::new();
     for delivery in &story.deliveries {
@@ -71,7 +71,10 @@ pub(super) fn stops(event: &Event, story: &ExplainEventResponse) -> Vec<Stop> {
     let accepted = Stop::new(
         event.accepted,
         Shape::Waiting.says("Accepted"),
-        format!("By node {}: {size} of {}.", event.door_node, event.content_type),
+        format!(
+            "Received by node {}. Payload: {size}, {}.",
+            event.door_node, event.content_type
+        ),
     );
     [accepted, routing(event, story)]
         .into_iter()
@@ -81,7 +84,7 @@ pub(super) fn stops(event: &Event, story: &ExplainEventResponse) -> Vec<Stop> {
 
 fn routing(event: &Event, story: &ExplainEventResponse) -> Stop {
     let title = match story.deliveries.len() {
-        0 if story.decisions.is_empty() => "Not routed: there were no routes".to_owned(),
+        0 if story.decisions.is_empty() => "Not routed: no routes existed when it was published".to_owned(),
         0 => "Not routed: no route matched".to_owned(),
         count => format!(
             "Routed to {}",
@@ -103,21 +106,26 @@ fn routing(event: &Event, story: &ExplainEventResponse) -> Stop {
         } = decision;
         let line = match decision.reason() {
             DecisionReason::Matched if filter.is_empty() => {
-                format!("To {destination}: the type matches {pattern}")
+                format!("Routed to {destination}: the event type matches {pattern}")
             }
             DecisionReason::Matched => {
-                format!("To {destination}: the type matches {pattern}, and its filter gave true: {filter}")
+                format!(
+                    "Routed to {destination}: the event type matches {pattern} and the filter returned true: {filter}"
+                )
             }
             DecisionReason::AlreadyChosen => {
-                format!("To {destination} only once, although {pattern} matches too")
+                format!("The pattern {pattern} also matches, but {destination} receives the event only once")
             }
-            DecisionReason::FilterFalse => format!("Not to {destination}: its filter gave false: {filter}"),
+            DecisionReason::FilterFalse => {
+                format!("Not routed to {destination}: the filter returned false: {filter}")
+            }
             DecisionReason::FilterFailed => {
-                format!("Not to {destination}: its filter failed: {filter_error}")
+                format!("The filter of a route to {destination} failed: {filter_error}")
             }
             DecisionReason::TypeDiffers | DecisionReason::Unspecified => {
-                stop.other_routes
-                    .push(format!("Not to {destination}: the type does not match {pattern}"));
+                stop.other_routes.push(format!(
+                    "Not routed to {destination}: the event type does not match {pattern}"
+                ));
                 continue;
             }
         };
@@ -130,9 +138,9 @@ fn attempt(event: &Event, delivery: &ExplainedDelivery, attempt: &Attempt) -> St
     let mut state = State::of_attempt(attempt);
     state.text = format!("{}: {}", attempt.destination, state.text);
     let mut said = vec![match attempt.run {
-        ..2 => format!("Attempt {}, by node {}.", attempt.number, attempt.node),
+        ..2 => format!("Attempt {}, on node {}.", attempt.number, attempt.node),
         run => format!(
-            "Attempt {} of replay {}, by node {}.",
+            "Attempt {} of replay {}, on node {}.",
             attempt.number,
             run - 1,
             attempt.node
@@ -153,9 +161,9 @@ fn attempt(event: &Event, delivery: &ExplainedDelivery, attempt: &Attempt) -> St
     said.extend(
         attempt
             .retry_after
-            .map(|wait| format!("The destination asked to wait {}.", words::length(Some(wait)))),
+            .map(|wait| format!("The receiver requested a delay of {}.", words::length(Some(wait)))),
     );
-    said.extend((!attempt.transformed_by.is_empty()).then(|| "A transform made the payload.".to_owned()));
+    said.extend((!attempt.transformed_by.is_empty()).then(|| "The payload was transformed.".to_owned()));
     let sent = Sent::of(event, delivery, attempt);
     let is_unsent = attempt
         .failure
@@ -209,7 +217,7 @@ fn next(explained: &ExplainedDelivery) -> Option<Stop> {
         Step::Delivered(end) => Stop::new(
             end.at,
             says(Shape::Delivered, "delivered"),
-            "Its attempts are no longer kept.",
+            "Its attempts are no longer stored.",
         ),
         Step::Attempt(next) if next.retry == 0 => {
             Stop::new(next.due, says(Shape::Waiting, "first attempt"), &next.locked).ahead()
@@ -222,12 +230,12 @@ fn next(explained: &ExplainedDelivery) -> Option<Stop> {
             }
         }
         Step::Waiting(first) => {
-            let line = format!("{} has the same ordering key, and goes first.", first.event);
-            Stop::new(None, says(Shape::Waiting, "waits for its turn"), line).ahead()
+            let line = format!("Event {} has the same ordering key and comes first.", first.event);
+            Stop::new(None, says(Shape::Waiting, "waiting for an earlier event"), line).ahead()
         }
         Step::Held(held) => Stop::new(
             None,
-            says(Shape::Waiting, "waits until the destination is resumed"),
+            says(Shape::Waiting, "waiting until the destination is resumed"),
             &held.why,
         )
         .ahead(),
@@ -242,14 +250,20 @@ fn next(explained: &ExplainedDelivery) -> Option<Stop> {
         Step::Expired(end) => Stop::new(
             end.at,
             says(Shape::Dead, "expired"),
-            "Nobody replayed the dead letter in time.",
+            "The dead letter was not replayed before its retention period ended.",
         ),
-        Step::Discarded(end) => Stop::new(end.at, says(Shape::Waiting, "discarded"), &end.by),
+        Step::Discarded(end) => {
+            let line = match end.by.as_str() {
+                "" => String::new(),
+                actor => format!("Discarded by {actor}."),
+            };
+            Stop::new(end.at, says(Shape::Waiting, "discarded"), line)
+        }
         Step::Cancelled(end) => {
             let why = if end.by_transform {
-                "Its transform cancelled it."
+                "The destination's transform cancelled the delivery."
             } else {
-                "The destination was removed."
+                "The destination was deleted."
             };
             Stop::new(end.at.or(end.removed), says(Shape::Waiting, "cancelled"), why)
         }

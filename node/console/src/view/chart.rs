@@ -7,7 +7,7 @@ use pushrail_api::v1::{GetStatsRequest, StatsRow};
 use crate::params::Params;
 use crate::view::table::Filters;
 
-/// The lengths of time that pages offer: value in the address, text, minutes.
+/// The time ranges that a user can select: the value in the URL, the label, and the length in minutes.
 const RANGES: [(&str, &str, i64); 5] = [
     ("", "1 hour", 60),
     ("6h", "6 hours", 6 * 60),
@@ -16,22 +16,22 @@ const RANGES: [(&str, &str, i64); 5] = [
     ("30d", "30 days", 30 * 24 * 60),
 ];
 
-/// The minutes that the address chooses.
+/// Returns the length in minutes of the time range that the URL selects.
 pub(crate) fn range_minutes(params: &Params) -> i64 {
     let chosen = RANGES.iter().find(|(value, ..)| *value == params.get("range"));
     chosen.map_or(60, |(.., minutes)| *minutes)
 }
 
-/// The filter that chooses them.
+/// Returns the filter that selects a time range.
 pub(crate) fn range_filter(params: &Params) -> Filters {
     Filters::new(params, "").select(
         "range",
-        "Length of time",
+        "Time range",
         RANGES.map(|(value, text, _)| (value, text)),
     )
 }
 
-/// A time up to now, in steps of whole minutes.
+/// A time range that ends now, divided into steps of whole minutes.
 #[derive(Clone, Copy)]
 pub(crate) struct Window {
     since_seconds: i64,
@@ -40,7 +40,7 @@ pub(crate) struct Window {
 }
 
 impl Window {
-    /// The last step has the minute of `now`.
+    /// Creates a window whose last step contains `now`.
     pub(crate) fn until(now: jiff::Timestamp, minutes: i64, steps: i64) -> Self {
         Self {
             since_seconds: (now.as_second() / 60 + 1 - minutes) * 60,
@@ -63,7 +63,7 @@ impl Window {
         }
     }
 
-    /// Draws a bar for each row; `values` gives its ordinary part and its failed part.
+    /// Draws a bar for each row. `values` returns the bar's normal part and its failed part.
     pub(crate) fn bars(self, label: String, rows: &[StatsRow], values: fn(&StatsRow) -> (u64, u64)) -> Bars {
         let peak = rows
             .iter()
@@ -71,7 +71,7 @@ impl Window {
             .map(|(good, bad)| good + bad)
             .max()
             .unwrap_or_default();
-        // Rounded up, so that a single failure shows.
+        // Round up, so that a single failure is visible.
         let height = |value: u64| (value * 99).div_ceil(peak.max(1));
         let bars = rows.iter().map(|row| {
             let step = (row.begins.unwrap_or_default().seconds - self.since_seconds) / self.step_seconds;
@@ -91,7 +91,7 @@ impl Window {
     }
 }
 
-/// A chart.
+/// A bar chart.
 #[derive(Template)]
 #[template(path = "console/parts/bars.html")]
 pub(crate) struct Bars {

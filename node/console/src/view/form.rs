@@ -11,7 +11,7 @@ use crate::params::Params;
 use crate::view::table::Table;
 use crate::view::words;
 
-/// A form that is sent to its own address.
+/// A form that is submitted to its own URL.
 #[derive(Default, Template)]
 #[template(path = "console/form.html")]
 pub(crate) struct Form {
@@ -23,15 +23,15 @@ pub(crate) struct Form {
     pub(crate) lead: String,
     /// A note about the submitted values.
     pub(crate) notice: &'static str,
-    /// Where "Cancel" leads.
+    /// The URL of the "Cancel" link.
     pub(crate) back: String,
-    /// The text of a button that sends the field `try`, and saves nothing.
+    /// The label of a button that tests the values without saving them. It sends the field `try`.
     pub(crate) trial: &'static str,
-    /// What came of it.
+    /// The result of that test.
     pub(crate) tried: String,
-    /// The text of a button that removes the object, and what follows from that. It sends the field `remove`.
+    /// The label of a button that deletes the object, and a warning about the effects. It sends the field `remove`.
     pub(crate) removal: Option<(String, &'static str)>,
-    /// What the answers of a type of destination mean.
+    /// The response rules of a destination type.
     pub(crate) rules: Option<Table>,
 }
 
@@ -72,7 +72,7 @@ impl Form {
         self
     }
 
-    /// Adds a section that is closed while its fields are empty.
+    /// Adds a section that is collapsed while its fields are empty.
     pub(crate) fn folded(mut self, title: &'static str, fields: Vec<Field>) -> Self {
         self.sections.push(Section {
             title,
@@ -82,7 +82,7 @@ impl Form {
         self
     }
 
-    /// Shows the form with these values, and why they were refused.
+    /// Shows the form with these values, and the error if they were rejected.
     pub(crate) fn page(mut self, values: &Params, refusal: Option<Status>) -> Outcome {
         let violations = refusal.as_ref().map(failure::violations).unwrap_or_default();
         self.sections.retain(|section| !section.fields.is_empty());
@@ -100,7 +100,7 @@ impl Form {
         let are_all_shown = violations
             .iter()
             .all(|one| fields().any(|field| field.covers(&one.field)));
-        // A change that may have been made keeps its id, so that sending the form again is a harmless repeat.
+        // If the change may have been applied, keep its request ID so that resubmitting the form is idempotent.
         let request_id = match refusal.as_ref().and_then(failure::accepted) {
             Some(Accepted::Unknown) => values.text("request_id"),
             Some(Accepted::No) | None => random_id("console"),
@@ -109,10 +109,11 @@ impl Form {
         self.error = match &refusal {
             None => String::new(),
             Some(_) if !wrong.is_empty() && are_all_shown => {
-                format!("Nothing is saved. Check: {}.", wrong.join(", "))
+                format!("Nothing was saved. Check these fields: {}.", wrong.join(", "))
             }
             Some(refusal) if refusal.code() == tonic::Code::Aborted => {
-                "Nothing is saved: somebody has changed this meanwhile. Go back, and open the form again."
+                "Nothing was saved because someone else made a change after you opened this form. \
+                 Go back and open the form again."
                     .to_owned()
             }
             Some(refusal) => words::sentence(refusal.message()),
@@ -130,7 +131,7 @@ impl Form {
 #[derive(Default, Template)]
 #[template(path = "console/parts/field.html")]
 pub(crate) struct Field {
-    /// As the API names it in an error.
+    /// The field's name in the API's errors.
     name: String,
     pub(crate) label: String,
     control: Control,
@@ -148,7 +149,7 @@ impl HtmlSafe for Field {}
 pub(crate) enum Control {
     #[default]
     Line,
-    /// Browsers do not fill it in, so that a saved API key never becomes a credential.
+    /// A secret that browsers do not autofill, so that a saved API key never becomes a credential.
     Secret,
     /// The API key, which browsers may remember.
     Key,
@@ -188,7 +189,7 @@ impl Field {
         }
     }
 
-    /// Shows what counts while the field is empty.
+    /// Shows the default that applies while the field is empty.
     pub(crate) fn placeholder(self, placeholder: &str) -> Self {
         Self {
             placeholder: placeholder.to_owned(),

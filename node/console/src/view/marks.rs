@@ -9,10 +9,10 @@ use pushrail_api::v1::{Attempt, Destination, DestinationState, HealthStatus, ver
 
 use crate::view::words;
 
-/// Stops of a track: those of the default policy.
+/// The maximum number of dots in a track, which is the number of attempts under the default retry policy.
 const STOPS_MAX: u32 = 11;
 
-/// A time in UTC, which `times.js` turns into the reader's.
+/// A time in UTC, which `times.js` converts to the user's time zone.
 #[derive(Template)]
 #[template(ext = "html", source = r#"<time datetime="{{ text }}">{{ text }}</time>"#)]
 pub(crate) struct Time {
@@ -29,12 +29,12 @@ impl Time {
     }
 }
 
-/// Microseconds since 1970.
+/// Converts a time to microseconds since the Unix epoch.
 pub(crate) fn micros(time: Option<Timestamp>) -> u64 {
     convert::moment_of(&time.unwrap_or_default()).0
 }
 
-/// Each state has a shape and a colour.
+/// The shape and colour of a status badge.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Shape {
     Dead,
@@ -62,7 +62,7 @@ impl Shape {
     }
 }
 
-/// A state in a few words.
+/// A status badge with a short text.
 #[derive(Default, Template)]
 #[template(
     ext = "html",
@@ -76,7 +76,7 @@ pub(crate) struct State {
 impl HtmlSafe for State {}
 
 impl State {
-    /// "200", "503, receiver failed; next: retry 2 of 5".
+    /// Describes an attempt, such as "200, delivered" or "503, server error; retry 2 of 5 scheduled".
     pub(crate) fn of_attempt(attempt: &Attempt) -> Self {
         let Some(failure) = &attempt.failure else {
             return Shape::Delivered.says(
@@ -87,9 +87,11 @@ impl State {
         };
         let what = words::failure(attempt.status, failure.cause());
         match retries_max(attempt) {
-            Some(most) => Shape::Retrying.says(format!("{what}; retry {} of {most} follows", attempt.number)),
+            Some(most) => {
+                Shape::Retrying.says(format!("{what}; retry {} of {most} scheduled", attempt.number))
+            }
             None if attempt.effective => Shape::Dead.says(what),
-            None => Shape::Waiting.says(format!("{what}; too late to count")),
+            None => Shape::Waiting.says(format!("{what}; too late to affect the delivery")),
         }
     }
 
@@ -105,7 +107,7 @@ impl State {
     }
 }
 
-/// The retries that the policy allows, where this attempt scheduled one.
+/// Returns the number of retries that the policy allows, or `None` if this attempt did not schedule a retry.
 fn retries_max(attempt: &Attempt) -> Option<u32> {
     match attempt.verdict.as_ref()?.verdict.as_ref()? {
         verdict::Verdict::Retry(retry) => attempt.next_due.map(|_| retry.retries_max),
@@ -142,14 +144,14 @@ impl Track {
     }
 }
 
-/// Headline figures: the name, the value, and the address of the list that it counts, if there is one.
+/// Headline statistics. Each has a label, a value, and optionally the URL of the list that it summarizes.
 #[derive(Default, Template)]
 #[template(path = "console/parts/figures.html")]
 pub(crate) struct Figures(pub(crate) Vec<(&'static str, String, String)>);
 
 impl HtmlSafe for Figures {}
 
-/// A request and its answer, side by side.
+/// A request and its response, side by side.
 #[derive(Template)]
 #[template(path = "console/parts/exchange.html")]
 pub(crate) struct Exchange {

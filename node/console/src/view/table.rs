@@ -9,11 +9,11 @@ use crate::params::Params;
 use crate::view::chart::Bars;
 use crate::view::marks::{Figures, State, Time, Track};
 
-/// A list.
+/// A table, with a message for when it is empty.
 #[derive(Default, Template)]
 #[template(path = "console/parts/table.html")]
 pub(crate) struct Table {
-    /// The head and the classes of each column: `num` aligns figures, `wide` is left out on narrow screens.
+    /// The heading and CSS classes of each column. `num` aligns numbers, and `wide` hides the column on narrow screens.
     columns: &'static [(&'static str, &'static str)],
     pub(crate) rows: Vec<Row>,
     empty: &'static str,
@@ -35,17 +35,17 @@ impl Table {
         }
     }
 
-    /// Says what will stand here.
+    /// Sets the message that is shown if there are no rows.
     pub(crate) fn empty(self, empty: &'static str) -> Self {
         Self { empty, ..self }
     }
 
-    /// Gives the command that fills an empty list.
+    /// Sets the command that is suggested if there are no rows.
     pub(crate) fn command(self, command: String) -> Self {
         Self { command, ..self }
     }
 
-    /// Leads to the next page, if there is one.
+    /// Adds a link to the next page, if there is one.
     pub(crate) fn paged(self, params: &Params, token: &str) -> Self {
         Self {
             next: params.at_page(token),
@@ -54,9 +54,9 @@ impl Table {
     }
 }
 
-/// A row; a click on it follows its first link.
+/// A table row. Clicking it follows its first link.
 pub(crate) struct Row {
-    /// Tells new rows from known ones in a live list.
+    /// Identifies the row, so that the live view can detect new rows.
     pub(crate) id: String,
     pub(crate) cells: Vec<Cell>,
 }
@@ -70,10 +70,10 @@ impl Row {
     }
 }
 
-/// What a cell shows.
+/// The content of a cell.
 pub(crate) enum Cell {
     Text(String),
-    /// A text and its address.
+    /// A link's text and URL.
     Link(String, String),
     Time(Time),
     State(State),
@@ -95,12 +95,12 @@ impl Cell {
     }
 }
 
-/// A form that puts its fields into the address.
+/// A form whose fields become the URL's query parameters.
 #[derive(Default, Template)]
 #[template(path = "console/parts/filters.html")]
 pub(crate) struct Filters {
     params: Params,
-    /// What the search field `q` takes; empty: there is none.
+    /// The placeholder of the search field `q`. If it is empty, there is no search field.
     search: &'static str,
     selects: Vec<Select>,
 }
@@ -110,7 +110,7 @@ impl HtmlSafe for Filters {}
 struct Select {
     name: &'static str,
     label: &'static str,
-    /// Value, text, and whether it is chosen.
+    /// Each option's value, its label, and whether it is selected.
     options: Vec<(String, String, bool)>,
 }
 
@@ -123,7 +123,7 @@ impl Filters {
         }
     }
 
-    /// Adds a choice of values with their texts. A value of the address that is not among them is shown, too.
+    /// Adds a drop-down list of values and their labels. If the URL has a value that is not listed, it is added.
     pub(crate) fn select<'a>(
         mut self,
         name: &'static str,
@@ -159,13 +159,13 @@ impl Filters {
 #[template(path = "console/list.html")]
 pub(crate) struct ListPage {
     pub(crate) title: &'static str,
-    /// The text and address of the page's button.
+    /// The label and URL of the page's main button.
     pub(crate) action: Option<(&'static str, String)>,
     pub(crate) warning: String,
     pub(crate) figures: Figures,
     pub(crate) filters: Option<Filters>,
     pub(crate) table: Table,
-    /// Whether the page renews itself.
+    /// Whether the page refreshes automatically.
     pub(crate) refreshes: bool,
 }
 

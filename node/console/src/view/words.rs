@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use pushrail_api::v1::{Cause, DeathReason};
 
-/// "14,827".
+/// Formats a number with thousands separators, such as "14,827".
 pub(crate) fn number(number: u64) -> String {
     match number {
         ..1000 => number.to_string(),
@@ -12,28 +12,28 @@ pub(crate) fn number(number: u64) -> String {
     }
 }
 
-/// "1 delivery", "402 deliveries".
+/// Formats a count with its noun, such as "1 delivery" or "402 deliveries".
 pub(crate) fn count(count: u64, one: &str, many: &str) -> String {
     format!("{} {}", number(count), if count == 1 { one } else { many })
 }
 
-/// The share of attempts that succeeded. It is rounded down, so that "100 %" means all.
+/// Formats the percentage of attempts that succeeded. It is rounded down, so "100%" means that none failed.
 pub(crate) fn success(delivered: u64, failed: u64) -> String {
     match (delivered * 10_000).checked_div(delivered + failed) {
         None => "–".to_owned(),
-        Some(share) if share.is_multiple_of(100) => format!("{} %", share / 100),
-        Some(share) => format!("{}.{:02} %", share / 100, share % 100),
+        Some(share) if share.is_multiple_of(100) => format!("{}%", share / 100),
+        Some(share) => format!("{}.{:02}%", share / 100, share % 100),
     }
 }
 
-/// A duration of the API; zero where it is absent.
+/// Converts a duration from the API. A missing duration is zero.
 pub(crate) fn duration(length: Option<prost_types::Duration>) -> Duration {
     length
         .and_then(|length| length.try_into().ok())
         .unwrap_or_default()
 }
 
-/// "38 ms", "2.1 s", "5 min".
+/// Formats a duration, such as "38 ms", "2.1 s" or "5 min".
 pub(crate) fn length(length: Option<prost_types::Duration>) -> String {
     let exact = duration(length);
     match exact.as_secs() {
@@ -46,7 +46,7 @@ pub(crate) fn length(length: Option<prost_types::Duration>) -> String {
     }
 }
 
-/// "12 B", "1.2 KiB".
+/// Formats a size, such as "12 B" or "1.2 KiB".
 pub(crate) fn bytes(count: u64) -> String {
     let unit = [(1_u64 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")]
         .into_iter()
@@ -57,12 +57,12 @@ pub(crate) fn bytes(count: u64) -> String {
     )
 }
 
-/// The name of an enum's value without its prefix: "too_large".
+/// Returns the name of an enum value in lower case and without its prefix, such as "too_large".
 pub(crate) fn name(value: &str, prefix: &str) -> String {
     value.trim_start_matches(prefix).to_lowercase()
 }
 
-/// The text with a capital letter.
+/// Capitalizes the first character.
 pub(crate) fn capital(text: &str) -> String {
     let mut letters = text.chars();
     letters
@@ -73,12 +73,12 @@ pub(crate) fn capital(text: &str) -> String {
         .collect()
 }
 
-/// The text with a capital letter and a full stop.
+/// Capitalizes the first character and ends the string with a full stop.
 pub(crate) fn sentence(text: &str) -> String {
     format!("{}.", capital(text.trim_end_matches('.')))
 }
 
-/// The beginning of a body as text. Characters that are invisible or turn the writing around are spelt out.
+/// Returns the start of a body as text. Control characters and those that change the text direction are escaped.
 pub(crate) fn body(body: &[u8], bytes_max: usize) -> String {
     let mut text = String::new();
     for letter in String::from_utf8_lossy(body.get(..bytes_max).unwrap_or(body)).chars() {
@@ -94,7 +94,7 @@ pub(crate) fn body(body: &[u8], bytes_max: usize) -> String {
     text
 }
 
-/// "401, credential refused".
+/// Describes a failure, such as "401, credential rejected".
 pub(crate) fn failure(status: Option<u32>, why: Cause) -> String {
     status.map_or_else(
         || cause(why).to_owned(),
@@ -102,31 +102,33 @@ pub(crate) fn failure(status: Option<u32>, why: Cause) -> String {
     )
 }
 
-/// What happened.
+/// Describes the cause of a failure.
 pub(crate) fn cause(cause: Cause) -> &'static str {
     match cause {
-        Cause::Duplicate => "had it already",
-        Cause::Network => "no connection",
-        Cause::Timeout => "no answer in time",
-        Cause::Throttle => "asked to slow down",
-        Cause::Server => "receiver failed",
-        Cause::Auth => "credential refused",
+        Cause::Duplicate => "already received",
+        Cause::Network => "network error",
+        Cause::Timeout => "timed out",
+        Cause::Throttle => "throttled",
+        Cause::Server => "server error",
+        Cause::Auth => "credential rejected",
         Cause::Missing => "target not found",
-        Cause::Rejected => "event refused",
+        Cause::Rejected => "event rejected",
         Cause::TooLarge => "event too large",
-        Cause::Bystander => "failed with its batch",
-        Cause::Expired => "expired unsent",
-        Cause::Script => "script failed",
+        Cause::Bystander => "another event in the batch failed",
+        Cause::Expired => "expired before it was sent",
+        Cause::Script => "filter or transform failed",
         Cause::Unknown | Cause::Unspecified => "unknown cause",
     }
 }
 
-/// Why a delivery is dead.
+/// Explains why a delivery became a dead letter.
 pub(crate) fn death(reason: DeathReason) -> &'static str {
     match reason {
-        DeathReason::Permanent | DeathReason::Unspecified => "The failure is permanent.",
-        DeathReason::AttemptsExhausted => "The last retry failed too.",
-        DeathReason::WindowExhausted => "The time for retries is over.",
+        DeathReason::Permanent | DeathReason::Unspecified => {
+            "The failure is permanent, so the delivery will not be retried automatically."
+        }
+        DeathReason::AttemptsExhausted => "The last attempt that the retry policy allows has failed.",
+        DeathReason::WindowExhausted => "There was no time left to retry the delivery.",
     }
 }
 
@@ -138,13 +140,13 @@ mod tests {
     fn one_failure_in_millions_is_not_rounded_away() {
         assert_eq!(
             [success(5_000_000, 1), success(3, 0), success(0, 0)],
-            ["99.99 %", "100 %", "–"]
+            ["99.99%", "100%", "–"]
         );
         assert_eq!(number(5_000_012), "5,000,012");
     }
 
     #[test]
-    fn a_body_hides_nothing_and_may_be_cut_anywhere() {
+    fn a_body_escapes_control_characters_and_can_be_truncated_anywhere() {
         assert_eq!(body("a\0\u{202e}\n".as_bytes(), 99), "a\\u{0}\\u{202e}\n");
         assert_eq!(body("aü".as_bytes(), 2), "a\u{fffd}…");
     }
