@@ -8,7 +8,7 @@ use crate::frame::{self, Outcome};
 use crate::view::table::{Cell, Filters, ListPage, Row, Table};
 use crate::visit::{Visit, base_of};
 
-/// Leads to the visitor's tenant, to the only one, or to the list.
+/// Redirects to the visitor's tenant or to the cluster's only tenant, and otherwise to the list of tenants.
 pub(super) async fn home(visit: &Visit) -> Outcome {
     let mut tenant = visit.own_tenant().unwrap_or(&visit.tenant).to_owned();
     if tenant.is_empty() {
@@ -32,7 +32,7 @@ pub(super) async fn list(visit: &Visit) -> Outcome {
             .params
             .text("q")
             .parse::<TenantId>()
-            .map_err(|_| Status::not_found("no tenant has this id"))?;
+            .map_err(|_| Status::not_found("this is not a valid tenant ID"))?;
         return frame::redirect(&base_of(tenant.as_str()));
     }
     let found = visit
@@ -54,10 +54,10 @@ pub(super) async fn list(visit: &Visit) -> Outcome {
         &[("Tenant", ""), ("Description", "soft"), ("Destinations", "num")],
         rows,
     )
-    .empty("Each of your customers is a tenant. Create the first:")
+    .empty("No tenants yet. A tenant represents one of your customers. To create one, run:")
     .command("pushrail tenants create acme".to_owned())
     .paged(&visit.params, &found.next_page_token);
-    let filters = Some(Filters::new(&visit.params, "A tenant's whole id"));
+    let filters = Some(Filters::new(&visit.params, "Exact tenant ID"));
     ListPage {
         title: "Tenants",
         filters,
