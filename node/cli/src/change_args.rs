@@ -12,7 +12,7 @@ use crate::session::{Output, Session};
 /// The expected version.
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct Version {
-    /// Change only this version [default: the present one]
+    /// Fail unless the object has this version, to detect concurrent changes [default: the current version]
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) version: Option<u64>,
 }
@@ -26,12 +26,15 @@ pub(crate) struct Confirm {
 }
 
 impl Confirm {
-    /// Fails without the confirmation.
+    /// Fails unless `--yes` was given.
     pub(crate) fn check(self, tried: &str) -> Result<(), CliError> {
         if self.yes {
             return Ok(());
         }
-        Err(CliError::usage(tried, "it cannot be undone").helping("the same command with --yes"))
+        Err(
+            CliError::usage(tried, "this is irreversible and needs confirmation")
+                .helping("the same command with --yes"),
+        )
     }
 }
 
@@ -44,7 +47,7 @@ pub(crate) fn linearizable() -> Option<Consistency> {
 /// Reports that an object was removed.
 pub(crate) fn removed(session: &Session, what: &str, id: &str, token: &str) -> Result<(), CliError> {
     session.show(&Output {
-        text: format!("{what} {id} is removed\n"),
+        text: format!("{what} {id} removed\n"),
         json: json!({ "removed": id, "token": token, "token_index": index(token) }),
         names: vec![id.to_owned()],
     })

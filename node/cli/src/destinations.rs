@@ -23,6 +23,28 @@ mod show;
 
 pub(crate) use show::target;
 
+const CREATE_EXAMPLES: &str = "\
+Examples:
+  pushrail destinations create shop --tenant acme --url https://example.com/hooks
+  pushrail destinations create orders --tenant acme --kind postgres --set table=events \\
+    --url postgres://db.example.com/shop --credential-file credential.json";
+const LIST_EXAMPLES: &str = "\
+Examples:
+  pushrail destinations list --tenant acme
+  pushrail destinations list --health failing,degraded";
+const UPDATE_EXAMPLES: &str = "\
+Examples:
+  pushrail destinations update shop --tenant acme --url https://example.com/v2/hooks
+  pushrail destinations update shop --tenant acme --retries 20 --retry-window 3d";
+const ROTATE_EXAMPLES: &str = "\
+Examples:
+  pushrail destinations rotate shop --tenant acme --overlap 1h
+  pushrail destinations rotate orders --tenant acme --credential-file credential.json";
+const TEST_EXAMPLES: &str = "\
+Examples:
+  pushrail destinations test shop --tenant acme
+  pushrail destinations test orders --tenant acme --type order.paid";
+
 /// Manage destinations
 #[derive(Debug, Args)]
 pub struct Noun {
@@ -35,11 +57,12 @@ pub struct Noun {
 /// The command.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
-    /// Create a destination; a webhook's signing secret is generated and shown only now
+    /// Create a destination. For a webhook, this generates a signing secret and shows it once
+    #[command(after_help = CREATE_EXAMPLES)]
     Create(Box<create::Create>),
     /// Show a destination
     Get {
-        /// The destination's id
+        /// ID of the destination
         #[arg(value_parser = text)]
         destination: String,
         #[command(flatten)]
@@ -47,15 +70,18 @@ pub(crate) enum Verb {
         #[command(flatten)]
         fresh: Fresh,
     },
-    /// List destinations: a tenant's, or those of all tenants with --health failing
+    /// List the destinations of one tenant or of all tenants
+    #[command(after_help = LIST_EXAMPLES)]
     List(field_args::List),
-    /// Change a destination; omitted fields stay as they are
+    /// Update a destination. Fields that you omit keep their values
+    #[command(after_help = UPDATE_EXAMPLES)]
     Update(Box<change::Update>),
-    /// Replace a destination's credential; both sign during the overlap, and the new one is shown only now
+    /// Replace a destination's credential. A generated signing secret is shown once
+    #[command(after_help = ROTATE_EXAMPLES)]
     Rotate(change::Rotate),
-    /// Remove a destination and its routes, and cancel its deliveries; when this returns, no new attempt starts
+    /// Delete a destination and its routes, and cancel its deliveries. Once this returns, no new attempt starts
     Delete {
-        /// The destination's id
+        /// ID of the destination
         #[arg(value_parser = text)]
         destination: String,
         #[command(flatten)]
@@ -67,9 +93,9 @@ pub(crate) enum Verb {
         #[command(flatten)]
         request: RequestId,
     },
-    /// Pause a destination; when this returns, no node starts a new attempt
+    /// Pause a destination and queue its deliveries. Once this returns, no new attempt starts
     Pause {
-        /// The destination's id
+        /// ID of the destination
         #[arg(value_parser = text)]
         destination: String,
         #[command(flatten)]
@@ -79,7 +105,7 @@ pub(crate) enum Verb {
     },
     /// Resume a paused or disabled destination
     Resume {
-        /// The destination's id
+        /// ID of the destination
         #[arg(value_parser = text)]
         destination: String,
         #[command(flatten)]
@@ -87,9 +113,10 @@ pub(crate) enum Verb {
         #[command(flatten)]
         request: RequestId,
     },
-    /// Send a signed test event, also to a paused destination, and show request and response
+    /// Send a test event and show the request and the response. Also works while the destination is paused
+    #[command(after_help = TEST_EXAMPLES)]
     Test(send_test::SendTest),
-    /// Show what a transform makes of an event and of the last 100, before it is saved; sends nothing
+    /// Try a transform on one event and on the last 100 events, without saving or sending anything
     Preview(preview::Preview),
 }
 
@@ -121,7 +148,7 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             confirm,
             request,
         } => {
-            let tried = format!("remove destination {destination}");
+            let tried = format!("delete destination {destination}");
             confirm.check(&tried)?;
             let delete = |request_id| {
                 client.delete_destination(DeleteDestinationRequest {
@@ -173,8 +200,8 @@ async fn make(session: &Session, create: &create::Create) -> Result<(), CliError
     let tried = || {
         let tenant = &create.tenant.tenant;
         match &create.destination {
-            Some(id) => format!("create destination {id} of {tenant}"),
-            None => format!("create a destination of {tenant}"),
+            Some(id) => format!("create destination {id} for tenant {tenant}"),
+            None => format!("create a destination for tenant {tenant}"),
         }
     };
     let make = |request_id| {

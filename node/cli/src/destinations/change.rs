@@ -17,22 +17,22 @@ use crate::error::CliError;
 use crate::session::{Session, Trying as _};
 use crate::{input, times};
 
-/// The changes of a destination.
+/// The changes to a destination.
 #[derive(Debug, Args)]
 pub(crate) struct Update {
-    /// The destination's id
+    /// ID of the destination
     #[arg(value_parser = text)]
     destination: String,
     #[command(flatten)]
     tenant: TenantFlag,
-    /// New value of the setting `url`
+    /// New URL to deliver to. Short for --set url=URL
     #[arg(long, value_parser = text)]
     url: Option<String>,
-    /// New value of a setting, such as table=events; a dot selects a field of an object: batch.wait=5s. Can be
-    /// repeated
+    /// Change a setting, such as table=events. Use a dot for a nested field, such as batch.wait=5s. Can be repeated
     #[arg(long, value_name = "NAME=VALUE", value_parser = input::pair)]
     set: Vec<(String, String)>,
-    /// JSON object of changed settings, each whole; null resets one to its default; - is stdin
+    /// File with a JSON object of the settings to change, or - for stdin. Each value replaces the whole setting, and
+    /// null resets it to its default
     #[arg(long, value_name = "FILE")]
     settings_file: Option<PathBuf>,
     #[command(flatten)]
@@ -46,18 +46,19 @@ pub(crate) struct Update {
 /// The new credential.
 #[derive(Debug, Args)]
 pub(crate) struct Rotate {
-    /// The destination's id
+    /// ID of the destination
     #[arg(value_parser = text)]
     destination: String,
     #[command(flatten)]
     tenant: TenantFlag,
-    /// JSON object with the new credential; - is stdin. Omitted fields stay, but a new secret is generated
+    /// File with the new credential as a JSON object, or - for stdin. Fields that you omit keep their values, except
+    /// that a new signing secret is generated
     #[arg(long, value_name = "FILE")]
     credential_file: Option<PathBuf>,
-    /// File with only the new `secret`, such as whsec_…; - is stdin. The other fields stay
+    /// File with only the new `secret`, such as whsec_…, or - for stdin. The other fields keep their values
     #[arg(long, value_name = "FILE", conflicts_with = "credential_file")]
     secret_file: Option<PathBuf>,
-    /// How long the previous credential stays valid, at most 7d [default: 24h]
+    /// How long webhooks are signed with both the new and the previous secret, at most 7d [default: 24h]
     #[arg(long, value_name = "DURATION", value_parser = times::span)]
     overlap: Option<Duration>,
     #[command(flatten)]
@@ -66,10 +67,10 @@ pub(crate) struct Rotate {
     request: RequestId,
 }
 
-/// Changes a destination at the version that was read.
+/// Reads a destination and updates it, unless its version has changed in between.
 pub(super) async fn update(session: &Session, update: Update) -> Result<(), CliError> {
-    let tried = format!("change destination {}", update.destination);
-    // Order: stdin is read before the first call, while Ctrl-C still ends the process by itself.
+    let tried = format!("update destination {}", update.destination);
+    // Order: stdin is read before the first call, while Ctrl-C still has its default effect.
     let settings = update.settings()?;
     let present = present(session, &update, &tried).await?;
     let settings = update.set(settings, &present);
@@ -109,7 +110,7 @@ impl Update {
         Ok(Some(Value::Object(settings).to_string()))
     }
 
-    /// Adds the values of `--set`. Changed fields of an object are merged into the present object.
+    /// Adds the values of `--set`. Changed fields of an object are merged into the current object.
     fn set(&self, settings: Option<String>, present: &Destination) -> Option<String> {
         if self.set.is_empty() {
             return settings;
@@ -131,8 +132,7 @@ impl Update {
         Some(Value::Object(changed).to_string())
     }
 
-    /// Returns the request without its id. Only the version comes from the present destination, so a repeat is
-    /// equal.
+    /// Returns the request without its id. The version defaults to that of the current destination.
     fn request_on(&self, present: &Destination, settings: Option<String>) -> UpdateDestinationRequest {
         let request = UpdateDestinationRequest {
             tenant: self.tenant.tenant.clone(),
@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_is_given_is_said_and_the_version_is_that_which_was_seen() {
+    fn an_update_has_only_the_given_fields_and_the_version_that_was_read() {
         let url = request(&["--url", "https://new.example/"]);
         let concurrency = request(&["--concurrency", "3", "--version", "5"]);
         let retry = request(&["--retries", "2"]);

@@ -17,27 +17,27 @@ use crate::session::Session;
 /// The new destination.
 #[derive(Debug, Args)]
 pub(crate) struct Create {
-    /// The destination's id: letters, digits, -, _ and ., at most 128 [default: generated]
+    /// ID of the new destination: up to 128 letters, digits, hyphens, underscores and dots [default: generated]
     #[arg(value_parser = text)]
     pub(super) destination: Option<String>,
     #[command(flatten)]
     pub(super) tenant: TenantFlag,
-    /// The kind of destination; `pushrail kinds list` shows all
+    /// Destination type. `pushrail kinds list` shows all types, and `pushrail kinds show KIND` shows a type's settings
     #[arg(long, default_value = "webhook", value_parser = text)]
     pub(super) kind: String,
-    /// Value of the setting `url`
+    /// URL to deliver to. Short for --set url=URL
     #[arg(long, value_parser = text)]
     url: Option<String>,
-    /// Value of a setting, such as table=events or batch.wait=5s. Can be repeated
+    /// A setting of the destination type, such as table=events or batch.wait=5s. Can be repeated
     #[arg(long, value_name = "NAME=VALUE", value_parser = input::pair)]
     set: Vec<(String, String)>,
-    /// JSON object with the settings; - is stdin
+    /// File with the settings as a JSON object, or - for stdin
     #[arg(long, value_name = "FILE")]
     settings_file: Option<PathBuf>,
-    /// JSON object with the credential; - is stdin [default: generated, if the kind supports it]
+    /// File with the credential as a JSON object, or - for stdin [default: generated, if the type supports that]
     #[arg(long, value_name = "FILE")]
     credential_file: Option<PathBuf>,
-    /// File with only the credential's `secret`, such as whsec_…; - is stdin
+    /// File with only the credential's `secret`, such as whsec_…, or - for stdin
     #[arg(long, value_name = "FILE", conflicts_with = "credential_file")]
     secret_file: Option<PathBuf>,
     #[command(flatten)]
@@ -57,7 +57,7 @@ impl Create {
             settings.insert("url".to_owned(), json!(url));
         }
         if settings.is_empty() && self.set.is_empty() && self.kind == "webhook" {
-            return Err(CliError::usage("create a webhook", "it needs --url"));
+            return Err(CliError::usage("create a webhook", "--url is required"));
         }
         for (name, value) in &self.set {
             set(&mut settings, &self.kind, name, value);
@@ -74,7 +74,8 @@ impl Create {
     }
 }
 
-/// Sets a value; a dot in the name selects a member of an object, whose others stay as they are, or as the kind has them.
+/// Sets one setting. A dot in the name selects a field of an object. The object's other fields keep their values, or
+/// get the destination type's defaults if the object is not set yet.
 pub(super) fn set(settings: &mut Map<String, Value>, kind: &str, name: &str, value: &str) {
     let Some((object, member)) = name.split_once('.') else {
         settings.insert(name.to_owned(), json!(value));
@@ -82,7 +83,7 @@ pub(super) fn set(settings: &mut Map<String, Value>, kind: &str, name: &str, val
     };
     let mut members = match settings.remove(object) {
         Some(Value::Object(members)) => members,
-        // An object that was given as text.
+        // The object was given as a JSON string.
         Some(Value::String(text)) => pushrail_model::json::parse_object(&text).unwrap_or_default(),
         None | Some(_) => registry::default_members(kind, object),
     };
@@ -90,11 +91,11 @@ pub(super) fn set(settings: &mut Map<String, Value>, kind: &str, name: &str, val
     settings.insert(object.to_owned(), Value::Object(members));
 }
 
-/// Reads a credential from its files; empty if there is none.
+/// Reads a credential from one of the two files. Returns an empty string if neither is given.
 pub(super) fn credential(whole: Option<&Path>, secret: Option<&Path>) -> Result<String, CliError> {
     match (whole, secret) {
         (Some(path), _) => match input::read_text(path)? {
-            // An empty secret would count as none, and one would be generated.
+            // The server would treat an empty credential as omitted, and generate one.
             text if text.trim().is_empty() => Err(CliError::usage(
                 "read the credential",
                 format!("{} is empty", path.display()),
@@ -112,14 +113,14 @@ pub(super) fn object(text: &str, what: &str) -> Result<Map<String, Value>, CliEr
         Ok(Value::Object(map)) => Ok(map),
         Ok(_) => Err(CliError::usage(
             format!("read the {what}"),
-            "it is not a JSON object",
+            "expected a JSON object",
         )),
         Err(error) => Err(CliError::usage(format!("read the {what}"), error.to_string())),
     }
 }
 
-/// Prints a destination with its new credential. What Pushrail made of it is shown only once. People are not shown the rest:
-/// they know it, and terminals are recorded.
+/// Prints a destination with its new credential. The text output shows only the fields that Pushrail
+/// generated, because the user already knows the others and terminals may be recorded.
 pub(super) fn once(
     session: &Session,
     answer: impl ChangeResponse,
@@ -128,12 +129,13 @@ pub(super) fn once(
 ) -> Result<(), CliError> {
     let made = registry::made_fields(kind, credential.as_bytes());
     if credential.is_empty() {
-        session.warn("what this request brought has been followed by another credential, and is not shown");
+        session.warn("the credential from this request is not shown, because it has since been replaced");
     } else if made.is_some()
         && let Some(again) = session.unseen()
     {
         session.warn(&format!(
-            "the credential is not shown with -o name; to see it, within a day and before another follows: {again}"
+            "the credential is not shown with -o name; to see it, run this within 24 hours and before the next \
+             rotation: {again}"
         ));
     }
     let text = match &made {
@@ -144,7 +146,7 @@ pub(super) fn once(
     let whole = pushrail_model::json::parse(credential).unwrap_or_default();
     session.show_change_with(answer, &[("credential", text, whole)])?;
     if made.is_some() {
-        session.note("the credential is shown this once: keep it");
+        session.note("save the credential now: it is shown only once");
     }
     Ok(())
 }
@@ -217,15 +219,12 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_value_is_refused_with_its_option_and_what_is_allowed() {
+    fn an_invalid_value_is_rejected_with_its_flag_and_the_allowed_values() {
         for (line, fields) in [
             (["--concurrency", "0"], "a whole number from 1 to 256"),
             (["--retries", "51"], "a whole number from 0 to 50"),
-            (
-                ["--retry-waits", "1s,,2s"],
-                "wait 2 is ``: it must be a length of time",
-            ),
-            (["--retry-waits", "1s,2"], "wait 2 is `2`"),
+            (["--retry-waits", "1s,,2s"], "delay 2 is ``: expected a duration"),
+            (["--retry-waits", "1s,2"], "delay 2 is `2`"),
             (["--kind", ""], "must not be empty"),
         ] {
             let error = given(&line).unwrap_err().to_string();

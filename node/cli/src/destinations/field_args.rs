@@ -28,32 +28,32 @@ use crate::times;
 /// The shared flags.
 #[derive(Debug, Args)]
 pub(super) struct FieldArgs {
-    /// Attempts at a time, 1 to 256 [default: 16, which is 2 for snowflake]
+    /// Maximum number of concurrent requests, from 1 to 256. Snowflake treats 16 as 2 [new destinations: 16]
     #[arg(long, value_name = "NUMBER", value_parser = number(1, limits::DESTINATION_CONCURRENCY_MAX))]
     concurrency: Option<u32>,
-    /// Events a second, on average; 0: as many as its kind allows
+    /// Maximum number of events per second, on average. 0 means no limit, unless the destination type has its own
     #[arg(long, value_name = "NUMBER", value_parser = number(0, limits::DESTINATION_RATE_MAX))]
     rate_limit: Option<u32>,
-    /// Whether events wait behind a dead letter with the same ordering key, until it is replayed or discarded [default:
-    /// false]
+    /// Whether a dead letter blocks later events with the same ordering key until it is replayed or discarded [new
+    /// destinations: false]
     #[arg(long, value_name = "BOOL")]
     hold_behind_dead: Option<bool>,
-    /// Disable it when all attempts of so long have failed, such as 5d, 1h to 30d, or never [new destinations: 5d]
+    /// Disable the destination when every attempt has failed for this long: 1h to 30d, or never [new destinations: 5d]
     #[arg(long, value_name = "DURATION", value_parser = span_or_never)]
     disable_after: Option<Duration>,
     #[command(flatten)]
     transform: TransformFlags,
-    /// A description
+    /// Your own description of the destination
     #[arg(long, allow_hyphen_values = true, value_parser = FreeText(StringValueParser::new()))]
     description: Option<String>,
-    /// A label, such as team=payments; an empty value removes it. Can be repeated
+    /// A label, such as team=payments. An empty value removes the label. Can be repeated
     #[arg(long = "label", value_name = "NAME=VALUE", value_parser = pair)]
     labels: Vec<(String, String)>,
     #[command(flatten)]
     retry: Retry,
 }
 
-/// Zero for `never`.
+/// Parses a duration, or `never` as zero.
 fn span_or_never(text: &str) -> Result<Duration, String> {
     match text {
         "never" => Ok(Duration::ZERO),
@@ -62,7 +62,7 @@ fn span_or_never(text: &str) -> Result<Duration, String> {
 }
 
 impl FieldArgs {
-    /// Adds the flags to a creation.
+    /// Adds the flags to a create request.
     pub(super) fn create(&self, request: CreateDestinationRequest) -> CreateDestinationRequest {
         CreateDestinationRequest {
             retry: self.retry.given(),
@@ -77,7 +77,7 @@ impl FieldArgs {
         }
     }
 
-    /// Adds the flags to a change of the `present` destination.
+    /// Adds the flags to an update request. `present` is the current destination.
     pub(super) fn update(
         &self,
         request: UpdateDestinationRequest,
@@ -108,13 +108,13 @@ impl FieldArgs {
 /// The filters of the list.
 #[derive(Debug, Args)]
 pub(crate) struct List {
-    /// The tenant [default: all]
+    /// ID of the tenant [default: all tenants]
     #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = bare)]
     tenant: Option<String>,
-    /// Only destinations with this health, such as failing; several with commas between
+    /// Only destinations with this health. Separate several values with commas
     #[arg(long, value_delimiter = ',', value_parser = health())]
     health: Vec<HealthStatus>,
-    /// Only destinations of this kind
+    /// Only destinations of this type
     #[arg(long, value_parser = text)]
     kind: Option<String>,
     /// Only destinations with this label. Can be repeated
@@ -154,7 +154,7 @@ pub(super) async fn list(session: &Session, list: List) -> Result<(), CliError> 
     session.list(&list.pages, tried, page).await
 }
 
-/// Prints these fields of a destination.
+/// Returns the labels and values that show these fields of a destination.
 pub(super) fn rows(destination: &Destination) -> Vec<(&'static str, String)> {
     let labels = destination.labels.iter();
     let labels = labels.map(|(name, text)| format!("{name}={text}"));
@@ -167,14 +167,14 @@ pub(super) fn rows(destination: &Destination) -> Vec<(&'static str, String)> {
             "rate limit",
             match destination.rate_limit {
                 0 => "none".to_owned(),
-                rate_limit => format!("{rate_limit} events a second"),
+                rate_limit => format!("{rate_limit} events per second"),
             },
         ),
         (
             "ordering",
             match destination.hold_behind_dead {
                 true => "events wait behind a dead letter with the same ordering key",
-                false => "a dead letter lets the next event with its ordering key go",
+                false => "a dead letter does not block later events with the same ordering key",
             }
             .to_owned(),
         ),
@@ -183,13 +183,13 @@ pub(super) fn rows(destination: &Destination) -> Vec<(&'static str, String)> {
     ]
 }
 
-/// When it disables itself.
+/// Describes when the destination is disabled automatically.
 fn disabled(destination: &Destination) -> String {
     let after = destination
         .disable_after
         .and_then(|after| Duration::try_from(after).ok());
     match after.filter(|after| !after.is_zero()) {
-        Some(after) => format!("when all attempts of {} have failed", show_duration(after)),
-        None => "only by its receiver or a person".to_owned(),
+        Some(after) => format!("when every attempt has failed for {}", show_duration(after)),
+        None => "only if the receiver requests it".to_owned(),
     }
 }

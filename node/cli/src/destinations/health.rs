@@ -8,10 +8,10 @@ use crate::format;
 use crate::resource::{ListResponse, Resource, StateInfo};
 use crate::times::Times;
 
-/// A list of destinations by their health.
+/// A list of destinations that is printed with health columns.
 pub(super) struct HealthList(pub(super) ListDestinationsResponse);
 
-/// A destination in it.
+/// One row of a [`HealthList`].
 pub(super) struct HealthRow(Destination);
 
 impl ListResponse for HealthList {
@@ -48,7 +48,7 @@ impl Resource for HealthRow {
     }
 }
 
-/// Its health in a word.
+/// Returns a destination's health status as one word.
 pub(super) fn word(destination: &Destination) -> String {
     let status = destination.health.as_ref().map(|health| health.status);
     match status {
@@ -57,7 +57,7 @@ pub(super) fn word(destination: &Destination) -> String {
     }
 }
 
-/// Its health with the numbers behind it.
+/// Returns a destination's health status with its reason and the recent counts.
 pub(super) fn in_words(destination: &Destination, times: &Times) -> String {
     let Some(health) = &destination.health else {
         return "-".to_owned();
@@ -70,7 +70,7 @@ pub(super) fn in_words(destination: &Destination, times: &Times) -> String {
         text = format!("{text}, since {}", times.with_distance(health.failing_since));
     }
     format!(
-        "{text}; in 15 minutes {} delivered, {} failed",
+        "{text}; {} delivered and {} failed in the last 15 minutes",
         health.recent_delivered, health.recent_failed
     )
 }

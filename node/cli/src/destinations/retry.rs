@@ -11,11 +11,11 @@ use pushrail_model::limits;
 use crate::connection_args::number;
 use crate::times;
 
-/// The retry flags.
+/// The retry flags. Flatten them last, because their help heading also applies to any flags that follow.
 #[derive(Debug, Args)]
-#[command(next_help_heading = "Retries")]
+#[command(next_help_heading = "Retry options")]
 pub(super) struct Retry {
-    /// Delays before each retry, such as 1s,5s,1m; empty for no retries
+    /// List of delays, one for each retry, such as 1s,5s,1m. An empty list turns retries off
     #[arg(
         long,
         value_name = "DURATIONS",
@@ -23,22 +23,23 @@ pub(super) struct Retry {
         conflicts_with_all = ["retry_first", "retry_factor", "retry_cap", "retries"]
     )]
     retry_waits: Option<Delays>,
-    /// First delay [new destinations: 5s]
+    /// Delay before the first retry [new destinations: 5s]
     #[arg(long, value_name = "DURATION", value_parser = times::span)]
     retry_first: Option<Duration>,
-    /// Growth factor of the delays [new destinations: 4]
+    /// Factor by which each delay grows [new destinations: 4]
     #[arg(long, value_name = "NUMBER", value_parser = number(1, u32::MAX))]
     retry_factor: Option<u32>,
-    /// Longest delay [new destinations: 6h]
+    /// Maximum delay between attempts [new destinations: 6h]
     #[arg(long, value_name = "DURATION", value_parser = times::span)]
     retry_cap: Option<Duration>,
-    /// Number of retries [new destinations: 10]
+    /// Number of retries after the first attempt [new destinations: 10]
     #[arg(long, value_name = "NUMBER", value_parser = number(0, limits::RETRIES_MAX))]
     retries: Option<u32>,
-    /// Time after the first attempt in which retries are made [new destinations: 24h]
+    /// How long to keep retrying, counted from when the first attempt is due [new destinations: 24h]
     #[arg(long, value_name = "DURATION", value_parser = times::span)]
     retry_window: Option<Duration>,
-    /// Minimum delay after a 429, 502, 503, 504 or timeout without Retry-After [new destinations: 60s]
+    /// Minimum delay after a timeout or an overload response such as 429 or 503, unless it has a Retry-After header
+    /// [new destinations: 60s]
     #[arg(long, value_name = "DURATION", value_parser = times::span)]
     retry_floor: Option<Duration>,
 }
@@ -52,14 +53,14 @@ fn waits(text: &str) -> Result<Delays, String> {
         return Ok(Delays(Vec::new()));
     }
     let waits = text.split(',').enumerate().map(|(at, wait)| {
-        let wrong = |why| format!("wait {} is `{wait}`: it must be {why}", at + 1);
+        let wrong = |why| format!("delay {} is `{wait}`: {why}", at + 1);
         times::span(wait.trim()).map_err(wrong)
     });
     Ok(Delays(waits.collect::<Result<_, _>>()?))
 }
 
 impl Retry {
-    /// Returns the given flags, if there are any.
+    /// Returns the retry policy that the flags describe, or `None` if none was given.
     pub(super) fn given(&self) -> Option<RetryPolicy> {
         let growing = ExponentialWaits {
             first: self.retry_first.map(times::duration),

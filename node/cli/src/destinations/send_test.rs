@@ -12,23 +12,23 @@ use crate::error::CliError;
 use crate::session::{Output, Session, Trying as _};
 use crate::{format, times};
 
-/// Longest configurable attempt, and a little more.
+/// How long to wait for the result: slightly more than the longest attempt that can be configured.
 const ANSWER_TIME: Duration = Duration::from_secs(6 * 60);
 
 /// The destination to test.
 #[derive(Debug, Args)]
 pub(crate) struct SendTest {
-    /// The destination's id
+    /// ID of the destination
     #[arg(value_parser = text)]
     destination: String,
     #[command(flatten)]
     tenant: TenantFlag,
-    /// The test event's type, where the topic, table or queue depends on it [default: pushrail.test]
+    /// Type of the test event, in case the topic, table or queue depends on it [default: pushrail.test]
     #[arg(long = "type", value_name = "TYPE", value_parser = text)]
     event_type: Option<String>,
 }
 
-/// Sends the test event and prints the result; then fails if an attempt would have failed.
+/// Sends the test event and prints the result. Fails if a real attempt would have failed.
 pub(super) async fn run(session: &Session, trial: SendTest) -> Result<(), CliError> {
     let tried = || format!("test destination {}", trial.destination);
     let request = TestDestinationRequest {
@@ -123,7 +123,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_test_reads_as_a_conversation() {
+    fn a_test_shows_the_request_the_response_and_the_outcome() {
         let header = |name: &str, value: &str| TestHeader {
             name: name.to_owned(),
             value: value.to_owned(),

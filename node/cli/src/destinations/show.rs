@@ -61,12 +61,14 @@ impl Detailed for Destination {
                 self.disabled_why
             ),
             DestinationState::Active if self.probing => {
-                format!("{state}, but its last attempts failed: it gets single events until one arrives")
+                format!(
+                    "{state}, but recent attempts failed: probing with one event at a time until one succeeds"
+                )
             }
             DestinationState::Active | DestinationState::Removed | DestinationState::Unspecified => state,
         };
         let owner = match self.owner_node {
-            0 => "nobody".to_owned(),
+            0 => "no node".to_owned(),
             node => format!("node {node}"),
         };
         let mut details = vec![
@@ -93,16 +95,16 @@ impl Detailed for Destination {
     }
 }
 
-/// Prints how the credential is sealed, and whether a previous one is still valid.
+/// Describes how the credential is encrypted, and whether a previous one is still valid.
 fn sealed(destination: &Destination, times: &Times) -> String {
     let lies = match destination.credential_key.as_str() {
-        "" => "not sealed: the nodes have no key (credentials.keys_file)".to_owned(),
-        key => format!("sealed by key {key}"),
+        "" => "not encrypted: no key ring was configured (credentials.keys_file)".to_owned(),
+        key => format!("encrypted with key {key}"),
     };
     match destination.credential_overlap_until {
         None => lies,
         until => format!(
-            "{lies}; earlier ones count until {} at the latest",
+            "{lies}; all previous credentials expire by {}",
             times.with_distance(until)
         ),
     }
@@ -117,7 +119,7 @@ pub(crate) fn target(destination: &Destination) -> String {
     }
 }
 
-/// Prints a retry policy.
+/// Describes a retry policy.
 pub(super) fn retries(policy: Option<&RetryPolicy>) -> String {
     let Some(policy) = policy else {
         return String::new();
@@ -143,7 +145,7 @@ pub(super) fn retries(policy: Option<&RetryPolicy>) -> String {
         None => String::new(),
     };
     format!(
-        "{waits}; within {}; floor {}",
+        "{waits}; within {}; at least {} after an overload",
         length(policy.window),
         length(policy.floor)
     )
@@ -171,7 +173,8 @@ mod tests {
 
         assert_eq!(
             retries(Some(&policy)),
-            "10 retries after 5.0 s × 4ⁿ (jitter 50–100 %), each at most 6 h; within 1 d; floor 1 m"
+            "10 retries after 5.0 s × 4ⁿ (jitter 50–100 %), each at most 6 h; within 1 d; \
+             at least 1 m after an overload"
         );
     }
 }
