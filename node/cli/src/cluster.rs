@@ -19,38 +19,61 @@ use crate::session::{Output, Session, Trying as _};
 use crate::table::{pairs, table};
 use crate::{format, json as to_json, times};
 
+const INIT_EXAMPLES: &str = "\
+Examples:
+  pushrail cluster init --server 10.0.0.1:7400 \\
+    --member 1=10.0.0.1:7401,10.0.0.1:7400,10.0.0.1:7402 \\
+    --member 2=10.0.0.2:7401,10.0.0.2:7400,10.0.0.2:7402 \\
+    --member 3=10.0.0.3:7401,10.0.0.3:7400,10.0.0.3:7402";
+const STATUS_EXAMPLES: &str = "\
+Examples:
+  pushrail cluster status --server 10.0.0.1:7400,10.0.0.2:7400,10.0.0.3:7400";
+const ADD_EXAMPLES: &str = "\
+Examples:
+  pushrail cluster add --member 4=10.0.0.4:7401,10.0.0.4:7400,10.0.0.4:7402";
+const REPLACE_EXAMPLES: &str = "\
+Examples:
+  pushrail cluster replace 2 --yes --member 4=10.0.0.4:7401,10.0.0.4:7400,10.0.0.4:7402";
+
 /// The command.
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Form the cluster from running nodes; needed once, and repeating it changes nothing
+    /// Initialize a new cluster from running nodes. Repeating this command has no effect
+    #[command(after_help = INIT_EXAMPLES)]
     Init {
-        /// A member: NODE=PEER,CLIENT,HTTP, each host:port as others reach it; repeat the flag for each member
+        /// A node's ID and its peer, client and HTTP addresses, each as a host:port that the other nodes can reach.
+        /// Repeat the flag for each member
         #[arg(long = "member", value_name = "NODE=PEER,CLIENT,HTTP", required = true, value_parser = member)]
         members: Vec<MemberAddresses>,
     },
     /// Show the leader, the members and their shards
+    #[command(after_help = STATUS_EXAMPLES)]
     Status,
-    /// Add a running node; it needs a new number and an empty data directory
+    /// Add a running node. It must have an unused ID and an empty data directory
+    #[command(after_help = ADD_EXAMPLES)]
     Add(members::Put),
-    /// Remove a member for good, live or dead; its number is never used again
+    /// Permanently remove a running or dead member. Its ID cannot be reused
     Remove(members::Remove),
-    /// Replace a member, live or dead, by a new node once that has caught up
+    /// Replace a running or dead member with a new node, once the new node has caught up
+    #[command(after_help = REPLACE_EXAMPLES)]
     Replace(members::Replace),
     /// Update the addresses of a member
     Update(members::Put),
-    /// Finish an upgrade: raise the data format to the newest that all nodes support; this cannot be undone
+    /// Finish an upgrade by switching to the newest data format that all nodes support. This cannot be undone
     RaiseFormat,
-    /// Show what a restored cluster would send, and let it begin
+    /// Show what a restored cluster would send, and let it start delivering
     #[command(display_order = 100)]
     Resume(resume::Resume),
-    /// Compare the nodes' states; a node that differs from an agreeing majority stops
+    /// Check that all nodes have the same data. A node that differs from the majority shuts down
     #[command(display_order = 101)]
     Verify(verify::Verify),
 }
 
 /// Parses a member in the form `NODE=PEER,CLIENT,HTTP`.
 pub fn member(text: &str) -> Result<MemberAddresses, String> {
-    let wrong = || "NODE=PEER,CLIENT,HTTP, such as 1=127.0.0.1:7401,127.0.0.1:7400,127.0.0.1:7402".to_owned();
+    let wrong = || {
+        "expected NODE=PEER,CLIENT,HTTP, such as 1=127.0.0.1:7401,127.0.0.1:7400,127.0.0.1:7402".to_owned()
+    };
     let (node, addresses) = text.split_once('=').ok_or_else(wrong)?;
     let node: u64 = node.trim().parse().map_err(|_| wrong())?;
     let addresses: Vec<&str> = addresses.split(',').map(str::trim).collect();
@@ -74,7 +97,7 @@ pub async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
         Verb::Init { members } => {
             let count = members.len();
             let answer = session.client.init_cluster(InitClusterRequest { members }).await;
-            let answer = answer.trying(|| format!("form a cluster of {count}"))?;
+            let answer = answer.trying(|| format!("initialize a {count}-node cluster"))?;
             session.show(&Output {
                 text: pairs(&[
                     ("cluster", answer.cluster.clone()),
@@ -86,7 +109,7 @@ pub async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
         }
         Verb::Status => {
             let status = status(&session.client).await;
-            let status = status.trying(|| "see how the cluster stands".to_owned())?;
+            let status = status.trying(|| "get the cluster status".to_owned())?;
             session.show(&Output {
                 text: details(&status),
                 json: to_json::cluster(&status),
@@ -107,7 +130,7 @@ pub async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
         Verb::Verify(args) => verify::run(session, args).await,
         Verb::RaiseFormat => {
             let answer = session.client.raise_format(RaiseFormatRequest {}).await;
-            let answer = answer.trying(|| "raise the format of the cluster's data".to_owned())?;
+            let answer = answer.trying(|| "raise the cluster's data format".to_owned())?;
             session.show(&Output {
                 text: pairs(&[("format", answer.format.to_string())]),
                 json: json!({ "format": answer.format, "token": answer.token, "token_index": index(&answer.token) }),
@@ -117,8 +140,8 @@ pub async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
     }
 }
 
-/// Returns the status from a node that belongs to the cluster, if there is one. A node that lost its disk knows no
-/// cluster until the leader has restored it.
+/// Returns the status from a node that belongs to the cluster, if there is one. A node that lost its disk reports no
+/// cluster until the leader has sent it the data.
 pub(crate) async fn status(client: &Client) -> Result<ClusterStatusResponse, ClientError> {
     let first = client.cluster_status(ClusterStatusRequest {}).await?;
     if !is_blank(&first) {
@@ -144,15 +167,15 @@ pub(crate) fn node(member: &Member) -> u64 {
 fn details(status: &ClusterStatusResponse) -> String {
     if is_blank(status) {
         return format!(
-            "node {} runs, and belongs to no cluster yet\n\
-             if it joins a cluster (`pushrail cluster add`) or replaces a lost node, wait: the members fill it; name them by \
-             --server to see how far it is\n\
-             for a new cluster: pushrail cluster init --help\n",
+            "node {} is running, but belongs to no cluster yet\n\
+             if it is joining a cluster (`pushrail cluster add`) or replacing a lost node, wait until it has received \
+             the data; to see its progress, pass an existing member to --server\n\
+             to create a new cluster, see: pushrail cluster init --help\n",
             status.answering_node
         );
     }
     let leader = match status.leader_node {
-        0 => "none known".to_owned(),
+        0 => "unknown".to_owned(),
         node => format!("node {node}"),
     };
     let log_bytes = usize::try_from(status.log_bytes).unwrap_or(usize::MAX);
@@ -170,25 +193,29 @@ fn details(status: &ClusterStatusResponse) -> String {
         (
             "snapshot",
             match status.snapshot_index {
-                0 => "none: its log is short".to_owned(),
+                0 => "none: the log is still short".to_owned(),
                 index => format!("up to index {index}"),
             },
         ),
     ]);
     if status.members.iter().all(|member| member.live.is_none()) {
         text.push_str(&format!(
-            "\nno leader answered with a majority behind it: this is what node {} knows by itself\n",
+            "\nno leader with a majority responded: this status shows only the local view of node {}\n",
             status.answering_node
         ));
     }
     if !status.clocks_apart.is_empty() {
-        text.push_str(&format!("\nnothing is accepted: {}\n", status.clocks_apart));
+        text.push_str(&format!("\nwrites are rejected: {}\n", status.clocks_apart));
     }
     if status.awaits_resume {
-        text.push_str("\nrestored: nothing is accepted or delivered until `pushrail cluster resume`\n");
+        text.push_str(
+            "\nrestored: no events are accepted or delivered until you run `pushrail cluster resume`\n",
+        );
     }
     if status.disk_reserve_reached {
-        text.push_str("\nno event is accepted: the nodes above their disk reserve are no majority\n");
+        text.push_str(
+            "\npublishing is blocked: too few live nodes have free disk space above their reserve\n",
+        );
     }
     text.push('\n');
     let length = |length| times::length_of(length).map_or_else(|| "-".to_owned(), times::length);
@@ -264,13 +291,13 @@ fn details(status: &ClusterStatusResponse) -> String {
     text
 }
 
-/// Returns the progress of a member that gets a copy of the state.
+/// Returns the progress of a member that is receiving a copy of the state.
 fn copied(copying: Copying) -> String {
     let percent = copying.sent_bytes.saturating_mul(100) / copying.total_bytes.max(1);
     format!("copying {}%", percent.min(100))
 }
 
-/// Returns the data format. If some nodes support a newer one, says which nodes do not, or how to raise it.
+/// Returns the data format. If some nodes support a newer one, adds which nodes do not, or how to raise it.
 fn data_format(status: &ClusterStatusResponse) -> String {
     let present = status.format;
     let newest = status.members.iter().map(|member| member.format).max();
@@ -280,9 +307,14 @@ fn data_format(status: &ClusterStatusResponse) -> String {
     let behind = status.members.iter().filter(|member| member.format <= present);
     let behind: Vec<String> = behind.map(|member| format!("node {}", node(member))).collect();
     if behind.is_empty() {
-        format!("{present}; all nodes read {newest}: pushrail cluster raise-format ends the upgrade")
+        format!(
+            "{present}; all nodes support {newest}: run `pushrail cluster raise-format` to finish the upgrade"
+        )
     } else {
-        format!("{present}; {newest} once {} can read it", behind.join(" and "))
+        format!(
+            "{present}; format {newest} requires upgrading {}",
+            behind.join(" and ")
+        )
     }
 }
 
@@ -355,12 +387,12 @@ cluster      00ff
 leader       node 1, term 4
 committed    index 120
 unowned      0 of 1024 shards
-data format  1; 2 once node 2 can read it
+data format  1; format 2 requires upgrading node 2
 answered by  node 2
 its log      121 entries, 1.5 KiB
-snapshot     none: its log is short
+snapshot     none: the log is still short
 
-nothing is accepted: the clocks of the nodes differ
+writes are rejected: the clocks of the nodes differ
 
 NODE  ROLE      STATE   SEEN   CLOCK  APPLIED  LAG  LEASE  SHARDS  QUEUED  OLDEST DUE  CLIENT  PEER  HTTP  DISK FREE  VERSION  COMMIT   DELIVERIES/S
 1     leader    live    0 ms   0 ms   120      0    2.0 s  1024    7       1 m 3 s     h:2     h:1   h:3   -          0.2.0    1a2b3c4  250

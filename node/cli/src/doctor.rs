@@ -15,7 +15,7 @@ pub fn conclude(session: &Session, report: &Report) -> Result<(), CliError> {
     match report.errors() {
         0 => Ok(()),
         errors => Err(CliError::failed(
-            "confirm that all is well",
+            "pass the health check",
             format!("found {}", format::count(errors, "error", "errors")),
         )),
     }

@@ -19,13 +19,13 @@ use crate::session::{Output, Session, Trying as _};
 
 /// How often the status is checked.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// Consecutive checks that may fail, during an election or a restart.
+/// The number of consecutive checks that may fail, for example during an election or a restart.
 const LOOKS_FAILED_MAX: u32 = 20;
 
 /// A node and its addresses.
 #[derive(Debug, Args)]
 pub struct Put {
-    /// The node: NODE=PEER,CLIENT,HTTP, each host:port as others reach it
+    /// The node's ID and its peer, client and HTTP addresses, each as a host:port that the other nodes can reach
     #[arg(long, value_name = "NODE=PEER,CLIENT,HTTP", value_parser = member)]
     member: MemberAddresses,
     #[command(flatten)]
@@ -35,7 +35,7 @@ pub struct Put {
 /// The member to remove.
 #[derive(Debug, Args)]
 pub struct Remove {
-    /// The member's number
+    /// ID of the node to remove
     #[arg(value_parser = clap::value_parser!(u64).range(1..))]
     node: u64,
     #[command(flatten)]
@@ -47,7 +47,7 @@ pub struct Remove {
 /// The member to replace and its successor.
 #[derive(Debug, Args)]
 pub struct Replace {
-    /// The number of the member to replace
+    /// ID of the node to replace
     #[arg(value_parser = clap::value_parser!(u64).range(1..))]
     node: u64,
     #[command(flatten)]
@@ -67,7 +67,7 @@ struct Patience {
 /// The expected result of a change.
 #[derive(Clone, Debug)]
 enum Goal {
-    /// One node votes, and another one is gone.
+    /// The joining node is a voter, and the leaving node is no longer a member.
     Members { joins: Option<u64>, leaves: Option<u64> },
     /// The member reports from its new addresses.
     Reached(MemberAddresses),
@@ -106,7 +106,7 @@ pub(super) async fn remove(session: &mut Session, remove: Remove) -> Result<(), 
 
 pub(super) async fn replace(session: &mut Session, replace: Replace) -> Result<(), CliError> {
     let (leaves, joins) = (replace.node, replace.put.member.node);
-    let tried = format!("replace node {leaves} by node {joins}");
+    let tried = format!("replace node {leaves} with node {joins}");
     replace.confirm.check(&tried)?;
     let request = ReplaceMemberRequest {
         node: leaves,
@@ -157,7 +157,7 @@ async fn done(
     let names: Vec<String> = members.iter().flatten().map(ToString::to_string).collect();
     let text = match &members {
         Some(_) => format!("done; the members are {}\n", names.join(", ")),
-        None => "accepted; `pushrail cluster status` shows how far it is\n".to_owned(),
+        None => "accepted; `pushrail cluster status` shows the progress\n".to_owned(),
     };
     session.show(&Output {
         text,
@@ -190,7 +190,7 @@ async fn watch(session: &Session, tried: &str, goal: &Goal) -> Result<ClusterSta
 }
 
 impl Goal {
-    /// Returns what is left to do.
+    /// Describes the remaining steps, or returns `None` if the change is complete.
     fn left(&self, status: &ClusterStatusResponse) -> Option<String> {
         let find = |wanted: u64| status.members.iter().find(|member| node(member) == wanted);
         match self {
@@ -207,7 +207,7 @@ impl Goal {
                 let there = member.is_some_and(|member| {
                     member.addresses.as_ref() == Some(wanted) && member.live == Some(true)
                 });
-                (!there).then(|| format!("node {} is looked for at {}", wanted.node, wanted.peer))
+                (!there).then(|| format!("waiting for node {} to respond at {}", wanted.node, wanted.peer))
             }
         }
     }
@@ -219,21 +219,21 @@ fn joining(joins: u64, member: Option<&Member>, committed: u64) -> Option<String
         Some(Member {
             copying: Some(copying),
             ..
-        }) => Some(format!("node {joins} joins: {}", copied(*copying))),
+        }) => Some(format!("node {joins} is joining: {}", copied(*copying))),
         Some(member) if member.last_seen.is_some() => Some(format!(
-            "node {joins} catches up: {} of {committed} entries",
+            "node {joins} is catching up: {} of {committed} entries",
             member.applied_index.min(committed)
         )),
-        Some(_) | None => Some(format!("node {joins} joins: not heard from yet")),
+        Some(_) | None => Some(format!("node {joins} is joining: no response yet")),
     }
 }
 
 fn leaving(member: &Member, waits: bool) -> String {
     let leaves = node(member);
     match member.shards_owned {
-        _ if waits => format!("node {leaves} stays until then"),
-        0 => format!("node {leaves} leaves"),
-        shards => format!("node {leaves} leaves: {shards} shards to move"),
+        _ if waits => format!("node {leaves} will leave afterwards"),
+        0 => format!("node {leaves} is leaving"),
+        shards => format!("node {leaves} is leaving: {shards} shards to move"),
     }
 }
 
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn progress_says_who_is_waited_for_and_ends_when_all_is_done() {
+    fn progress_names_the_pending_nodes_until_the_change_is_complete() {
         let goal = Goal::Members {
             joins: Some(4),
             leaves: Some(2),
@@ -280,15 +280,15 @@ mod tests {
 
         assert_eq!(
             left(vec![old.clone()]).unwrap(),
-            "node 4 joins: not heard from yet; node 2 stays until then"
+            "node 4 is joining: no response yet; node 2 will leave afterwards"
         );
         assert_eq!(
             left(vec![old.clone(), new]).unwrap(),
-            "node 4 catches up: 30 of 90 entries; node 2 stays until then"
+            "node 4 is catching up: 30 of 90 entries; node 2 will leave afterwards"
         );
         assert_eq!(
             left(vec![old, votes.clone()]).unwrap(),
-            "node 2 leaves: 300 shards to move"
+            "node 2 is leaving: 300 shards to move"
         );
         assert_eq!(left(vec![votes]), None);
     }

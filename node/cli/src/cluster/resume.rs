@@ -17,7 +17,7 @@ pub struct Resume {
     /// Only show what would be sent
     #[arg(long, conflicts_with = "yes")]
     dry_run: bool,
-    /// Confirm that the old cluster has stopped for good; this cannot be undone
+    /// Confirm that the old cluster is permanently shut down, and resume. This cannot be undone
     #[arg(long)]
     yes: bool,
 }
@@ -38,7 +38,7 @@ pub(super) async fn run(session: &Session, args: Resume) -> Result<(), CliError>
     if !preview.awaits_resume {
         output
             .text
-            .push_str("the cluster is in service: there is nothing to resume\n");
+            .push_str("the cluster is already in service: there is nothing to resume\n");
         return session.show(&output);
     }
     if session.format == Format::Table {
@@ -46,8 +46,8 @@ pub(super) async fn run(session: &Session, args: Resume) -> Result<(), CliError>
     }
     if preview.dead_letters_expire {
         session.warn(
-            "warning: the retention of some dead letters is over, and resuming drops them; to keep them, lengthen it \
-             first with `pushrail tenants update`",
+            "warning: some dead letters are past their retention period and will expire when you resume; to keep \
+             them, first extend it with `pushrail tenants update --keep-dead-letters`",
         );
     }
     let status = session
@@ -56,7 +56,8 @@ pub(super) async fn run(session: &Session, args: Resume) -> Result<(), CliError>
         .await
         .trying(tried)?;
     if status.members.iter().filter(|member| !member.joining).count() < 3 {
-        session.warn("warning: the cluster has fewer than three nodes; `pushrail cluster add` adds one");
+        session
+            .warn("warning: the cluster has fewer than three nodes; add nodes with `pushrail cluster add`");
     }
     if args.yes {
         session
@@ -64,7 +65,7 @@ pub(super) async fn run(session: &Session, args: Resume) -> Result<(), CliError>
             .resume_cluster(ResumeClusterRequest {})
             .await
             .trying(tried)?;
-        output.text.push_str("\nthe cluster is resumed\n");
+        output.text.push_str("\nthe cluster has resumed\n");
         output.json["resumed"] = true.into();
         output.json["awaits_resume"] = false.into();
     }
@@ -74,9 +75,9 @@ pub(super) async fn run(session: &Session, args: Resume) -> Result<(), CliError>
     }
     let error = CliError::usage(
         tried(),
-        "it sends this to the real destinations, and cannot be undone",
+        "resuming sends these deliveries to the real destinations, and cannot be undone",
     );
-    Err(error.helping("the same command with --yes, once the old cluster has stopped for good"))
+    Err(error.helping("the same command with --yes, once the old cluster is permanently shut down"))
 }
 
 fn details(session: &Session, preview: &PreviewResumeResponse) -> String {

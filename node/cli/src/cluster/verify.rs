@@ -12,16 +12,16 @@ use crate::session::{Output, Session, Trying as _};
 use crate::table::table;
 use crate::times;
 
-/// How often the result is asked for.
+/// How often the result is polled.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
-/// A node that does not know the comparison after so long was restarted.
+/// If a node has no record of the comparison after this long, it must have restarted.
 const UNKNOWN_MAX: Duration = Duration::from_secs(15);
 const TRIED: &str = "verify the nodes' states";
 
 /// The options of a comparison.
 #[derive(Debug, Args)]
 pub struct Verify {
-    /// How long to wait for the result; each node reads its whole state
+    /// How long to wait for the result. Each node has to read all its data
     #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = times::span_above_nothing)]
     within: Duration,
 }
@@ -33,14 +33,14 @@ pub(super) async fn run(session: &Session, args: Verify) -> Result<(), CliError>
         .await
         .trying(|| TRIED.to_owned())?;
     session.note(&format!(
-        "the nodes compare their states at index {}",
+        "comparing the nodes' states at log index {}",
         begun.index
     ));
     let result = wait(session, begun.index, args.within).await?;
     let outcome = result.outcome();
     let rows = result.digests.iter().map(|member| {
         let verdict = match &member.digest {
-            None => "no answer",
+            None => "no response",
             Some(_) if member.differs => "differs",
             Some(_) if outcome == VerificationOutcome::NoMajority => "no majority",
             Some(_) => "agrees",
@@ -58,13 +58,16 @@ pub(super) async fn run(session: &Session, args: Verify) -> Result<(), CliError>
     })?;
     let (wrong, exit) = match outcome {
         VerificationOutcome::Agreed => return Ok(()),
-        VerificationOutcome::Diverged => ("a node differs from the majority, and stops", Exit::Failed),
+        VerificationOutcome::Diverged => (
+            "a node differs from the majority and is shutting down",
+            Exit::Failed,
+        ),
         VerificationOutcome::NoMajority => (
-            "they differ, and no majority agrees; all nodes go on",
+            "the states differ and no majority agrees; all nodes keep running",
             Exit::Failed,
         ),
         VerificationOutcome::Incomplete | VerificationOutcome::Running | VerificationOutcome::Unspecified => {
-            ("not every node gave a digest", Exit::Partly)
+            ("some nodes did not report a digest", Exit::Partly)
         }
     };
     Err(CliError::failed(TRIED, wrong)
@@ -85,7 +88,7 @@ async fn wait(session: &Session, index: u64, within: Duration) -> Result<GetVeri
             return Ok(latest);
         }
         if latest.index < index && began.elapsed() > UNKNOWN_MAX {
-            let error = CliError::failed(TRIED, "the node that answers takes no part in this comparison");
+            let error = CliError::failed(TRIED, "the node that responded is not part of this comparison");
             return Err(error.exiting(Exit::Unavailable).helping("the same command again"));
         }
         tokio::time::sleep(LOOK_EVERY).await;
@@ -96,5 +99,5 @@ async fn wait(session: &Session, index: u64, within: Duration) -> Result<GetVeri
     );
     Err(error
         .exiting(Exit::TimeOut)
-        .advising("the nodes go on; `pushrail doctor` shows their result"))
+        .advising("the comparison continues; `pushrail doctor` shows the result when it finishes"))
 }

@@ -17,29 +17,33 @@ use crate::format::disk_bytes;
 use crate::session::Trying as _;
 use crate::times;
 
-/// More entries than are in flight at full load.
+/// The lag that causes a warning. It is more entries than are in flight at full load.
 const LAG_ENTRIES_MAX: u64 = 5000;
-/// A due delivery that waits longer shows a backlog.
+/// A delivery that is overdue for longer than this indicates a backlog.
 const DUE_AGE_MAX: Duration = Duration::from_secs(300);
-/// A synchronised clock is never so far off.
+/// The clock offset that causes a warning. A synchronised clock is never this far off.
 const CLOCK_OFFSET_SECONDS_MAX: i64 = 2;
 const MORE_SPACE: &str =
-    "enlarge the disk or remove other files, or shorten the retention with `pushrail tenants update`";
-const SET_CLOCKS: &str = "synchronise the clocks of the machines (NTP)";
+    "enlarge the disk or remove other files, or shorten the retention periods with `pushrail tenants update`";
+const SET_CLOCKS: &str = "synchronise the machines' clocks with NTP";
 
 /// Examines a running cluster through its API.
 pub async fn examine(client: &Client) -> Result<Report, CliError> {
-    let status = status(client).await.trying(|| "examine the cluster".to_owned()).map_err(|error| match error.may_pass() {
+    let status = status(client).await.trying(|| "examine the cluster".to_owned());
+    let status = status.map_err(|error| match error.may_pass() {
         true => error.advising(
-            "check --server, and start a majority of the nodes; without one only the key in auth.bootstrap_key_file \
-             counts. `pushrail doctor --data-dir DIR` says why a node does not start",
+            "check --server, and start a majority of the nodes. Without a majority, only the key in \
+             auth.bootstrap_key_file is accepted. `pushrail doctor --data-dir DIR` shows why a node does not start",
         ),
         false => error,
     })?;
     let mut report = Report::default();
     report.fact("answering_node", status.answering_node);
     if is_blank(&status) {
-        report.error("the node belongs to no cluster", "run `pushrail cluster init` for a new cluster, or `pushrail cluster add` on the one that it is to join");
+        report.error(
+            "the node belongs to no cluster",
+            "run `pushrail cluster init` to create a cluster, or `pushrail cluster add` against an existing one",
+        );
         return Ok(report);
     }
     report.fact("cluster", &status.cluster);
@@ -54,20 +58,20 @@ pub async fn examine(client: &Client) -> Result<Report, CliError> {
     match client.get_verification(GetVerificationRequest {}).await {
         Ok(latest) => verification(&mut report, &latest),
         Err(error) => report.warning(
-            format!("the last comparison of the states is unknown: {error}"),
-            "ask a node that runs this version",
+            format!("cannot get the result of the last state comparison: {error}"),
+            "use --server to select a node that runs the same version as this command",
         ),
     }
     Ok(report)
 }
 
-/// Asks each node of `--server` for what only it knows.
+/// Queries each node in `--server` for problems that only that node can report.
 async fn each_server(report: &mut Report, client: &Client, first: &ClusterStatusResponse) {
     let others = client
         .others()
         .map(|other| async move { other.cluster_status(ClusterStatusRequest {}).await });
     let others = join_all(others).await;
-    // Another node answers in place of a silent one.
+    // If a node is down, another responds in its place, so responses can repeat.
     let mut seen = BTreeSet::new();
     for status in others.iter().flatten().chain([first]) {
         let node = status.answering_node;
@@ -75,11 +79,17 @@ async fn each_server(report: &mut Report, client: &Client, first: &ClusterStatus
             continue;
         }
         if !first.cluster.is_empty() && status.cluster != first.cluster {
-            report.error(format!("node {node} of --server belongs to another cluster, {}", status.cluster),
-              "name the nodes of one cluster. After a restore, stop the old cluster for good before the resume");
+            report.error(
+                format!("node {node} in --server belongs to another cluster, {}", status.cluster),
+                "list the nodes of only one cluster. After a restore, permanently shut down the old cluster before \
+                 you resume the new one",
+            );
         } else if status.locked_destinations > 0 {
-            report.error(format!("destinations whose credential key node {node} lacks: {}", status.locked_destinations),
-              "add the key to credentials.keys_file, and restart the node; if the key is lost, rotate their credentials");
+            report.error(
+                format!("destinations whose credentials node {node} cannot decrypt: {}", status.locked_destinations),
+                "add the missing key to credentials.keys_file, and restart the node; if the key is lost, rotate their \
+                 credentials",
+            );
         }
     }
 }
@@ -87,21 +97,21 @@ async fn each_server(report: &mut Report, client: &Client, first: &ClusterStatus
 fn whole_cluster(report: &mut Report, status: &ClusterStatusResponse) {
     if status.leader_node == 0 {
         report.error(
-            "no leader has a majority, so nothing is accepted or delivered",
-            "start a majority of the nodes, and let them reach each other. If they are lost for good, stop this node \
-             and run `pushrail cluster restore` on its directory",
+            "no leader has a majority, so no events are accepted or delivered",
+            "start a majority of the nodes, and check that they can reach each other. If they are permanently lost, \
+             stop this node and run `pushrail cluster restore` on its data directory",
         );
     }
     if !status.clocks_apart.is_empty() {
         report.error(
-            format!("nothing is accepted: {}", status.clocks_apart),
+            format!("writes are rejected: {}", status.clocks_apart),
             SET_CLOCKS,
         );
     }
     if status.disk_reserve_reached {
         report.error(
-            "publishes are refused: the nodes above their disk reserve are no majority",
-            "make room on the nodes below; publishing then goes on by itself",
+            "publishing is blocked: too few live nodes have free disk space above their reserve",
+            "free up disk space on the nodes that are below their reserve; publishing then resumes automatically",
         );
     }
     if status.awaits_resume {
@@ -112,7 +122,7 @@ fn whole_cluster(report: &mut Report, status: &ClusterStatusResponse) {
     } else if status.shards_unowned > 0 {
         report.warning(
             format!(
-                "{} shards have no owner, and their deliveries wait",
+                "{} shards have no owner, so their deliveries are waiting",
                 status.shards_unowned
             ),
             "wait a few seconds for a leader to assign them",
@@ -120,14 +130,14 @@ fn whole_cluster(report: &mut Report, status: &ClusterStatusResponse) {
     }
     if status.members.iter().filter(|member| !member.joining).count() < 3 {
         report.warning(
-            "the cluster has fewer than three voters, so the loss of one stops it",
+            "the cluster has fewer than three voters, so it stops if one fails",
             "add nodes with `pushrail cluster add`",
         );
     }
     if status.members.iter().any(|member| member.format > status.format) {
         report.warning(
             format!(
-                "an upgrade is unfinished: the data have format {}, and the log is not purged",
+                "an upgrade is unfinished: the data format is still {}, and the Raft log is not being purged",
                 status.format
             ),
             "start all nodes on the new version, take a backup, and run `pushrail cluster raise-format`",
@@ -151,10 +161,10 @@ fn member(report: &mut Report, member: &Member) {
     }
     if member.live == Some(false) && member.copying.is_none() {
         return report.error(
-            format!("node {node} is silent"),
+            format!("node {node} is not responding"),
             format!(
-                "start it; if it fails, read its log and run `pushrail doctor --data-dir DIR` there. If its machine is \
-                 lost, run `pushrail cluster replace {node}`"
+                "start it; if that fails, read its log and run `pushrail doctor --data-dir DIR` on its machine. If the \
+                 machine is lost, run `pushrail cluster replace {node}`"
             ),
         );
     }
@@ -169,12 +179,12 @@ fn member(report: &mut Report, member: &Member) {
     } else if member.live == Some(true) && member.lag_entries > LAG_ENTRIES_MAX {
         report.warning(
             format!("node {node} is {} entries behind", member.lag_entries),
-            "if that lasts, check its disk, its load and its network",
+            "if this persists, check its disk, its load and its network",
         );
     } else if member.live == Some(true) && member.lease_remaining.is_none() {
         report.warning(
-            format!("node {node} has no lease, and delivers nothing"),
-            "if that lasts, check that the leader reaches its address for peers",
+            format!("node {node} has no lease, so it is not delivering"),
+            "if this persists, check that the leader can reach its peer address",
         );
     }
     if member.drained {
@@ -194,7 +204,7 @@ fn member(report: &mut Report, member: &Member) {
     }
     if let Some(age) = times::length_of(member.oldest_due_age).filter(|age| *age > DUE_AGE_MAX) {
         report.warning(
-            format!("a delivery of node {node} has been due for {}", times::length(age)),
+            format!("a delivery on node {node} is overdue by {}", times::length(age)),
             "run `pushrail destinations list --health failing,degraded`, and look for missing credential keys in the \
              node's log",
         );
@@ -209,7 +219,7 @@ fn verification(report: &mut Report, latest: &GetVerificationResponse) {
                 "the state of node {} differed from the majority at index {}",
                 member.node, latest.index
             ),
-            "put its directory aside, start it on an empty one, and run `pushrail cluster verify`",
+            "move its data directory aside, start it on an empty one, and run `pushrail cluster verify`",
         );
     }
     if latest.outcome() == VerificationOutcome::NoMajority {

@@ -30,7 +30,7 @@ impl Report {
         self.facts.push((name, json!(value)));
     }
 
-    /// Adds a problem that puts data or service at stake. Errors stand before warnings.
+    /// Adds a problem that puts data or availability at risk. Errors are listed before warnings.
     pub fn error(&mut self, problem: impl Into<String>, remedy: impl Into<String>) {
         let finding = Finding {
             severity: ERROR,
@@ -40,7 +40,7 @@ impl Report {
         self.findings.insert(self.errors(), finding);
     }
 
-    /// Adds a problem that may be intended, or may pass by itself.
+    /// Adds a problem that may be intended, or may resolve itself.
     pub fn warning(&mut self, problem: impl Into<String>, remedy: impl Into<String>) {
         self.findings.push(Finding {
             severity: WARNING,
@@ -73,7 +73,7 @@ impl Report {
             text.push_str(&format!("\n{severity}: {problem}\n  to do: {remedy}\n"));
         }
         if self.findings.is_empty() {
-            text.push_str("\nno problem found\n");
+            text.push_str("\nno problems found\n");
         }
         let facts: Map<_, _> = self
             .facts
