@@ -15,6 +15,19 @@ use crate::{format, json};
 mod export;
 mod tail;
 
+const LIST_EXAMPLES: &str = "\
+Examples:
+  pushrail attempts list --tenant acme --destination shop --since 2h
+  pushrail attempts list --tenant acme --outcome failed --wide";
+const TAIL_EXAMPLES: &str = "\
+Examples:
+  pushrail attempts tail --tenant acme
+  pushrail attempts tail --tenant acme --outcome failed --since 10m";
+const EXPORT_EXAMPLES: &str = "\
+Examples:
+  pushrail attempts export --tenant acme --since yesterday --file attempts.ndjson
+  pushrail attempts export --tenant acme --format csv --file attempts.csv";
+
 /// List, follow and export delivery attempts
 #[derive(Debug, Args)]
 pub struct Noun {
@@ -28,31 +41,34 @@ pub struct Noun {
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
     /// List a tenant's attempts, newest first
+    #[command(after_help = LIST_EXAMPLES)]
     List(List),
-    /// Show a tenant's attempts as they end, until Ctrl-C
+    /// Print a tenant's attempts as they finish, until you press Ctrl-C
+    #[command(after_help = TAIL_EXAMPLES)]
     Tail(tail::Tail),
     /// Export a tenant's attempts as NDJSON or CSV, in the order in which they were recorded
+    #[command(after_help = EXPORT_EXAMPLES)]
     Export(export::Export),
 }
 
-/// Which attempts.
+/// The filters that all three commands share.
 #[derive(Debug, Args)]
 struct Which {
     #[command(flatten)]
     tenant: TenantFlag,
-    /// Only attempts of this event
+    /// Only attempts for this event
     #[arg(long, value_parser = text)]
     event: Option<String>,
-    /// Only attempts at this destination
+    /// Only attempts to this destination
     #[arg(long, value_parser = text)]
     destination: Option<String>,
-    /// Only attempts with this outcome: delivered or failed
+    /// Only attempts with this outcome
     #[arg(long, value_parser = filter_args::outcome())]
     outcome: Option<AttemptOutcome>,
-    /// Only attempts that failed with this cause: network, timeout, throttle, server, auth, …
+    /// Only attempts that failed with this cause
     #[arg(long, value_parser = filter_args::cause())]
     cause: Option<Cause>,
-    /// Only attempts that got this status
+    /// Only attempts with this response status, such as 503
     #[arg(long, value_parser = number(1, 999))]
     status: Option<u32>,
 }
@@ -177,7 +193,7 @@ fn reason(attempt: &Attempt) -> String {
     let late = if attempt.effective {
         ""
     } else {
-        " (came too late to change anything)"
+        " (recorded too late to affect the delivery)"
     };
     format!("{why}{late}")
 }

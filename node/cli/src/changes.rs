@@ -17,7 +17,15 @@ use crate::times::Times;
 mod export;
 mod verify;
 
-/// List, export and verify changes of settings
+const LIST_EXAMPLES: &str = "\
+Examples:
+  pushrail changes list --tenant acme --destination shop --since 7d";
+const EXPORT_EXAMPLES: &str = "\
+Examples:
+  pushrail changes export --tenant acme --file changes.ndjson
+  pushrail changes verify changes.ndjson";
+
+/// List, export and verify the change log
 #[derive(Debug, Args)]
 pub struct Noun {
     #[command(flatten)]
@@ -29,27 +37,30 @@ pub struct Noun {
 /// The command.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
-    /// List changes that match all filters, newest first; includes removed objects
+    /// List changes that match all filters, newest first, including changes to deleted objects
+    #[command(after_help = LIST_EXAMPLES)]
     List(List),
     /// Export changes as NDJSON or CSV, oldest first
+    #[command(after_help = EXPORT_EXAMPLES)]
     Export(export::Export),
-    /// Check an export without a cluster: that no change was altered, left out or put in between
+    /// Verify that no change in an export was altered, removed or inserted. Does not need a cluster
+    #[command(after_help = EXPORT_EXAMPLES)]
     Verify(verify::Verify),
 }
 
 /// The filters of the list.
 #[derive(Debug, Args)]
 pub(crate) struct List {
-    /// Only changes of this tenant
+    /// Only changes in this tenant
     #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = bare)]
     tenant: Option<String>,
-    /// Only changes of destinations with this id
+    /// Only changes to destinations with this ID
     #[arg(long, value_parser = text)]
     destination: Option<String>,
-    /// Only changes of routes with this id
+    /// Only changes to routes with this ID
     #[arg(long, conflicts_with = "destination", value_parser = text)]
     route: Option<String>,
-    /// Only changes made by this caller
+    /// Only changes made by this caller, as shown in the BY column
     #[arg(long = "by", value_name = "NAME", allow_hyphen_values = true, value_parser = FreeText(text))]
     by: Option<String>,
     #[command(flatten)]
@@ -153,7 +164,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_differs_reads_in_one_line_and_a_secret_only_as_changed() {
+    fn changed_fields_are_shown_on_one_line_without_secret_values() {
         let of = |field: &str, before: Option<&str>, after: Option<&str>, secret| FieldChange {
             field: field.to_owned(),
             before: before.map(str::to_owned),

@@ -14,10 +14,10 @@ use crate::resource::StateInfo;
 use crate::session::{Output, Session, Trying as _};
 use crate::times::{self, Times};
 
-/// Bars from none to the largest.
+/// The bar characters, from empty to full height.
 const BARS: [char; 9] = [' ', '▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
 
-/// Counts a replay of a span of time and prints it. `rate_limit` is that of the replay.
+/// Counts and prints the deliveries that a replay of a time range would send. `rate_limit` is the replay's rate limit.
 pub(crate) async fn deliveries(
     session: &Session,
     request: CountReplayRequest,
@@ -38,7 +38,7 @@ pub(crate) async fn deliveries(
     }
 }
 
-/// Counts a replay of dead letters and prints it; without a rate limit it is 0.
+/// Counts and prints the dead letters that a replay would send. A `rate_limit` of 0 means no limit.
 pub(crate) async fn dead_letters(
     session: &Session,
     request: CountDeadLettersRequest,
@@ -54,12 +54,12 @@ pub(crate) async fn dead_letters(
         let answer = answer.trying(|| format!("count the dead letters of {}", request.destination))?;
         counted = add(counted, all_dead(answer));
         if counted.next_page_token.is_empty() {
-            return show(session, &counted, "died", rate_limit);
+            return show(session, &counted, "dead-lettered", rate_limit);
         }
     }
 }
 
-/// A replay of dead letters takes all of them.
+/// Converts a count of dead letters to a replay count in which all of them are replayed.
 fn all_dead(answer: CountDeadLettersResponse) -> CountReplayResponse {
     let parts = answer.parts.into_iter().map(|part| ReplayPart {
         start: part.start,
@@ -100,7 +100,7 @@ fn show(
     Ok(())
 }
 
-/// Adds the parts of the next call to those so far.
+/// Adds the counts of the next page to the totals.
 fn add(so_far: CountReplayResponse, mut next: CountReplayResponse) -> CountReplayResponse {
     for (part, before) in next.parts.iter_mut().zip(so_far.parts) {
         part.to_replay += before.to_replay;
@@ -146,7 +146,7 @@ fn render(counted: &CountReplayResponse, what: &str, rate_limit: u32, times: &Ti
         (_, 0) => format!("to replay: {to_replay}\n"),
         _ => {
             let takes = times::length(takes);
-            format!("to replay: {to_replay}; at {rate_limit} events a second this takes {takes} or more\n")
+            format!("to replay: {to_replay}; at {rate_limit} events per second this takes at least {takes}\n")
         }
     });
     text
@@ -156,7 +156,7 @@ fn render(counted: &CountReplayResponse, what: &str, rate_limit: u32, times: &Ti
 fn bars(counts: &[u64]) -> String {
     let largest = counts.iter().copied().max().unwrap_or_default().max(1);
     let bar = |count: u64| {
-        // From 0 to the number of bars, rounded up: whatever is there can be seen.
+        // The height is rounded up, so that every count above zero is visible.
         let height = (u128::from(count) * 8).div_ceil(u128::from(largest));
         let height = usize::try_from(height).unwrap_or_default();
         BARS.get(height).copied().unwrap_or(' ')
@@ -206,7 +206,7 @@ mod tests {
             "{text}"
         );
         assert!(
-            text.contains("to replay: 60000600; at 100 events a second this takes 6 d 22 h or more"),
+            text.contains("to replay: 60000600; at 100 events per second this takes at least 6 d 22 h"),
             "{text}"
         );
         assert!(text.lines().all(|line| line.chars().count() <= 81), "{text}");

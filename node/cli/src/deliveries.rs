@@ -16,7 +16,19 @@ use crate::resource::Resource;
 use crate::session::Session;
 use crate::times::Times;
 
-/// List deliveries and send them again
+const LIST_EXAMPLES: &str = "\
+Examples:
+  pushrail deliveries list --tenant acme --destination shop --state scheduled";
+const RETRY_EXAMPLES: &str = "\
+Examples:
+  pushrail deliveries retry --tenant acme dlv_…
+  pushrail deliveries retry --tenant acme --all --destination shop --wait";
+const REPLAY_EXAMPLES: &str = "\
+Examples:
+  pushrail deliveries replay --tenant acme --since 2h --dry-run
+  pushrail deliveries replay --tenant acme --since 2h --destination shop --failed --wait";
+
+/// List, retry and replay deliveries
 #[derive(Debug, Args)]
 pub struct Noun {
     #[command(flatten)]
@@ -28,11 +40,14 @@ pub struct Noun {
 /// The command.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
-    /// List a tenant's deliveries by the acceptance of their events, newest first
+    /// List a tenant's deliveries, newest event first
+    #[command(after_help = LIST_EXAMPLES)]
     List(List),
-    /// Send deliveries at once that wait for a retry: chosen ones, or all of a destination
+    /// Send deliveries now that are waiting for a retry, either by ID or all for one destination
+    #[command(after_help = RETRY_EXAMPLES)]
     Retry(retry::Retry),
-    /// Send the events of a time span again, to one destination or to all; --dry-run counts them first
+    /// Resend the events of a time range to one destination or to all, in a background job
+    #[command(after_help = REPLAY_EXAMPLES)]
     Replay(replay::Replay),
 }
 
@@ -44,7 +59,7 @@ pub(crate) struct List {
     /// Only deliveries to this destination
     #[arg(long, value_parser = text)]
     destination: Option<String>,
-    /// Only deliveries in this state: scheduled, delivered, dead, discarded, expired, cancelled
+    /// Only deliveries in this state
     #[arg(long, value_parser = filter_args::state())]
     state: Option<DeliveryState>,
     #[command(flatten)]

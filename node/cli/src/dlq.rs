@@ -23,6 +23,19 @@ use crate::session::{Output, Session, Trying as _};
 use crate::times::Times;
 use crate::{count, explain, format, json as to_json};
 
+const LIST_EXAMPLES: &str = "\
+Examples:
+  pushrail dlq list --tenant acme --by-cause
+  pushrail dlq list --tenant acme --destination shop --cause auth";
+const REPLAY_EXAMPLES: &str = "\
+Examples:
+  pushrail dlq replay --tenant acme dlv_…
+  pushrail dlq replay --tenant acme --all --destination shop --wait";
+const DISCARD_EXAMPLES: &str = "\
+Examples:
+  pushrail dlq discard --tenant acme dlv_… --yes
+  pushrail dlq discard --tenant acme --all --destination shop --cause rejected --yes";
+
 /// Manage dead letters
 #[derive(Debug, Args)]
 pub struct Noun {
@@ -35,11 +48,12 @@ pub struct Noun {
 /// The command.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
-    /// List dead letters; newest first within a destination
+    /// List dead letters, newest first for each destination
+    #[command(after_help = LIST_EXAMPLES)]
     List(List),
     /// Show a dead letter with all its attempts
     Show {
-        /// The delivery's id (dlv_…)
+        /// ID of the delivery (dlv_…)
         #[arg(value_parser = text)]
         delivery: String,
         #[command(flatten)]
@@ -47,25 +61,27 @@ pub(crate) enum Verb {
         #[command(flatten)]
         fresh: Fresh,
     },
-    /// Replay dead letters with the same payload and event id, and with all retries
+    /// Resend dead letters with the same payload and event ID, and reset their retry count
+    #[command(after_help = REPLAY_EXAMPLES)]
     Replay {
         #[command(flatten)]
         which: Which,
-        /// Count the dead letters of a destination and show when they died; replay nothing
+        /// Count the dead letters and chart when they failed, without replaying them. Requires --all
         #[arg(long, requires = "all", conflicts_with_all = ["deliveries", "wait", "request_id"])]
         dry_run: bool,
-        /// Run the destination's present transform, instead of sending the same payload again
+        /// Run the destination's current transform instead of resending the same payload
         #[arg(long)]
         retransform: bool,
     },
-    /// Discard dead letters for good; their attempts stay on record
+    /// Permanently discard dead letters. Their attempts are kept
+    #[command(after_help = DISCARD_EXAMPLES)]
     Discard {
         #[command(flatten)]
         which: Which,
         #[command(flatten)]
         confirm: Confirm,
     },
-    /// Manage jobs: replays and discards of whole destinations
+    /// Manage background jobs. Same as `pushrail jobs`
     #[command(subcommand)]
     Jobs(jobs::Verb),
 }
@@ -81,10 +97,10 @@ pub(crate) struct List {
     /// Count dead letters by cause instead of listing them
     #[arg(long, conflicts_with_all = ["cause", "status", "event_type", "since", "until", "oldest_first"])]
     by_cause: bool,
-    /// Only dead letters whose last attempt failed with this cause: auth, missing, rejected, server, …
+    /// Only dead letters whose last attempt failed with this cause
     #[arg(long, value_parser = filter_args::cause())]
     cause: Option<Cause>,
-    /// Only dead letters whose last attempt got this status
+    /// Only dead letters whose last attempt had this response status, such as 401
     #[arg(long, value_parser = number(1, 999))]
     status: Option<u32>,
     #[command(flatten)]
@@ -95,28 +111,28 @@ pub(crate) struct List {
     fresh: Fresh,
 }
 
-/// The chosen dead letters.
+/// The dead letters to replay or discard.
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("which").required(true).args(["deliveries", "all"])))]
 pub(crate) struct Which {
     #[command(flatten)]
     tenant: TenantFlag,
-    /// The deliveries' ids (dlv_…); - reads them from stdin, one a line, as printed by dlq list --all -o name
+    /// Delivery IDs (dlv_…), or - to read them from stdin, one per line, as `dlq list --all -o name` prints them
     #[arg(value_name = "DELIVERY", value_parser = text)]
     deliveries: Vec<String>,
-    /// All present dead letters of a destination, by a background job
+    /// Process all of a destination's current dead letters in a background job
     #[arg(long, requires = "destination")]
     all: bool,
-    /// The destination, with --all
+    /// ID of the destination. Requires --all
     #[arg(long, value_parser = text, requires = "all", conflicts_with = "deliveries")]
     destination: Option<String>,
     /// Only dead letters whose last attempt failed with this cause
     #[arg(long, value_parser = filter_args::cause(), requires = "all", conflicts_with = "deliveries")]
     cause: Option<Cause>,
-    /// Wait for the job and report its progress
+    /// Wait for the job to finish, and print its progress
     #[arg(long, requires = "all", conflicts_with = "deliveries")]
     wait: bool,
-    /// Largest number of events a second [default: as many as the destination keeps up with]
+    /// Maximum number of events per second [default: as fast as the destination allows]
     #[arg(
         long,
         value_name = "EVENTS",
@@ -363,7 +379,7 @@ mod tests {
     }
 
     #[test]
-    fn what_narrows_a_job_is_refused_beside_chosen_deliveries() {
+    fn job_flags_are_rejected_together_with_delivery_ids() {
         let read = |line: &str| Line::try_parse_from(format!("x --tenant acme {line}").split_whitespace());
 
         assert!(read("dlv_1 dlv_2").is_ok());

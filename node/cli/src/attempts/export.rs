@@ -12,12 +12,13 @@ use crate::format;
 use crate::json;
 use crate::session::Session;
 
-/// Which attempts, and where to. Times are those at which attempts were recorded: what ended before is complete.
+/// The filters and the output file. The time range selects attempts by when they were recorded, so a past range never
+/// gains attempts.
 #[derive(Debug, Args)]
 pub(crate) struct Export {
     #[command(flatten)]
     which: Which,
-    /// Only attempts of events of this type
+    /// Only attempts for events of this type
     #[arg(long = "type", value_name = "TYPE", value_parser = text)]
     event_type: Option<String>,
     #[command(flatten)]

@@ -16,20 +16,20 @@ use crate::stdout::Reader;
 use crate::times::{self, Times};
 use crate::{format, json};
 
-/// Columns of a terminal that nobody has widened.
+/// The default width of a terminal, in columns.
 const WIDTH: usize = 80;
-/// Attempts fetched at a time.
+/// The maximum number of attempts per request.
 const PAGE: u32 = 500;
 
-/// Which attempts, and from when on.
+/// The filters and the start time.
 #[derive(Debug, Args)]
 pub(crate) struct Tail {
     #[command(flatten)]
     which: Which,
-    /// Only attempts of events of this type
+    /// Only attempts for events of this type
     #[arg(long = "type", value_name = "TYPE", value_parser = text)]
     event_type: Option<String>,
-    /// Begin with attempts that ended at or after this time, such as 10m (ago) or 08:26 [default: from now on]
+    /// Start with the attempts recorded at or after this time, such as 10m (ago) or 08:26 [default: now]
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     since: Option<String>,
 }
@@ -40,7 +40,7 @@ pub(super) async fn run(session: &Session, tail: Tail) -> Result<(), CliError> {
         event_type: tail.event_type.unwrap_or_default(),
         since: since.map(|text| moment(session, "--since", text)).transpose()?,
         by_record: true,
-        // The first answer comes at once: with its token any other node can go on.
+        // The first request returns immediately, so that its page token is available if the node fails.
         wait: Some(times::duration(std::time::Duration::from_millis(1))),
         page_size: PAGE,
         consistency: linearizable(),
@@ -49,7 +49,7 @@ pub(super) async fn run(session: &Session, tail: Tail) -> Result<(), CliError> {
     follow::until_asked_to_end(show(session, request)).await
 }
 
-/// Shows attempts until nobody reads them.
+/// Prints attempts until stdout is closed.
 async fn show(session: &Session, mut request: ListAttemptsRequest) -> Result<(), CliError> {
     let mut nodes = Nodes::new(session, "follow attempts");
     loop {
@@ -68,18 +68,18 @@ async fn show(session: &Session, mut request: ListAttemptsRequest) -> Result<(),
             }
         }
         if request.page_token.is_empty() {
-            session.warn("following attempts; Ctrl-C ends it");
+            session.warn("following attempts; press Ctrl-C to stop");
         }
         request.page_token = answer.next_page_token;
         request.wait = Some(times::duration(follow::WAIT));
-        // Another node may be behind the one that has answered.
+        // Another node may be behind the one that responded.
         request.consistency = Some(Consistency {
             level: Some(consistency::Level::AtLeast(answer.applied)),
         });
     }
 }
 
-/// When it ended, what came of it, how long it took, where it went and with what.
+/// Formats an attempt as one line: time, outcome, status, duration, destination and event.
 fn line(times: &Times, attempt: &Attempt) -> String {
     let outcome = match &attempt.failure {
         None => "delivered".to_owned(),
@@ -96,7 +96,7 @@ fn line(times: &Times, attempt: &Attempt) -> String {
     let room = WIDTH.saturating_sub(begin.len() + attempt.event.len() + 4);
     let destination = match attempt.destination.get(..room) {
         Some(whole) if whole.len() == attempt.destination.len() => whole.to_owned(),
-        // Ids have one byte a letter.
+        // Ids are ASCII, so each byte is one character.
         Some(_) => format!(
             "{}…",
             attempt

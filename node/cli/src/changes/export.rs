@@ -11,10 +11,10 @@ use crate::export::{self, Exported, Page};
 use crate::format;
 use crate::session::Session;
 
-/// Whose changes, and where to. There are no other filters: an export with gaps could not be verified.
+/// The tenant and the output file. There are no other filters, because an export with gaps could not be verified.
 #[derive(Debug, Args)]
 pub(crate) struct Export {
-    /// Only changes of this tenant
+    /// Only changes in this tenant [default: all tenants, and the cluster itself]
     #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = bare)]
     tenant: Option<String>,
     #[command(flatten)]

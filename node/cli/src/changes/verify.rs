@@ -15,10 +15,10 @@ use crate::error::CliError;
 use crate::format;
 use crate::session::{Output, Session};
 
-/// Which file.
+/// The file to verify.
 #[derive(Debug, Args)]
 pub(crate) struct Verify {
-    /// The export, as `pushrail changes export` writes it as NDJSON; - is stdin
+    /// NDJSON file written by `pushrail changes export`, or - for stdin
     file: PathBuf,
 }
 
@@ -35,20 +35,20 @@ pub(super) fn run(session: &Session, verify: &Verify) -> Result<(), CliError> {
     session.show(&output(&chains))
 }
 
-/// What is known of a tenant's chain so far.
+/// The part of a tenant's hash chain that has been verified.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Chain {
-    /// Changes from before there was one: they have no hash.
+    /// The number of changes from before data format 2, which have no hash.
     unchecked: u64,
     /// The number of the first change.
     first: u64,
-    /// The number of the last one; 0: there was none yet.
+    /// The number of the last change, or 0 if there is none yet.
     last: u64,
-    /// Its hash.
+    /// The hash of the last change.
     hash: String,
 }
 
-/// What of a line places it in its chain.
+/// The fields of a line that determine its position in a chain.
 #[derive(Deserialize)]
 struct Line {
     change: String,
@@ -62,7 +62,7 @@ struct Line {
     hash: String,
 }
 
-/// The chains of all tenants; or which line is the first that is wrong, and why.
+/// Returns the chains of all tenants, or an error that describes the first invalid line.
 fn check(mut lines: impl BufRead) -> Result<BTreeMap<String, Chain>, String> {
     let mut chains = BTreeMap::new();
     let mut text = Vec::new();
@@ -76,11 +76,11 @@ fn check(mut lines: impl BufRead) -> Result<BTreeMap<String, Chain>, String> {
         }
         let wrong = |why: String| format!("line {number}{why}");
         let Some(text) = text.strip_suffix(b"\n") else {
-            let why = " ends in its middle: the export was interrupted, and the same command goes on with it";
+            let why = " is incomplete: the export was interrupted; run the same export command to resume it";
             return Err(wrong(why.to_owned()));
         };
         let line: Line = serde_json::from_slice(text)
-            .map_err(|error| wrong(format!(" is no change as an export has it: {error}")))?;
+            .map_err(|error| wrong(format!(" is not a valid change record: {error}")))?;
         let chain: &mut Chain = chains.entry(line.tenant.clone()).or_default();
         follow(chain, &line, text).map_err(|why| wrong(format!(", {}, {why}", line.change)))?;
     }
@@ -91,38 +91,38 @@ fn check(mut lines: impl BufRead) -> Result<BTreeMap<String, Chain>, String> {
 fn follow(chain: &mut Chain, line: &Line, text: &[u8]) -> Result<(), String> {
     if line.hash.is_empty() {
         if line.number > 0 || chain.last > 0 {
-            return Err("has lost its hash".to_owned());
+            return Err("is missing its hash".to_owned());
         }
         chain.unchecked += 1;
         return Ok(());
     }
-    // The hash stands at the end of the line, and is made of the line without it.
+    // The hash is the last field, and covers the line without that field.
     let end = format!(",\"hash\":\"{}\"}}", line.hash);
     let Some(record) = text.strip_suffix(end.as_bytes()) else {
-        return Err("was altered: its hash is not the last that it says".to_owned());
+        return Err("was altered: its hash is not the last field".to_owned());
     };
     let found = Sha256::new().chain_update(record).chain_update("}").finalize();
     let found: String = found.iter().map(|byte| format!("{byte:02x}")).collect();
     if found != line.hash {
         return Err(format!(
-            "was altered: its hash is {}, and should be {found}",
+            "was altered: its recorded hash is {}, but its content hashes to {found}",
             line.hash
         ));
     }
     if line.number == 0 {
-        return Err("has a hash, and no number".to_owned());
+        return Err("has a hash but no number".to_owned());
     }
     let next = chain.last + 1;
     match chain.last {
         0 if chain.unchecked > 0 && line.number > 1 => {
             return Err(format!(
-                "is number {}, and those before it have lost their hashes",
+                "is number {}, but the changes before it are missing their hashes",
                 line.number
             ));
         }
         0 => chain.first = line.number,
         last if line.number <= last => {
-            return Err(format!("is number {}, and follows number {last}", line.number));
+            return Err(format!("is number {}, but follows number {last}", line.number));
         }
         last if line.number > next => {
             let missing = line.number - next;
@@ -132,12 +132,14 @@ fn follow(chain: &mut Chain, line: &Line, text: &[u8]) -> Result<(), String> {
                 "changes are",
             );
             return Err(format!(
-                "is number {}, and follows number {last}: {missing} missing",
+                "is number {}, but follows number {last}: {missing} missing",
                 line.number
             ));
         }
         _ if line.previous != chain.hash => {
-            return Err("follows another change than the one before it: that one was exchanged".to_owned());
+            return Err(
+                "does not contain the hash of the previous change: one of the two was replaced".to_owned(),
+            );
         }
         _ => {}
     }
@@ -152,14 +154,14 @@ fn output(chains: &BTreeMap<String, Chain>) -> Output {
     };
     let total: u64 = chains.values().map(checked).sum();
     let count = format::count(usize::try_from(total).unwrap_or(usize::MAX), "change", "changes");
-    let mut text = format!("{count}: none was altered, left out or put in between\n");
+    let mut text = format!("{count} verified: none was altered, removed or inserted\n");
     for (tenant, chain) in chains {
         let name = if tenant.is_empty() { "the cluster" } else { tenant };
         let name = format::one_line(name);
         if chain.unchecked > 0 {
             let unchecked = chain.unchecked;
             text.push_str(&format!(
-                "{name}: {unchecked} from before data format 2 cannot be checked\n"
+                "{name}: changes from before data format 2, which cannot be verified: {unchecked}\n"
             ));
         }
         if chain.last > 0 {
@@ -167,7 +169,7 @@ fn output(chains: &BTreeMap<String, Chain>) -> Output {
                 first, last, hash, ..
             } = chain;
             text.push_str(&format!(
-                "{name}: number {first} to {last}, whose hash is\n  {hash}\n"
+                "{name}: changes {first} to {last}, ending with the hash\n  {hash}\n"
             ));
         }
     }
@@ -224,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn a_whole_export_fits_and_so_does_any_piece_of_it_without_a_gap() {
+    fn a_whole_export_is_valid_and_so_is_any_contiguous_part() {
         let lines = export();
 
         let whole = verdict(&lines).unwrap();
@@ -255,7 +257,7 @@ mod tests {
         let mut bare = export();
         let end = bare[2].find(",\"hash\"").unwrap();
         bare[2].replace_range(end.., "}");
-        // Somebody who knows how it is done makes a change anew, with a hash that fits it.
+        // A forged change has a valid hash of its own.
         let mut forged = export();
         let record = "{\"change\":\"chg_2\",\"number\":2,\"tenant\":\"acme\",\"object\":\"x\"";
         let hash: String = Sha256::digest(format!("{record}}}").as_bytes())
@@ -267,15 +269,18 @@ mod tests {
         for (lines, expected) in [
             (
                 without(2),
-                "line 4, chg_4, is number 3, and follows number 1: 1 change is missing",
+                "line 4, chg_4, is number 3, but follows number 1: 1 change is missing",
             ),
             (changed(4, "chg_4", "chg_9"), "line 5, chg_9, was altered"),
-            (swapped, "line 5, chg_5, is number 4, and follows number 2"),
-            (twice, "line 4, chg_2, is number 2, and follows number 2"),
-            (bare, "line 3, chg_2, has lost its hash"),
-            (forged, "line 3, chg_2, follows another change"),
-            (without(1), "line 2, chg_2, is number 2, and those before it"),
-            (changed(1, "{", "["), "line 2 is no change as an export has it"),
+            (swapped, "line 5, chg_5, is number 4, but follows number 2"),
+            (twice, "line 4, chg_2, is number 2, but follows number 2"),
+            (bare, "line 3, chg_2, is missing its hash"),
+            (forged, "line 3, chg_2, does not contain the hash"),
+            (
+                without(1),
+                "line 2, chg_2, is number 2, but the changes before it",
+            ),
+            (changed(1, "{", "["), "line 2 is not a valid change record"),
         ] {
             let wrong = verdict(&lines).unwrap_err();
             assert!(wrong.starts_with(expected), "{wrong}");
@@ -284,7 +289,7 @@ mod tests {
         assert!(
             check(half.as_bytes())
                 .unwrap_err()
-                .starts_with("line 1 ends in its middle")
+                .starts_with("line 1 is incomplete")
         );
     }
 }

@@ -11,34 +11,39 @@ use crate::error::CliError;
 use crate::filter_args::moment;
 use crate::session::Session;
 
-/// The events.
+/// The events to replay.
 #[derive(Debug, Args)]
 pub(crate) struct Replay {
     #[command(flatten)]
     tenant: TenantFlag,
-    /// Only to this destination [default: to all that are neither paused nor disabled, one after the other]
+    /// Replay only to this destination [default: all that are not paused or disabled, one at a time]
     #[arg(long, value_parser = text)]
     destination: Option<String>,
-    /// Events accepted at or after this time, such as 2026-11-24 10:00, 08:26 (today), yesterday, or 2h (ago); local
-    /// time, or UTC with --utc
+    /// Replay events accepted at or after this time, such as '2026-11-24 10:00', 08:26 (today), yesterday or 2h (ago).
+    /// Times are local unless you pass --utc
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     since: String,
-    /// Events accepted before this time, in the same forms [default: now]
+    /// Replay events accepted before this time, in the same formats as --since [default: now]
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     until: Option<String>,
-    /// Only what failed for good, not what was delivered
+    /// Replay only deliveries that became dead letters, and skip those that succeeded
     #[arg(long)]
     failed: bool,
-    /// Run the destination's present transform, instead of sending the same payload again
+    /// Run the destination's current transform instead of resending the same payload
     #[arg(long)]
     retransform: bool,
-    /// Count the events and show when they were accepted; send nothing
+    /// Count the deliveries and chart when their events were accepted, without sending anything
     #[arg(long, conflicts_with_all = ["wait", "request_id"])]
     dry_run: bool,
-    /// Largest number of events a second
-    #[arg(long, value_name = "EVENTS", default_value_t = limits::REPLAY_RATE_DEFAULT, value_parser = number(1, limits::JOB_RATE_MAX))]
+    /// Maximum number of events per second
+    #[arg(
+        long,
+        value_name = "EVENTS",
+        default_value_t = limits::REPLAY_RATE_DEFAULT,
+        value_parser = number(1, limits::JOB_RATE_MAX)
+    )]
     rate_limit: u32,
-    /// Wait for the job and report its progress
+    /// Wait for the job to finish, and print its progress
     #[arg(long)]
     wait: bool,
     #[command(flatten)]

@@ -9,22 +9,22 @@ use crate::dlq::{chosen, jobs};
 use crate::error::CliError;
 use crate::session::Session;
 
-/// The deliveries.
+/// The deliveries to retry.
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("which").required(true).args(["deliveries", "all"])))]
 pub(crate) struct Retry {
     #[command(flatten)]
     tenant: TenantFlag,
-    /// The deliveries' ids (dlv_…); - reads them from stdin, one a line, as printed by deliveries list --all -o name
+    /// Delivery IDs (dlv_…), or - to read them from stdin, one per line, as `deliveries list --all -o name` prints them
     #[arg(value_name = "DELIVERY", value_parser = text)]
     deliveries: Vec<String>,
-    /// All deliveries of a destination that wait for a retry, by a background job
+    /// Retry all of a destination's deliveries that are waiting for a retry, in a background job
     #[arg(long, requires = "destination")]
     all: bool,
-    /// The destination, with --all
+    /// ID of the destination. Requires --all
     #[arg(long, value_parser = text, requires = "all", conflicts_with = "deliveries")]
     destination: Option<String>,
-    /// Largest number of events a second [default: as many as the destination keeps up with]
+    /// Maximum number of events per second [default: as fast as the destination allows]
     #[arg(
         long,
         value_name = "EVENTS",
@@ -33,7 +33,7 @@ pub(crate) struct Retry {
         value_parser = number(1, limits::JOB_RATE_MAX)
     )]
     rate_limit: Option<u32>,
-    /// Wait for the job and report its progress
+    /// Wait for the job to finish, and print its progress
     #[arg(long, requires = "all", conflicts_with = "deliveries")]
     wait: bool,
     #[command(flatten)]
@@ -46,7 +46,7 @@ pub(super) async fn run(session: &Session, retry: Retry) -> Result<(), CliError>
         return chosen::retry(session, &tenant, retry.deliveries, &retry.request).await;
     }
     let destination = retry.destination.unwrap_or_default();
-    let tried = || format!("retry the deliveries of {destination}");
+    let tried = || format!("retry the deliveries to {destination}");
     let ask = |request_id| {
         session.client.retry_all_deliveries(RetryAllDeliveriesRequest {
             tenant: tenant.clone(),

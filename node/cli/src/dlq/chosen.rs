@@ -18,9 +18,9 @@ use crate::session::{Output, Session, Trying as _};
 use crate::table::table;
 use crate::{format, input};
 
-/// Largest number of deliveries in one call.
+/// The maximum number of deliveries in one call.
 const CHOSEN_MAX: usize = 256;
-/// The verb that is about waiting deliveries; all others are about dead letters.
+/// The only verb that applies to waiting deliveries. The others apply to dead letters.
 const RETRY: &str = "retry";
 
 /// Replays chosen dead letters.
@@ -46,7 +46,7 @@ pub(crate) async fn replay(
     order.run(session, ask).await
 }
 
-/// Sends chosen deliveries at once that wait for a retry.
+/// Immediately sends chosen deliveries that are waiting for a retry.
 pub(crate) async fn retry(
     session: &Session,
     tenant: &str,
@@ -133,7 +133,7 @@ impl ChosenLetters {
         if bytes > most {
             let calls = format::count(last + 1, "call", "calls");
             let wrong = format!(
-                "the request id has {} bytes; for {calls} it may have {}; nothing was sent",
+                "--request-id is {} bytes long, but the limit for {calls} is {}; nothing was sent",
                 order.id.len(),
                 most - (bytes - order.id.len())
             );
@@ -185,7 +185,7 @@ impl ChosenLetters {
         (results, check_outcomes(&ends, self.verb))
     }
 
-    /// Creates the error of a later call, which says that earlier ones took effect.
+    /// Builds the error for a failed call, and notes whether earlier calls took effect.
     fn cut_short(&self, results: &Results, error: CliError) -> CliError {
         let (done, all) = (results.came.len(), self.deliveries.len());
         if done == 0 {
@@ -202,7 +202,9 @@ impl ChosenLetters {
         error
             .trying(tried)
             .exiting(exit)
-            .noting(["the others were answered before that, each as it is shown".to_owned()].into_iter())
+            .noting(
+                ["the other deliveries were processed first, with the results shown".to_owned()].into_iter(),
+            )
             .helping(&repeat("--request-id", &self.id))
     }
 }
@@ -263,7 +265,7 @@ impl From<DeliveryResult> for LetterResult {
     }
 }
 
-/// What a verb is about.
+/// Returns the plural noun for the objects that a verb applies to.
 fn objects(verb: &str) -> &'static str {
     match verb {
         RETRY => "deliveries",
@@ -274,7 +276,7 @@ fn objects(verb: &str) -> &'static str {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Outcome {
     Well,
-    /// It is no dead letter, or does not wait for a retry.
+    /// The delivery is not a dead letter, or is not waiting for a retry.
     NotDead,
     Unknown,
 }
@@ -327,14 +329,17 @@ fn check_outcomes(outcomes: &[Outcome], verb: &str) -> Result<(), CliError> {
             "not waiting for a retry",
             "pushrail deliveries list --state scheduled --tenant <tenant>",
         ),
-        _ => ("not dead letters any more", "pushrail dlq list --tenant <tenant>"),
+        _ => (
+            "not in the dead-letter queue",
+            "pushrail dlq list --tenant <tenant>",
+        ),
     };
     let (why, exit) = if unknown == failed {
-        ("there is no such delivery".to_owned(), Exit::NotFound)
+        ("delivery not found".to_owned(), Exit::NotFound)
     } else if unknown == 0 {
         (not_these.to_owned(), Exit::Conflict)
     } else {
-        (format!("{not_these}, or unknown"), Exit::Failed)
+        (format!("{not_these}, or not found"), Exit::Failed)
     };
     let exit = if failed == outcomes.len() {
         exit
@@ -353,7 +358,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_exit_code_says_what_replays_came_to() {
+    fn the_exit_code_reflects_the_outcomes() {
         let exit = |outcomes: &[Outcome]| check_outcomes(outcomes, "replay").map_err(|error| error.exit());
 
         assert_eq!(exit(&[Outcome::Well]), Ok(()));
@@ -371,7 +376,7 @@ mod tests {
         ChosenLetters::new("replay", Ids::OneEach, deliveries.collect(), &given)
     }
 
-    /// Answers calls until the one of this number, which meets a full disk.
+    /// Simulates calls that succeed until call number `refused`, which fails because the disk is full.
     async fn asked(order: &ChosenLetters, refused: usize, end: Outcome) -> (Results, CliError, Vec<String>) {
         let ids = std::cell::RefCell::new(Vec::new());
         let ask = |deliveries: Vec<String>, id: String| {
@@ -399,7 +404,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_was_done_before_a_refusal_is_told_with_the_id_for_a_repeat() {
+    async fn a_failed_later_call_reports_the_earlier_results_and_the_request_id() {
         let order = order(300, "mine").unwrap();
 
         let (results, error, ids) = asked(&order, 1, Outcome::Well).await;
@@ -411,14 +416,14 @@ mod tests {
             error.text(),
             "error: cannot replay 44 of 300 deliveries: the disk is full\n\
              \x20 it was certainly not accepted\n\
-             \x20 answered by a:1\n\
-             \x20 the others were answered before that, each as it is shown\n\
-             \x20 try: the same command with --request-id mine: what was accepted already is not done twice\n"
+             \x20 response from a:1\n\
+             \x20 the other deliveries were processed first, with the results shown\n\
+             \x20 try: the same command with --request-id mine: anything already accepted is not repeated\n"
         );
     }
 
     #[tokio::test]
-    async fn where_nothing_was_done_a_refusal_is_all_there_is_to_tell() {
+    async fn a_failure_is_not_partial_if_nothing_was_replayed() {
         let order = order(300, "mine").unwrap();
 
         let (nothing, first, _) = asked(&order, 0, Outcome::Well).await;
@@ -437,7 +442,7 @@ mod tests {
     }
 
     #[test]
-    fn an_id_that_becomes_too_long_for_a_later_call_is_refused_before_the_first() {
+    fn an_id_that_becomes_too_long_for_a_later_call_is_rejected_before_the_first() {
         let long = "x".repeat(127);
 
         let refused = order(257, &long).unwrap_err();
@@ -445,8 +450,8 @@ mod tests {
         assert_eq!(refused.exit(), Exit::Usage);
         assert_eq!(
             refused.text(),
-            "error: cannot replay dead letters: the request id has 127 bytes; for 2 calls it may have 126; nothing \
-             was sent\n"
+            "error: cannot replay dead letters: --request-id is 127 bytes long, but the limit for 2 calls is 126; \
+             nothing was sent\n"
         );
         assert!(order(256, &long).is_ok() && order(257, &"x".repeat(126)).is_ok());
         assert!(order(1, &"x".repeat(129)).is_err());

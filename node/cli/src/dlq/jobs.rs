@@ -22,7 +22,7 @@ use crate::times::Times;
 /// The command.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
-    /// List a tenant's running jobs and its last hundred ones, newest first
+    /// List a tenant's running and finished jobs, newest first. Up to 100 are kept
     List {
         #[command(flatten)]
         tenant: TenantFlag,
@@ -31,7 +31,7 @@ pub(crate) enum Verb {
     },
     /// Show a job and its progress
     Get {
-        /// The job's id (job_…)
+        /// ID of the job (job_…)
         #[arg(value_parser = text)]
         job: String,
         #[command(flatten)]
@@ -39,9 +39,9 @@ pub(crate) enum Verb {
         #[command(flatten)]
         fresh: Fresh,
     },
-    /// Cancel a job; what it has done stays done
+    /// Cancel a job. Work that it has already done is not undone
     Cancel {
-        /// The job's id (job_…)
+        /// ID of the job (job_…)
         #[arg(value_parser = text)]
         job: String,
         #[command(flatten)]
@@ -49,9 +49,9 @@ pub(crate) enum Verb {
         #[command(flatten)]
         request: RequestId,
     },
-    /// Pause a job; it goes on from there when it is resumed
+    /// Pause a job. When you resume it, it continues where it stopped
     Pause {
-        /// The job's id (job_…)
+        /// ID of the job (job_…)
         #[arg(value_parser = text)]
         job: String,
         #[command(flatten)]
@@ -61,7 +61,7 @@ pub(crate) enum Verb {
     },
     /// Resume a paused job
     Resume {
-        /// The job's id (job_…)
+        /// ID of the job (job_…)
         #[arg(value_parser = text)]
         job: String,
         #[command(flatten)]
@@ -148,18 +148,18 @@ pub(crate) struct NewJob {
     pub(crate) destination: String,
     pub(crate) cause: Cause,
     pub(crate) retransform: bool,
-    /// Events a second; 0: as many as the destination keeps up with.
+    /// The maximum number of events per second. With 0, the job runs as fast as the destination allows.
     pub(crate) rate_limit: u32,
 }
 
-/// Starts a job and, if requested, waits for its end.
+/// Starts a job and, if requested, waits for it to finish.
 pub(crate) async fn begin(
     session: &Session,
     wish: NewJob,
     wait: bool,
     given: &RequestId,
 ) -> Result<(), CliError> {
-    let tried = || format!("begin a job over the dead letters of {}", wish.destination);
+    let tried = || format!("start a job for the dead letters of {}", wish.destination);
     let ask = |request_id| {
         session.client.start_dead_letter_job(StartDeadLetterJobRequest {
             tenant: wish.tenant.clone(),
@@ -174,7 +174,7 @@ pub(crate) async fn begin(
     started(session, session.change(tried, given, ask).await?, wait).await
 }
 
-/// Shows a job that was started; if requested, waits for its end before.
+/// Prints a job that was just started. If `wait` is set, first waits for it to finish.
 pub(crate) async fn started(
     session: &Session,
     mut answer: StartDeadLetterJobResponse,
@@ -191,7 +191,7 @@ pub(crate) async fn started(
         .clone()
         .filter(|job| job.kind() != DeadLetterJobKind::Discard);
     session.show_change(answer)?;
-    // What is sent again is not delivered yet.
+    // A job only schedules deliveries, so warn if their destination is paused or disabled.
     if let Some(job) = replayed
         && let Some(why) = held(session, &job).await
     {
@@ -205,7 +205,7 @@ pub(super) fn progress(job: &DeadLetterJob) -> String {
     let total = job
         .total
         .map_or_else(|| "?".to_owned(), |total| total.to_string());
-    format!("{} of {total} taken", job.taken)
+    format!("{} of {total} processed", job.taken)
 }
 
 fn cause(job: &DeadLetterJob) -> String {
@@ -215,25 +215,25 @@ fn cause(job: &DeadLetterJob) -> String {
     format::plain(&format::cause(job.cause().into()))
 }
 
-/// The destination, or all of a tenant.
+/// Returns the job's destination, or "all" for a job that covers the whole tenant.
 fn destination(job: &DeadLetterJob) -> String {
     match (job.destination.as_str(), job.present_destination.as_str()) {
         ("", "") if job.since.is_some() => "all".to_owned(),
-        ("", present) if job.since.is_some() => format!("all, now {present}"),
+        ("", present) if job.since.is_some() => format!("all, currently {present}"),
         (name, _) => name.to_owned(),
     }
 }
 
-/// Which deliveries it is about.
+/// Describes which deliveries the job selects.
 fn about(job: &DeadLetterJob, times: &Times) -> String {
     if job.kind() == DeadLetterJobKind::Retry {
-        return "deliveries that wait for a retry".to_owned();
+        return "deliveries that are waiting for a retry".to_owned();
     }
     if job.since.is_none() {
         return format!("dead letters, cause {}", cause(job));
     }
     let until = match job.until {
-        None => "its start".to_owned(),
+        None => "the start of the job".to_owned(),
         until => times.moment(until),
     };
     let which = if job.failed_only {
@@ -307,7 +307,7 @@ impl Detailed for DeadLetterJob {
                 "rate limit",
                 match self.rate_limit {
                     0 => "none".to_owned(),
-                    rate => format!("{rate} events a second"),
+                    rate => format!("{rate} events per second"),
                 },
             ),
             ("ended", times.moment(self.ended)),
@@ -321,15 +321,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn progress_says_what_is_known() {
+    fn progress_shows_the_total_if_it_is_known() {
         let mut job = DeadLetterJob {
             taken: 7,
             ..DeadLetterJob::default()
         };
-        assert_eq!(progress(&job), "7 of ? taken");
+        assert_eq!(progress(&job), "7 of ? processed");
 
         job.total = Some(9);
-        assert_eq!(progress(&job), "7 of 9 taken");
+        assert_eq!(progress(&job), "7 of 9 processed");
         assert_eq!(cause(&job), "any");
     }
 }

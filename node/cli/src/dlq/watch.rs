@@ -15,12 +15,12 @@ use crate::session::{Session, Trying as _};
 
 /// How often a job is checked.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// Checks without progress before the reason is looked up.
+/// The number of checks without progress after which the reason is looked up.
 const LOOKS_STILL: u32 = 4;
-/// Consecutive checks that may fail: longer than an election takes.
+/// The number of consecutive checks that may fail. Together they last longer than an election.
 const LOOKS_FAILED_MAX: u32 = 20;
 
-/// Waits for a job's end. Errors say how to check the job later.
+/// Waits for a job to finish. Errors explain how to check the job later.
 pub(super) async fn watch(
     session: &Session,
     job: DeadLetterJob,
@@ -44,10 +44,10 @@ pub(super) async fn watch(
         let answer = session.client.get_dead_letter_job(request.clone()).await;
         let tried = || format!("watch job {name}");
         let found = answer.trying(tried)?.job;
-        let found = found.ok_or_else(|| CliError::failed(tried(), "the answer holds no job"))?;
+        let found = found.ok_or_else(|| CliError::failed(tried(), "the response contains no job"))?;
         let stands = seen.borrow_mut().stands_still(&found);
         if stands && let Some(why) = held(session, &found).await {
-            session.warn(&format!("{name} waits: {why}"));
+            session.warn(&format!("{name} is waiting: {why}"));
         }
         Ok(found)
     };
@@ -85,12 +85,12 @@ impl Seen {
     }
 }
 
-/// Returns why the job's destination makes no progress and what helps, if that is known.
+/// If the job or its destination is paused or disabled, returns a message with the command that resumes it.
 pub(super) async fn held(session: &Session, job: &DeadLetterJob) -> Option<String> {
     let (tenant, id) = (&job.tenant, &job.job);
     if job.state() == DeadLetterJobState::Paused {
         return Some(format!(
-            "it is paused; pushrail jobs resume {id} --tenant {tenant}"
+            "the job is paused; to continue, run: pushrail jobs resume {id} --tenant {tenant}"
         ));
     }
     let request = GetDestinationRequest {
@@ -106,11 +106,12 @@ pub(super) async fn held(session: &Session, job: &DeadLetterJob) -> Option<Strin
     };
     let (tenant, name) = (&job.tenant, &job.destination);
     Some(format!(
-        "{name} is {state}, and what is replayed there is not delivered; pushrail destinations resume {name} --tenant {tenant}"
+        "{name} is {state}, so replayed events are not delivered until you run: \
+         pushrail destinations resume {name} --tenant {tenant}"
     ))
 }
 
-/// Whether a job has ended for good.
+/// Whether a job has finished or was cancelled.
 fn is_over(job: &DeadLetterJob) -> bool {
     !matches!(
         job.state(),
@@ -157,9 +158,9 @@ pub(super) fn check_job(job: &DeadLetterJob) -> Result<(), CliError> {
         format!(" by {}", job.ended_by)
     };
     let exit = if job.taken > 0 { Exit::Partly } else { Exit::Failed };
-    let wrong = format!("it was cancelled{by}, with {}", progress(job));
+    let wrong = format!("it was cancelled{by} with {}", progress(job));
     let mut list = format!("pushrail dlq list --tenant {}", job.tenant);
-    // A removed destination has no name here.
+    // The destination is empty if it was deleted, or if the job covers the whole tenant.
     if !job.destination.is_empty() {
         list.push_str(&format!(" --destination {}", job.destination));
     }
@@ -183,7 +184,7 @@ mod tests {
         }
     }
 
-    /// Looks at a job until these answers are at their end, the last of which is repeated.
+    /// Polls a job that returns these responses in order. The last one is repeated.
     async fn watched(answers: &[Result<DeadLetterJob, Exit>]) -> Result<DeadLetterJobState, Exit> {
         let looks = std::cell::Cell::new(0);
         let look = || {
@@ -197,7 +198,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_look_that_fails_does_not_end_the_wait() {
+    async fn a_failed_check_does_not_end_the_wait() {
         let running = || Ok(job(DeadLetterJobState::Running, 3));
         let done = || Ok(job(DeadLetterJobState::Done, 9));
         let (dead, silent) = (Err(Exit::Unavailable), Err(Exit::TimeOut));
@@ -212,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn a_job_that_makes_no_progress_is_looked_into_once_and_progress_is_told_once() {
+    fn a_stall_and_each_step_of_progress_are_reported_once() {
         let mut seen = Seen::default();
         let (three, four) = (
             job(DeadLetterJobState::Running, 3),
@@ -229,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn a_job_that_was_cancelled_is_not_called_done() {
+    fn a_cancelled_job_is_an_error() {
         let cancelled = DeadLetterJob {
             ended_by: "ann@ops".to_owned(),
             ..job(DeadLetterJobState::Cancelled, 7)
@@ -239,7 +240,7 @@ mod tests {
 
         assert_eq!(
             error.text(),
-            "error: cannot wait until job job_1 is done: it was cancelled by ann@ops, with 7 of 9 taken\n\
+            "error: cannot wait until job job_1 is done: it was cancelled by ann@ops with 7 of 9 processed\n\
              \x20 try: pushrail dlq list --tenant acme --destination orders\n"
         );
         assert_eq!(error.exit(), Exit::Partly);
@@ -249,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn who_stops_waiting_is_told_that_the_job_goes_on_and_how_to_look() {
+    fn an_interrupted_wait_reports_how_to_check_the_job() {
         let pending = Pending::Job {
             tenant: "acme".to_owned(),
             job: "job_1".to_owned(),
@@ -259,8 +260,8 @@ mod tests {
 
         assert_eq!(
             error.text(),
-            "error: cannot wait for an answer: interrupted\n\
-             \x20 job job_1 goes on by itself\n\
+            "error: cannot finish the command: interrupted\n\
+             \x20 job job_1 continues in the background\n\
              \x20 try: pushrail dlq jobs get job_1 --tenant acme\n"
         );
     }
