@@ -10,23 +10,27 @@ use crate::error::{CliError, Help};
 use crate::free_text::FreeText;
 use crate::{input, times};
 
+// Each flag names its heading, because `next_help_heading` would also apply to the flags that a command declares later.
+const CONNECTION: &str = "Connection options";
+const OUTPUT: &str = "Output options";
+
 /// The output format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Format {
-    /// A table.
+    /// Human-readable text.
     #[default]
     Table,
-    /// One JSON object; for a batch of events and for `listen`, one for each event on its own line (NDJSON).
+    /// One JSON object. Commands that stream results, such as `listen`, print one object per line.
     Json,
-    /// Only ids, one a line.
+    /// Only IDs, one per line.
     Name,
 }
 
 /// The connection and output flags.
 #[derive(Clone, Debug, Args)]
 pub struct ConnectionArgs {
-    /// Nodes to connect to, as host:port, or https://host:port for TLS; separated by commas or in several flags, and
-    /// tried in turn until one answers
+    /// Nodes to connect to, as host:port, or https://host:port for TLS. Separate several with commas or repeat the
+    /// flag. If one does not respond, the next is tried
     #[arg(
         long,
         global = true,
@@ -34,38 +38,55 @@ pub struct ConnectionArgs {
         env = "PUSHRAIL_SERVER",
         value_delimiter = ',',
         value_parser = bare,
-        default_value = "127.0.0.1:7400"
+        default_value = "127.0.0.1:7400",
+        help_heading = CONNECTION
     )]
     pub(crate) server: Vec<String>,
-    /// PEM file of the authorities that signed the nodes' certificates [default: the public authorities]
-    #[arg(long, global = true, value_name = "PATH", env = "PUSHRAIL_CA_FILE", value_parser = bare)]
+    /// PEM file with the CA certificates that verify the nodes' certificates [default: the public CAs]
+    #[arg(
+        long,
+        global = true,
+        value_name = "PATH",
+        env = "PUSHRAIL_CA_FILE",
+        value_parser = bare,
+        help_heading = CONNECTION
+    )]
     pub(crate) ca_file: Option<String>,
-    /// Time limit of each call, including repeats on other nodes, and of a whole list, which then shows what was found;
-    /// if set, also waits for nodes that cannot be reached [default: 10s a call, but fails at once if no node listens]
-    #[arg(long, global = true, value_name = "DURATION", value_parser = times::span_above_nothing)]
+    /// Time limit for each call, including retries on other nodes [default: 10s]
+    ///
+    /// Without this flag, a command fails immediately if no node is reachable. With it, the command keeps trying until
+    /// the limit. The limit then also applies to a list as a whole, which prints the rows that it has found by then.
+    #[arg(
+        long,
+        global = true,
+        value_name = "DURATION",
+        value_parser = times::span_above_nothing,
+        help_heading = CONNECTION
+    )]
     pub(crate) timeout: Option<std::time::Duration>,
-    /// Caller's name in the change log [default: user@host]
+    /// Name to record for you in the change log [default: user@host]
     #[arg(
         long,
         global = true,
         value_name = "NAME",
         env = "PUSHRAIL_ACTOR",
         allow_hyphen_values = true,
-        value_parser = FreeText(actor)
+        value_parser = FreeText(actor),
+        help_heading = CONNECTION
     )]
     pub(crate) actor: Option<String>,
-    /// File with the API key; it can also be in PUSHRAIL_API_KEY. `--profile NAME` takes both, and the server, from
-    /// ~/.config/pushrail/profiles.toml
-    #[arg(long, global = true, value_name = "FILE", env = "PUSHRAIL_API_KEY_FILE")]
+    /// File that contains the API key. You can also set PUSHRAIL_API_KEY, or pass `--profile NAME` to read the key and
+    /// the server from ~/.config/pushrail/profiles.toml
+    #[arg(long, global = true, value_name = "FILE", env = "PUSHRAIL_API_KEY_FILE", help_heading = CONNECTION)]
     pub(crate) api_key_file: Option<PathBuf>,
     /// Output format
-    #[arg(short, long, global = true, value_enum, default_value_t)]
+    #[arg(short, long, global = true, value_enum, default_value_t, help_heading = OUTPUT)]
     pub(crate) output: Format,
-    /// Print all columns of a table, however wide
-    #[arg(long, global = true)]
+    /// Print all columns of a table, even if they do not fit the terminal
+    #[arg(long, global = true, help_heading = OUTPUT)]
     pub(crate) wide: bool,
-    /// Print times in UTC instead of local time
-    #[arg(long, global = true)]
+    /// Use UTC instead of local time, both in the output and for times in flags
+    #[arg(long, global = true, help_heading = OUTPUT)]
     pub(crate) utc: bool,
 }
 
@@ -80,7 +101,7 @@ impl ConnectionArgs {
         Ok(key.filter(|key| !key.is_empty()))
     }
 
-    /// Returns the caller's name: the given one, or user and host.
+    /// Returns the caller's name: the value of `--actor`, or `user@host`.
     pub(crate) fn actor(&self) -> String {
         if let Some(actor) = &self.actor {
             return actor.clone();
@@ -99,7 +120,7 @@ impl ConnectionArgs {
 /// The tenant.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct TenantFlag {
-    /// The tenant
+    /// ID of the tenant
     #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = bare)]
     pub(crate) tenant: String,
 }
@@ -107,7 +128,8 @@ pub(crate) struct TenantFlag {
 /// The request id.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct RequestId {
-    /// Makes a repeat of this command harmless for a day [default: generated, and printed if a repeat may need it]
+    /// Idempotency key for this command: repeating it with the same ID within 24 hours has no further effect [default:
+    /// generated, and printed if you may need to retry]
     #[arg(long, value_name = "ID", allow_hyphen_values = true, value_parser = FreeText(text))]
     pub(crate) request_id: Option<String>,
 }
@@ -115,7 +137,8 @@ pub(crate) struct RequestId {
 /// The consistency of a read.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Fresh {
-    /// Consistency of the read: local, at-least:TOKEN or linearizable
+    /// Read consistency: local (may be stale), at-least:TOKEN (includes the write that returned TOKEN) or linearizable
+    /// (includes all completed writes)
     #[arg(long, value_name = "HOW", default_value = "local", value_parser = consistency)]
     pub(crate) consistency: Consistency,
 }
@@ -125,9 +148,10 @@ impl Fresh {
     pub(crate) fn found(&self, error: CliError) -> CliError {
         let linearizable = matches!(self.consistency.level, Some(consistency::Level::Linearizable(_)));
         match error.help() {
-            Some(Help::Command(command)) if linearizable && command.contains("linearizable") => {
-                error.advising("it is another tenant's, or its retention is over, or it never was")
-            }
+            Some(Help::Command(command)) if linearizable && command.contains("linearizable") => error
+                .advising(
+                    "check the ID and the tenant; it may also have been deleted after its retention period",
+                ),
             Some(_) | None => error,
         }
     }
@@ -136,7 +160,7 @@ impl Fresh {
 /// The size of a list.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Pages {
-    /// Largest number of rows
+    /// Maximum number of rows to list
     #[arg(
         long,
         value_name = "NUMBER",
@@ -151,7 +175,7 @@ pub(crate) struct Pages {
 }
 
 impl Pages {
-    /// Returns the largest number of rows.
+    /// Returns the maximum number of rows.
     pub(crate) fn wanted(&self) -> usize {
         if self.all {
             return usize::MAX;
@@ -166,15 +190,15 @@ impl Pages {
     }
 }
 
-/// Parses a text. Refuses an empty one, which usually is an unset variable.
+/// Parses a string. Rejects an empty one, which usually comes from an unset shell variable.
 pub(crate) fn text(text: &str) -> Result<String, String> {
     if text.trim().is_empty() {
-        return Err("it must not be empty; leave it out, or give at least one letter".to_owned());
+        return Err("the value must not be empty".to_owned());
     }
     Ok(text.to_owned())
 }
 
-/// Parses an id or an address and trims spaces. Refuses quotes, which environment files keep.
+/// Parses an id or an address and trims spaces. Rejects quotes, which some environment files leave in the value.
 pub(crate) fn bare(given: &str) -> Result<String, String> {
     let given = text(given.trim())?;
     match stray::reason(&given) {
@@ -197,7 +221,7 @@ pub(crate) fn number(
 ) -> impl Fn(&str) -> Result<u32, String> + Clone + Send + Sync + 'static {
     move |text| {
         let read = text.parse().ok().filter(|number| (least..=most).contains(number));
-        read.ok_or_else(|| format!("a whole number from {least} to {most} is needed"))
+        read.ok_or_else(|| format!("expected a whole number from {least} to {most}"))
     }
 }
 
@@ -206,7 +230,7 @@ fn consistency(text: &str) -> Result<Consistency, String> {
         None if text == "local" => consistency::Level::Local(consistency::Local {}),
         None if text == "linearizable" => consistency::Level::Linearizable(consistency::Linearizable {}),
         Some(("at-least", token)) if !token.is_empty() => consistency::Level::AtLeast(token.to_owned()),
-        _ => return Err("local, at-least:TOKEN or linearizable".to_owned()),
+        _ => return Err("expected local, at-least:TOKEN or linearizable".to_owned()),
     };
     Ok(Consistency { level: Some(level) })
 }
@@ -216,12 +240,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_and_texts_are_refused_with_what_is_allowed() {
+    fn invalid_numbers_and_strings_are_rejected_with_the_allowed_values() {
         let read = number(1, 256);
 
         assert_eq!(read("16"), Ok(16));
         for wrong in ["0", "257", "-1", "x", ""] {
-            assert_eq!(read(wrong).unwrap_err(), "a whole number from 1 to 256 is needed");
+            assert_eq!(read(wrong).unwrap_err(), "expected a whole number from 1 to 256");
         }
         assert_eq!(text("acme"), Ok("acme".to_owned()));
         assert!(text("").is_err() && text(" ").is_err());
@@ -247,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_told_to_ask_for_what_was_asked_already() {
+    fn a_linearizable_read_is_not_suggested_after_a_linearizable_read() {
         let missing =
             || CliError::failed("x", "y").helping("the same command with --consistency linearizable");
         let fresh = |text: &str| Fresh {
@@ -259,7 +283,7 @@ mod tests {
             fresh("linearizable")
                 .found(missing())
                 .text()
-                .contains("retention is over")
+                .contains("retention period")
         );
     }
 }

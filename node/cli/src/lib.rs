@@ -69,25 +69,25 @@ pub enum Verb {
     Publish(publish::Publish),
     /// List, show, explain and replay events
     Events(events::Noun),
-    /// Receive a tenant's events on this machine, as a webhook would bring them
+    /// Stream a tenant's events to this machine, and print them or forward them to a local URL
     Listen(listen::Listen),
-    /// List deliveries, and send them again
+    /// List, retry and replay deliveries
     Deliveries(deliveries::Noun),
     /// List, follow and export delivery attempts
     Attempts(attempts::Noun),
-    /// Count deliveries: how many arrived, and how quickly
+    /// Show delivery counts, success rate and latency
     Stats(stats::Stats),
-    /// Manage dead letters: deliveries that failed for good
+    /// Manage dead letters, which are deliveries that failed permanently or ran out of retries
     Dlq(dlq::Noun),
-    /// Manage jobs: replays, retries and discards of many deliveries
+    /// Manage background jobs that replay, retry or discard many deliveries
     Jobs(jobs::Noun),
-    /// List, export and verify changes of settings: who changed what, when and from where
+    /// List, export and verify the change log, which records who changed what and when
     Changes(changes::Noun),
-    /// Show the kinds of destinations
+    /// Show the destination types and their settings
     Kinds(kinds::Noun),
-    /// Manage API keys: who may call what
+    /// Manage API keys and portal links
     Keys(keys::Noun),
-    /// Measure publishing and delivery: of a cluster, or of fresh nodes on this machine
+    /// Benchmark publishing and delivery, on a cluster or on temporary local nodes
     Bench(bench::Bench),
 }
 
@@ -142,7 +142,7 @@ pub fn run(verb: Verb) -> Result<(), CliError> {
 /// A running command.
 pub type Work<'a> = std::pin::Pin<Box<dyn Future<Output = Result<(), CliError>> + 'a>>;
 
-/// Runs a client command on one thread; Ctrl-C ends it at any point.
+/// Runs a client command on one thread. Ctrl-C interrupts it at any point.
 pub fn run_client(
     connection: connection_args::ConnectionArgs,
     work: impl for<'a> FnOnce(&'a mut Session) -> Work<'a>,
@@ -157,14 +157,14 @@ pub fn run_client(
     })
 }
 
-/// Does the work unless `interrupted` resolves first; then reports what is still pending.
+/// Runs `work`. If `interrupted` resolves first, returns an error that describes any pending request.
 async fn or_interrupted(
     interrupted: impl Future,
     session: &mut Session,
     work: impl for<'a> FnOnce(&'a mut Session) -> Work<'a>,
 ) -> Result<(), CliError> {
     let outcome = tokio::select! {
-        // Order: the work is polled first. So Ctrl-C still ends the process by itself while the work reads stdin,
+        // Order: the work is polled first. Ctrl-C therefore keeps its default effect while the work reads stdin,
         // and finished work is not reported as interrupted.
         biased;
         outcome = work(session) => Some(outcome),
@@ -191,7 +191,7 @@ mod tests {
         Cli::try_parse_from(line.split_whitespace())
     }
 
-    /// Ctrl-C right after the verb has begun, in front of a node that takes connections and never says a word.
+    /// Interrupts a command right after it starts. Its server accepts connections but never responds.
     async fn interrupted(line: &str) -> CliError {
         let mute = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let line = format!("{line} --server {}", mute.local_addr().unwrap());
@@ -212,7 +212,7 @@ mod tests {
                 Box::new(|session| Box::pin(dlq::run(session, noun.verb))),
             )
         } else {
-            panic!("{verb:?} is not asked here");
+            panic!("{verb:?} is not supported by this test");
         };
         let mut session = Session::open(&connection).unwrap();
         or_interrupted(std::future::ready(()), &mut session, work)
@@ -220,8 +220,28 @@ mod tests {
             .unwrap_err()
     }
 
+    #[test]
+    fn help_lists_the_flags_of_a_command_before_the_connection_flags() {
+        for command in ["destinations create", "dlq list", "publish"] {
+            let Err(help) = parse(&format!("pushrail {command} --help")) else {
+                panic!("{command} printed no help");
+            };
+
+            let help = help.to_string();
+            let (own, shared) = help.split_once("Connection options:").unwrap();
+            assert!(
+                own.contains("--tenant <") && !own.contains("--server <"),
+                "{help}"
+            );
+            assert!(
+                shared.contains("--server <") && !shared.contains("--tenant <"),
+                "{help}"
+            );
+        }
+    }
+
     #[tokio::test]
-    async fn who_interrupts_a_write_is_told_what_makes_a_repeat_harmless() {
+    async fn an_interrupted_write_reports_how_to_repeat_it_safely() {
         let batch = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(batch.path(), "{\"type\":\"a\",\"data\":1}\n").unwrap();
         let batch = format!(
@@ -253,11 +273,11 @@ mod tests {
             );
         }
         let read = interrupted("pushrail tenants list").await;
-        assert_eq!(read.text(), "error: cannot wait for an answer: interrupted\n");
+        assert_eq!(read.text(), "error: cannot finish the command: interrupted\n");
     }
 
     #[tokio::test]
-    async fn dead_letters_are_given_up_only_by_who_says_that_it_is_meant() {
+    async fn discarding_dead_letters_requires_confirmation() {
         for line in [
             "pushrail dlq discard --tenant acme dlv_1",
             "pushrail dlq discard --tenant acme --all --destination hook",
@@ -268,7 +288,8 @@ mod tests {
             assert_eq!(refused.exit(), error::Exit::Usage, "{line}");
             assert_eq!(
                 refused.text(),
-                "error: cannot discard dead letters: it cannot be undone\n  try: the same command with --yes\n"
+                "error: cannot discard dead letters: this is irreversible and needs confirmation\n\
+                 \x20 try: the same command with --yes\n"
             );
             assert_eq!(meant.exit(), error::Exit::Interrupted, "{line}");
         }
