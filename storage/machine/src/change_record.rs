@@ -257,6 +257,7 @@ fn policy(policy: &RetryPolicy) -> Object {
 }
 
 /// Returns the protobuf name of an enum value, in lower case and without `prefix`.
+/// Invariant: the values of these protobuf enums are never renamed, because their names are hashed.
 fn name<E: Named>(number: i32, prefix: &str) -> String {
     let name = E::name(number);
     name.strip_prefix(prefix).unwrap_or(name).to_lowercase()
@@ -425,7 +426,8 @@ mod tests {
             text,
             "{\"change\":\"chg_00000000000000000000\",\"number\":2,\"previous\":\"ab01\",\
              \"at\":\"2026-09-21T14:13:20.123456Z\",\"tenant\":\"acme\",\"object\":\"all\",\"fact\":\"route_removed\",\
-             \"version\":3,\"by\":{\"name\":\"ann \\\"the boss\\\"\\u000a\",\"address\":\"192.0.2.7:40000\",\"node\":2},\
+             \"version\":3,\"by\":{\"name\":\"ann \\\"the \
+             boss\\\"\\u000a\",\"address\":\"192.0.2.7:40000\",\"node\":2},\
              \"before\":{\"pattern\":\"order.*\",\"destination\":\"hook\"}}"
         );
     }

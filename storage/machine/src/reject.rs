@@ -1,4 +1,7 @@
 //! Constructors for the rejections that handlers return.
+//!
+//! Invariant: the strings passed to these functions never change. Responses are stored in the sessions table, so nodes
+//! of different versions would diverge. `tests/rules/stored_strings.rs` pins them.
 
 use std::fmt::Display;
 

@@ -1,4 +1,5 @@
 //! Identifiers: names that callers choose, numbers that the state machine assigns, and public ids built from them.
+//! Invariant: the text form of an id never changes, because `apply` stores and hashes it.
 
 use std::fmt;
 use std::str::FromStr;

@@ -107,6 +107,7 @@ pub enum AttemptAnswer {
 }
 
 /// Why the state machine rejected a command.
+/// Invariant: the strings in its fields never change, because `apply` stores them. Only the messages may be reworded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Rejection {
     /// The cluster has already been initialised.

@@ -40,6 +40,7 @@ pub fn show_size(bytes: usize) -> String {
 }
 
 /// Formats a duration in the largest unit that divides it evenly.
+/// Invariant: the output never changes, because the change log hashes it.
 pub fn show_duration(length: Duration) -> String {
     let units = [
         (86_400_000_000, "d"),

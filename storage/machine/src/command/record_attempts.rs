@@ -38,6 +38,7 @@ pub struct RecordAttempts {
 message!(RecordAttempts = RecordAttempts { partition, attempts });
 
 /// The actor's name in the change log when a receiver's response disables a destination.
+/// Invariant: it never changes, because it is stored and hashed.
 const RECEIVER: &str = "receiver";
 
 pub(super) fn handle(

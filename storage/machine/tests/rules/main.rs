@@ -31,5 +31,6 @@ mod samples;
 mod scenarios;
 mod script;
 mod search;
+mod stored_strings;
 mod upkeep;
 mod world;
