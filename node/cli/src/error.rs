@@ -23,13 +23,13 @@ pub enum Exit {
     Usage = 2,
     /// The object does not exist.
     NotFound = 3,
-    /// Not allowed.
+    /// The caller is not authenticated or lacks permission.
     NotAllowed = 4,
-    /// The object exists already or has changed.
+    /// The object already exists or has changed.
     Conflict = 5,
-    /// No node can do this now.
+    /// No node can currently handle the request.
     Unavailable = 6,
-    /// A part was done.
+    /// The command succeeded only in part.
     Partly = 7,
     /// The time limit was reached.
     TimeOut = 124,
@@ -53,7 +53,8 @@ pub struct CliError {
 
 const NOT_ACCEPTED: &str = "it was certainly not accepted";
 const UNKNOWN: &str = "it is unknown whether it was accepted";
-const UNKNOWN_OF_ANOTHER: &str = "of another try it is unknown whether it was accepted";
+const UNKNOWN_OF_ANOTHER: &str =
+    "the request was sent more than once, and it is unknown whether another copy was accepted";
 
 impl CliError {
     /// Creates the error of a failed command.
@@ -83,7 +84,7 @@ impl CliError {
 
     /// Interrupted by Ctrl-C.
     pub(crate) fn interrupted() -> Self {
-        Self::failed("wait for an answer", "interrupted").exiting(Exit::Interrupted)
+        Self::failed("finish the command", "interrupted").exiting(Exit::Interrupted)
     }
 
     /// Converts an error of the client.
@@ -95,7 +96,7 @@ impl CliError {
             }
             ClientError::BadAuthorities { .. } => {
                 return Self::usage(tried, error.to_string()).advising(
-                    "--ca-file or PUSHRAIL_CA_FILE names a file with the certificate of an authority",
+                    "set --ca-file or PUSHRAIL_CA_FILE to a PEM file that contains a CA certificate",
                 );
             }
             ClientError::TooLarge { .. } => Self::usage(tried, error.to_string()),
@@ -103,8 +104,10 @@ impl CliError {
                 .exiting(Exit::Unavailable)
                 .helped(Help::against_silence(tries)),
             ClientError::Unanswered { lost, .. } => match lost {
-                Lost::Connection => Self::failed(tried, "no answer came").exiting(Exit::Unavailable),
-                Lost::Time => Self::failed(tried, "no answer came in time").exiting(Exit::TimeOut),
+                Lost::Connection => {
+                    Self::failed(tried, "no response was received").exiting(Exit::Unavailable)
+                }
+                Lost::Time => Self::failed(tried, "the request timed out").exiting(Exit::TimeOut),
             },
             ClientError::Refused { status, .. } => Self::of_status(tried, status),
         };
@@ -120,7 +123,7 @@ impl CliError {
             if failure::reason(status).as_deref() == Some(TLS_REQUIRED.name) {
                 this = this.helped(Help::use_tls(address));
             }
-            this.notes.push(format!("answered by {address}"));
+            this.notes.push(format!("response from {address}"));
         }
         this
     }
@@ -152,8 +155,8 @@ impl CliError {
         this
     }
 
-    /// Adds whether the write may have been accepted, if that is in doubt. A node speaks only for its own try; an
-    /// earlier node may have accepted the write.
+    /// Adds a note on whether the write was accepted, if that is in doubt. A node only knows about the request that it
+    /// received, so an earlier node may have accepted the write.
     fn accepted(&mut self, accepted: Option<Accepted>) {
         self.open |= accepted == Some(Accepted::Unknown);
         // The message already says that it was accepted.
@@ -175,7 +178,7 @@ impl CliError {
         }
     }
 
-    /// Names the flag that makes a repeat harmless if the first try may have been accepted.
+    /// Suggests the flag that makes a retry safe, if the write may have been accepted.
     #[must_use]
     pub(crate) fn repeating(self, flag: &str, value: &str) -> Self {
         if self.open {
@@ -184,7 +187,7 @@ impl CliError {
         self
     }
 
-    /// Makes advice about a kind name the command's own kind.
+    /// Changes a suggestion to look up a destination type so that it names the command's type.
     #[must_use]
     pub(crate) fn of_kind(mut self, kind: &str) -> Self {
         if self.help == Some(Help::kind(help::USUAL_KIND)) {
@@ -242,7 +245,7 @@ impl CliError {
             .cloned()
             .chain(self.help.as_ref().map(Help::line));
         let lines = [first].into_iter().chain(others.map(|line| format!("  {line}")));
-        // Each part may repeat text from outside.
+        // Any part may contain untrusted text.
         lines.map(|line| format::one_line(&line) + "\n").collect()
     }
 
@@ -251,7 +254,7 @@ impl CliError {
         self.exit
     }
 
-    /// Whether a later try may succeed.
+    /// Whether a retry may succeed.
     pub(crate) fn may_pass(&self) -> bool {
         matches!(self.exit, Exit::Unavailable | Exit::TimeOut)
     }
@@ -273,13 +276,13 @@ impl CliError {
 
     /// Prints the error to stderr.
     pub fn report(&self) -> ExitCode {
-        // If stderr is closed, the exit code still tells.
+        // If stderr is closed, the exit code still reports the failure.
         drop(io::stderr().lock().write_all(self.text().as_bytes()));
         ExitCode::from(self.exit as u8)
     }
 }
 
-/// Summarises tries: each error once, with its nodes and its number.
+/// Summarises the failed requests. Lists each error once, with the nodes that had it and a count.
 fn told<'a>(tries: impl IntoIterator<Item = &'a Try>) -> Vec<String> {
     let mut told: Vec<(&str, Vec<&str>, usize)> = Vec::new();
     for one in tries {
@@ -295,7 +298,7 @@ fn told<'a>(tries: impl IntoIterator<Item = &'a Try>) -> Vec<String> {
     }
     let lines = told.into_iter().map(|(why, nodes, times)| {
         let often = if times > nodes.len() {
-            format!(" ({times} tries)")
+            format!(" ({times} times)")
         } else {
             String::new()
         };

@@ -19,7 +19,7 @@ use crate::table::pairs;
 use crate::times::Times;
 use crate::{explain, expunge, format, json, stdout};
 
-/// List, show, explain, replay and expunge events
+/// List, show, explain, replay and erase events
 #[derive(Debug, Args)]
 pub struct Noun {
     #[command(flatten)]
@@ -31,16 +31,24 @@ pub struct Noun {
 /// The command.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
-    /// List a tenant's events by their acceptance, newest first
+    /// List or search a tenant's events, most recently accepted first
+    #[command(after_help = "\
+Examples:
+  pushrail events list --tenant acme --type 'order.*' --since 2h
+  pushrail events list --tenant acme --attribute order=4711")]
     List(List),
     /// Show an event with its payload
+    #[command(after_help = "\
+Examples:
+  pushrail events get evt_… --tenant acme
+  pushrail events get evt_… --tenant acme --payload > payload.json")]
     Get {
-        /// The event's id
+        /// The event's ID
         #[arg(value_parser = text)]
         event: String,
         #[command(flatten)]
         tenant: TenantFlag,
-        /// Write only the payload: unchanged to a pipe or file, with control characters escaped to a terminal
+        /// Print only the payload. Pipes and files get the exact bytes; on a terminal, control characters are escaped
         #[arg(long)]
         payload: bool,
         #[command(flatten)]
@@ -49,8 +57,12 @@ pub(crate) enum Verb {
         fresh: Fresh,
     },
     /// Explain what happened to an event: its routes, deliveries and attempts, and what happens next
+    #[command(after_help = "\
+Examples:
+  pushrail events explain evt_… --tenant acme
+  pushrail events explain evt_… --tenant acme --all --consistency linearizable")]
     Explain {
-        /// The event's id
+        /// The event's ID
         #[arg(value_parser = text)]
         event: String,
         #[command(flatten)]
@@ -63,11 +75,16 @@ pub(crate) enum Verb {
         #[command(flatten)]
         fresh: Fresh,
     },
-    /// Send an event again, also where it was delivered; the receiver gets the same payload and event id
+    /// Send an event again with the same payload and event ID, even if it was already delivered
+    #[command(after_help = "\
+Examples:
+  pushrail events replay evt_… --tenant acme
+  pushrail events replay evt_… --tenant acme --destination shop")]
     Replay(replay::Replay),
-    /// Erase an event's payload and the answers to it, and discard its open deliveries; the facts of its attempts stay
+    /// Erase an event's payload and the receivers' responses, and discard its scheduled deliveries and dead letters.
+    /// The time and status of each attempt are kept
     Expunge {
-        /// The event's id
+        /// The event's ID
         #[arg(value_parser = text)]
         event: String,
         #[command(flatten)]
@@ -97,7 +114,7 @@ pub(crate) struct List {
     /// Only events accepted after this one
     #[arg(long, value_name = "EVENT", value_parser = text)]
     after: Option<String>,
-    /// Include payloads; with -o json
+    /// Include payloads (requires -o json)
     #[arg(long)]
     payloads: bool,
     #[command(flatten)]
@@ -110,8 +127,10 @@ pub(crate) struct List {
 
 async fn list(session: &Session, list: List) -> Result<(), CliError> {
     if list.payloads && session.format != Format::Json {
-        return Err(CliError::usage("list payloads", "a table has no room for them")
-            .helping("the same command with -o json"));
+        return Err(
+            CliError::usage("list payloads", "--payloads requires JSON output")
+                .helping("the same command with -o json"),
+        );
     }
     let (since, until) = list.period.span(session)?;
     let request = ListEventsRequest {
@@ -167,7 +186,7 @@ impl Resource for Event {
     }
 
     fn json(&self) -> Value {
-        // A list has payloads only if they were asked for.
+        // A list has payloads only if they were requested.
         json::event(self, !self.payload.is_empty())
     }
 }
@@ -204,7 +223,7 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             if payload && found.payload_dropped.is_some() {
                 return Err(CliError::failed(
                     format!("show the payload of {event}"),
-                    "it was expunged, or is past its retention",
+                    "the payload was erased, or deleted after its retention period",
                 ));
             }
             if payload {
@@ -286,7 +305,7 @@ fn payload(payload: &[u8]) -> String {
             format!("\n{}\n", stdout::quoted(text.trim_end_matches('\n')))
         }
         Ok(_) | Err(_) => {
-            "\nnot text: --payload writes its bytes as they are, -o json shows them in base64\n".to_owned()
+            "\nthe payload is binary; use --payload for the raw bytes or -o json for base64\n".to_owned()
         }
     }
 }

@@ -14,9 +14,9 @@ use crate::{destinations, format, identity};
 /// Which routing decisions are shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Routes {
-    /// Those whose pattern matched; others are counted.
+    /// Only the routes whose pattern matched. The others are counted.
     Matched,
-    /// All.
+    /// All routes.
     All,
 }
 
@@ -62,7 +62,7 @@ pub(crate) fn details(event: &Event, times: &Times) -> Vec<(&'static str, String
     let moment = |at: Option<_>| at.map(|at| times.with_distance(Some(at))).unwrap_or_default();
     let payload = match event.payload_dropped {
         Some(_) => format!(
-            "expunged, or dropped by retention, at {}",
+            "erased, or deleted by retention, at {}",
             moment(event.payload_dropped)
         ),
         None if event.sealed => identity::sealed("get", &event.tenant, &event.event),
@@ -129,12 +129,12 @@ fn routing(text: &mut String, decisions: &[RoutingDecision], routes: Routes) {
         let (mark, why) = match decision.reason() {
             DecisionReason::Matched => ("+", "matched"),
             DecisionReason::AlreadyChosen => {
-                ("+", "matched; another route had chosen this destination already")
+                ("+", "matched; another route already selected this destination")
             }
             DecisionReason::TypeDiffers => ("-", "the type does not match"),
-            DecisionReason::FilterFalse => ("-", "its filter gave false"),
+            DecisionReason::FilterFalse => ("-", "its filter returned false"),
             DecisionReason::FilterFailed => ("!", "its filter failed"),
-            DecisionReason::Unspecified => ("?", "for a reason that this version does not know"),
+            DecisionReason::Unspecified => ("?", "the reason is unknown to this version of pushrail"),
         };
         text.push_str(&format!(
             "  {mark} {:ids$}  {:patterns$} → {:targets$}  {why}\n",
@@ -176,12 +176,12 @@ pub(crate) fn one_delivery(text: &mut String, tenant: &str, one: &ExplainedDeliv
     if one.attempts.is_empty() {
         text.push_str(match delivery.attempts_made {
             0 if delivery.ended.is_some() => "  nothing was sent\n",
-            0 => "  no attempt is on record yet\n",
-            _ => "  its attempts are older than attempts are kept\n",
+            0 => "  no attempt recorded yet\n",
+            _ => "  its attempts were deleted after their retention period\n",
         });
     } else if delivery.run > run {
         text.push_str(&format!(
-            "  replayed: run {}, no attempt is on record yet\n",
+            "  replayed: run {}, no attempt recorded yet\n",
             delivery.run
         ));
     }
@@ -201,21 +201,21 @@ fn next(tenant: &str, one: &ExplainedDelivery, times: &Times) -> String {
         }
         Some(next_step::Step::Waiting(waiting)) => {
             format!(
-                "nothing until {} is through, which has the same ordering key",
+                "waiting for {}, an earlier event with the same ordering key",
                 waiting.event
             )
         }
         Some(next_step::Step::Held(held)) => {
             let state = match held.state() {
                 DestinationState::Disabled => format!("disabled ({})", held.why),
-                DestinationState::Removed => "removed".to_owned(),
+                DestinationState::Removed => "deleted".to_owned(),
                 DestinationState::Paused | DestinationState::Active | DestinationState::Unspecified => {
                     "paused".to_owned()
                 }
             };
             let then = held.then.as_ref().map(which).unwrap_or_default();
             format!(
-                "nothing while the destination is {state}, since {}; after a resume: {then}",
+                "on hold: the destination has been {state} since {}; next when resumed: {then}",
                 times.with_distance(held.since)
             )
         }
@@ -223,7 +223,7 @@ fn next(tenant: &str, one: &ExplainedDelivery, times: &Times) -> String {
             format!("delivered at {}", times.with_distance(delivered.at))
         }
         Some(next_step::Step::Dead(dead)) => format!(
-            "dead since {}: {}; kept until {}; run it again: pushrail dlq replay {} --tenant {tenant}",
+            "dead since {}: {}; kept until {}; to replay it: pushrail dlq replay {} --tenant {tenant}",
             times.with_distance(dead.at),
             format::death_in_words(dead.reason),
             times.moment(dead.kept_until),
@@ -233,7 +233,7 @@ fn next(tenant: &str, one: &ExplainedDelivery, times: &Times) -> String {
                 .unwrap_or_default()
         ),
         Some(next_step::Step::Expired(expired)) => format!(
-            "expired {}: dead since {} ({}), and nobody dealt with it in time",
+            "expired {}: dead since {} ({}), and not replayed within its retention period",
             times.with_distance(expired.at),
             times.moment(expired.died),
             format::death_in_words(expired.reason),
@@ -257,13 +257,13 @@ fn next(tenant: &str, one: &ExplainedDelivery, times: &Times) -> String {
             let removed = times.with_distance(cancelled.removed);
             match cancelled.at {
                 Some(at) => format!(
-                    "cancelled at {}: its destination was removed{by}, {removed}",
+                    "cancelled at {}: its destination was deleted{by}, {removed}",
                     times.moment(Some(at))
                 ),
-                None => format!("about to be cancelled: its destination was removed{by}, {removed}"),
+                None => format!("about to be cancelled: its destination was deleted{by}, {removed}"),
             }
         }
-        None => "unknown to this version".to_owned(),
+        None => "the next step is unknown to this version of pushrail".to_owned(),
     }
 }
 
@@ -271,11 +271,11 @@ fn next(tenant: &str, one: &ExplainedDelivery, times: &Times) -> String {
 fn under_way(attempt: &next_step::Attempt, owner: &Owner, times: &Times) -> String {
     if !attempt.locked.is_empty() {
         format!(
-            "; but it waits until the credential can be read: {}",
+            "; blocked until the credential can be decrypted: {}",
             attempt.locked
         )
     } else if owner.node != 0 && times.is_past(attempt.due) {
-        "; it may be under way: an attempt is on record when it is over".to_owned()
+        "; it may be in progress, as attempts are recorded only when they finish".to_owned()
     } else {
         String::new()
     }
@@ -306,7 +306,7 @@ fn by(owner: &Owner) -> String {
         node => format!(", moving to node {node}"),
     };
     match owner.node {
-        0 => format!("by nobody yet (shard {} has no owner)", owner.shard),
+        0 => format!("not yet assigned to a node (shard {} has no owner)", owner.shard),
         node => format!(
             "by node {node} (shard {}, epoch {}{moving})",
             owner.shard, owner.epoch

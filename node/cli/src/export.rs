@@ -25,53 +25,54 @@ use crate::stdout::{self, Reader};
 mod csv;
 mod target;
 
-/// Rows of a page.
+/// The number of rows per page.
 const PAGE: u32 = 1000;
-/// How long nodes may be silent before an export gives up.
+/// How long an export keeps retrying while no node responds.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// How an export is written.
+/// The file format of an export.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 enum Form {
-    /// One JSON object a line
+    /// One JSON object per line
     #[default]
     Ndjson,
-    /// For spreadsheets: in front of text that begins with =, +, - or @ stands an apostrophe, so that none is a formula
+    /// CSV for spreadsheets. Text that starts with =, +, - or @ is prefixed with an apostrophe, so that it is not run
+    /// as a formula
     Csv,
 }
 
-/// Which span of time, and where to.
+/// The time range and the output of an export.
 #[derive(Debug, Args)]
 pub(crate) struct Export {
-    /// At or after this time, such as 2026-11-24 10:00, 2026-11-24, yesterday, or 2h (ago) [default: the beginning]
+    /// Export from this time, such as 2026-11-24 10:00, 2026-11-24, yesterday, or 2h (ago) [default: the oldest record]
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     since: Option<String>,
-    /// Before this time, in the same forms [default: all that is there]
+    /// Export only records before this time, in the same formats as --since [default: no limit]
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     until: Option<String>,
-    /// Write to this file. If the export is interrupted, the same command goes on where it ended [default: stdout]
+    /// Write to this file. If the export is interrupted, run the same command again to resume it [default: stdout]
     #[arg(long, value_name = "FILE")]
     file: Option<PathBuf>,
-    /// How to write it
+    /// File format
     #[arg(long, value_enum, default_value_t)]
     format: Form,
-    /// Begin CSV with a byte-order mark, by which some spreadsheets know that it is UTF-8
+    /// Start the CSV with a byte-order mark, which some spreadsheets need to recognize UTF-8
     #[arg(long)]
     bom: bool,
 }
 
 /// A row of an export.
 pub(crate) trait Exported {
-    /// The heads of the columns of CSV.
+    /// The CSV column headings.
     const HEADS: &'static [&'static str];
 
     /// One JSON object on one line.
     fn line(&self) -> String;
-    /// The texts under the heads.
+    /// The CSV cells, in the order of the headings.
     fn cells(&self) -> Vec<String>;
 }
 
-/// What is asked of a node.
+/// The request for one page.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Asked {
     pub(crate) since: Option<Timestamp>,
@@ -81,14 +82,15 @@ pub(crate) struct Asked {
     pub(crate) consistency: Option<Consistency>,
 }
 
-/// What it answers.
+/// One page of rows.
 pub(crate) struct Page<R> {
     pub(crate) rows: Vec<R>,
     pub(crate) next_page_token: String,
     pub(crate) applied: String,
 }
 
-/// Exports all rows that `fetch` gives. `which` tells one export from another; `names` are the singular and the plural.
+/// Exports all rows that `fetch` returns. `which` identifies the export in the position file. `names` are the singular
+/// and the plural noun for its rows.
 pub(crate) async fn run<R: Exported>(
     session: &Session,
     export: &Export,
@@ -97,14 +99,11 @@ pub(crate) async fn run<R: Exported>(
     fetch: impl AsyncFn(&Client, Asked) -> Result<Page<R>, ClientError>,
 ) -> Result<(), CliError> {
     if export.bom && export.format != Form::Csv {
-        return Err(CliError::usage(
-            "export",
-            "--bom needs --format csv: JSON has no byte-order mark",
-        ));
+        return Err(CliError::usage("export", "--bom requires --format csv"));
     }
     let (mut target, position) = Target::open(export.file.as_deref(), || begin(session, export, which))?;
     if export.file.is_some() && position.bytes > 0 {
-        session.warn("going on where the export was interrupted");
+        session.warn("resuming the interrupted export");
     }
     let mut nodes = Nodes::new(session, "export").giving_up_after(PATIENCE);
     let mut position = position;
@@ -119,7 +118,7 @@ pub(crate) async fn run<R: Exported>(
     loop {
         let page = nodes.answer(async |client| fetch(client, asked.clone()).await);
         let page = page.await.map_err(|error| match export.file {
-            Some(_) => error.helping("the same command, which goes on where this one has ended"),
+            Some(_) => error.helping("the same command again to resume the export"),
             None => error,
         })?;
         let mut text = String::new();
@@ -152,7 +151,7 @@ pub(crate) async fn run<R: Exported>(
         position.page_token.clone_from(&page.next_page_token);
         target.save(&position)?;
         asked.page_token = page.next_page_token;
-        // Another node may be behind the one that has answered.
+        // Another node may be behind the one that responded.
         asked.consistency = Some(Consistency {
             level: Some(consistency::Level::AtLeast(page.applied)),
         });
@@ -160,12 +159,12 @@ pub(crate) async fn run<R: Exported>(
     target.finish()?;
     if let Some(file) = &export.file {
         let count = format::count(position.rows, names[0], names[1]);
-        session.note(&format!("{count} in {}", file.display()));
+        session.note(&format!("exported {count} to {}", file.display()));
     }
     Ok(())
 }
 
-/// Where an export begins. Times that were given as distances are fixed here, and stay so when it goes on.
+/// Returns the start position. Relative times are resolved here, so that a resumed export keeps its range.
 fn begin(session: &Session, export: &Export, which: &str) -> Result<Position, CliError> {
     let read = |flag: &str, text: &Option<String>| match text {
         Some(text) => moment(session, flag, text).map(|moment| Some(moment.to_string())),
@@ -188,10 +187,10 @@ fn begin(session: &Session, export: &Export, which: &str) -> Result<Position, Cl
 
 fn time(text: &Option<String>) -> Result<Option<Timestamp>, CliError> {
     let read = text.as_deref().map(str::parse::<Timestamp>).transpose();
-    read.map_err(|error| CliError::failed("read the position of the export", error.to_string()))
+    read.map_err(|error| CliError::failed("read the export's position file", error.to_string()))
 }
 
-/// An error of a file.
+/// Returns a function that converts an I/O error.
 fn failed(tried: String) -> impl FnOnce(io::Error) -> CliError {
     move |error| CliError::failed(tried, error.to_string())
 }

@@ -10,9 +10,9 @@ use crate::connection_args::RequestId;
 use crate::error::CliError;
 use crate::session::{Output, Session, Trying as _};
 
-/// Between two looks at a tenant's erasure.
+/// How often the progress of a tenant's erasure is checked.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
-const DISKS: &str = "within 24 hours the bytes are gone from the disks of all members that run\n";
+const DISKS: &str = "running nodes will remove the data from their disks within 24 hours\n";
 
 pub(crate) async fn event(
     session: &Session,
@@ -29,7 +29,7 @@ pub(crate) async fn event(
     let answer = session.client.expunge_event(request).await.trying(|| tried)?;
     session.show(&Output {
         text: format!(
-            "the payload of {event} is erased\nopen deliveries discarded: {}\n{DISKS}",
+            "erased the payload of {event}\nscheduled deliveries and dead letters discarded: {}\n{DISKS}",
             answer.discarded
         ),
         json: of(&answer),
@@ -52,7 +52,7 @@ pub(crate) async fn tenant(
         })
     };
     session.change(|| tried, request, begin).await?;
-    session.note("erasing; this goes on without the command");
+    session.note("erasing; if you interrupt this command, the erasure continues in the background");
     loop {
         let request = GetExpungeRequest {
             tenant: tenant.clone(),
@@ -62,10 +62,10 @@ pub(crate) async fn tenant(
             .client
             .get_expunge(request)
             .await
-            .trying(|| "follow the erasure, which goes on".to_owned())?;
+            .trying(|| "check the progress of the erasure (it continues in the background)".to_owned())?;
         if !progress.running {
             return session.show(&Output {
-                text: format!("payloads of {tenant} erased: {}\n{DISKS}", progress.events),
+                text: format!("payloads of tenant {tenant} erased: {}\n{DISKS}", progress.events),
                 json: of(&progress),
                 names: vec![tenant],
             });

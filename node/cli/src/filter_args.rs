@@ -21,11 +21,11 @@ pub(crate) struct FilterArgs {
 /// Filters by time, and the order.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Period {
-    /// At or after this time, such as 2026-11-24 10:00, 08:26 (today), 2026-11-24, yesterday, or 2h (ago); local
-    /// time, or UTC with --utc
+    /// Only at or after this time, such as 2026-11-24 10:00, 08:26 (today), 2026-11-24, yesterday, or 2h (ago). Times
+    /// are local unless you pass --utc
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     since: Option<String>,
-    /// Before this time, in the same forms
+    /// Only before this time, in the same formats as --since
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     until: Option<String>,
     /// List the oldest first
@@ -45,7 +45,7 @@ impl Period {
         Ok((read(&self.since, "--since")?, read(&self.until, "--until")?))
     }
 
-    /// Returns the order as a number of the API.
+    /// Returns the order as the API's enum value.
     pub(crate) fn order(&self) -> i32 {
         i32::from(if self.oldest_first {
             Order::OldestFirst
@@ -55,10 +55,10 @@ impl Period {
     }
 }
 
-/// Reads the time that a flag was given.
+/// Parses the value of a time flag.
 pub(crate) fn moment(session: &Session, flag: &str, text: &str) -> Result<prost_types::Timestamp, CliError> {
     let read = session.times.read(text);
-    read.map_err(|wrong| CliError::usage(format!("read {flag} {text}"), format!("it must be {wrong}")))
+    read.map_err(|wrong| CliError::usage(format!("parse {flag} {text}"), format!("expected {wrong}")))
 }
 
 macro_rules! choices {

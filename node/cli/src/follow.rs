@@ -11,19 +11,19 @@ use crate::error::{CliError, Exit};
 use crate::session::Session;
 use crate::stdout::{self, Reader};
 
-/// How long a node may wait for something new before it answers that there is nothing.
+/// How long a node waits for new items before it returns an empty page.
 pub(crate) const WAIT: Duration = Duration::from_secs(20);
-/// Time for its answer: it may first have to catch up with the node before.
+/// The timeout of that call. The node may first have to catch up with the previous node.
 const ANSWER_TIME: Duration = Duration::from_secs(28);
-/// Time between two rounds over nodes that do not answer.
+/// The delay before trying again after no node responded.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// Prints a line at once.
+/// Prints a line and flushes it.
 pub(crate) fn print(line: &str) -> Result<Reader, CliError> {
     stdout::write(format!("{line}\n").as_bytes())
 }
 
-/// Does the work until it ends or somebody asks the command to.
+/// Runs the work until it finishes or the process receives SIGINT or SIGTERM.
 pub(crate) async fn until_asked_to_end(
     work: impl Future<Output = Result<(), CliError>>,
 ) -> Result<(), CliError> {
@@ -42,10 +42,10 @@ async fn asked_to_end() -> Result<(), CliError> {
     }
 }
 
-/// The nodes that are asked again and again. Once one of them has answered, the others are waited for.
+/// Polls the nodes. After the first successful response, it retries transient failures instead of returning them.
 pub(crate) struct Nodes<'a> {
     session: &'a Session,
-    /// The client to ask with.
+    /// The client for these calls.
     pub(crate) client: Client,
     tried: &'static str,
     has_answer: bool,
@@ -53,7 +53,7 @@ pub(crate) struct Nodes<'a> {
 }
 
 impl<'a> Nodes<'a> {
-    /// For calls that do what `tried` says.
+    /// Creates a poller. `tried` describes the operation in error messages.
     pub(crate) fn new(session: &'a Session, tried: &'static str) -> Self {
         Self {
             session,
@@ -64,14 +64,14 @@ impl<'a> Nodes<'a> {
         }
     }
 
-    /// Gives up where no node answers for so long.
+    /// Stops retrying if no node responds for this long.
     #[must_use]
     pub(crate) fn giving_up_after(mut self, patience: Duration) -> Self {
         self.patience = Some(patience);
         self
     }
 
-    /// Asks until there is an answer, or an error that time does not heal.
+    /// Repeats a call until it succeeds or fails permanently.
     pub(crate) async fn answer<P>(
         &mut self,
         ask: impl AsyncFn(&Client) -> Result<P, ClientError>,
@@ -81,8 +81,7 @@ impl<'a> Nodes<'a> {
             match ask(&self.client).await {
                 Ok(answer) => {
                     if silent_since.is_some() {
-                        self.session
-                            .warn("a node answers again: nothing was left out meanwhile");
+                        self.session.warn("reconnected; nothing was missed");
                     }
                     self.has_answer = true;
                     return Ok(answer);
@@ -96,7 +95,7 @@ impl<'a> Nodes<'a> {
                     }
                     if !is_told {
                         self.session
-                            .warn(&format!("{}; trying again until a node answers", error.wrong()));
+                            .warn(&format!("{}; retrying until a node responds", error.wrong()));
                     }
                     is_told = true;
                     tokio::time::sleep(PAUSE).await;
@@ -106,7 +105,7 @@ impl<'a> Nodes<'a> {
     }
 }
 
-/// Whether an error is one of nodes, and not of what was asked.
+/// Whether an error was caused by the nodes rather than by the request, so that a retry may succeed.
 fn may_pass(error: &CliError) -> bool {
     match error.exit() {
         Exit::Failed | Exit::Unavailable | Exit::TimeOut => true,

@@ -42,10 +42,10 @@ pub(crate) fn plain(word: &str) -> String {
 /// Returns why a delivery is dead, as part of a sentence.
 pub(crate) fn death_in_words(number: i32) -> &'static str {
     match DeathReason::try_from(number).unwrap_or_default() {
-        DeathReason::Unspecified => "for an unknown reason",
+        DeathReason::Unspecified => "the reason is unknown",
         DeathReason::Permanent => "the failure was permanent",
-        DeathReason::AttemptsExhausted => "the last retry failed too",
-        DeathReason::WindowExhausted => "the next retry would have fallen behind the retry window",
+        DeathReason::AttemptsExhausted => "no retries were left",
+        DeathReason::WindowExhausted => "the next retry would have been after the retry window",
     }
 }
 
@@ -77,7 +77,7 @@ pub(crate) fn harmless(text: &str) -> String {
     spelt(text, |letter| letter == '\n' || letter == '\t')
 }
 
-/// The same, on one line.
+/// Like [`harmless`], but also escapes line breaks and tabs.
 pub(crate) fn one_line(text: &str) -> String {
     spelt(text, |_| false)
 }
@@ -105,7 +105,7 @@ pub(crate) fn count(number: usize, one: &str, many: &str) -> String {
     format!("{number} {}", if number == 1 { one } else { many })
 }
 
-/// The beginning of a script, for a table.
+/// Returns the start of a script, for a table cell.
 pub(crate) fn beginning(script: &str) -> String {
     let line = script.split_whitespace().collect::<Vec<_>>().join(" ");
     let more = if line.chars().count() > 40 { "…" } else { "" };

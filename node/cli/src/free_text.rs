@@ -6,8 +6,8 @@ use clap::builder::TypedValueParser;
 use clap::error::ErrorKind;
 use clap::{Arg, Command, Error};
 
-/// Wraps the parser of an option with `allow_hyphen_values`. It refuses another option of the same command as a
-/// value: then the value was forgotten, or a variable was empty.
+/// Wraps the parser of an option with `allow_hyphen_values`. It rejects a value that is another option of the same
+/// command, because that means that the value was forgotten or a shell variable was empty.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct FreeText<P>(pub(crate) P);
 

@@ -16,19 +16,19 @@ use crate::session::{Session, Trying as _};
 /// The identities.
 #[derive(Debug, Args)]
 pub(crate) struct IdentityFlag {
-    /// File with an age identity that opens a private event on this machine; - is stdin
+    /// File with an age identity (private key) to decrypt a private event locally, or - for stdin
     #[arg(long, value_name = "FILE")]
     identity: Option<PathBuf>,
 }
 
-/// What opens one private event.
+/// The keys that decrypt one private event.
 pub(crate) struct Opener {
     identities: Vec<x25519::Identity>,
     pub(crate) key: EventKey,
 }
 
 impl IdentityFlag {
-    /// Fetches an event, and unwraps its key; `None` without the flag, or if the event is not sealed.
+    /// Fetches an event and decrypts its key. Returns `None` if the flag is not set or the event is not sealed.
     pub(crate) async fn fetch(
         &self,
         session: &Session,
@@ -47,11 +47,11 @@ impl IdentityFlag {
             .client
             .get_event(request)
             .await
-            .trying(|| format!("open event {event}"))?;
+            .trying(|| format!("decrypt event {event}"))?;
         self.opener(&answer.event.unwrap_or_default())
     }
 
-    /// The same for an event that is at hand, with its payload.
+    /// Like [`Self::fetch`], for an event that was already fetched with its payload.
     pub(crate) fn opener(&self, event: &Event) -> Result<Option<Opener>, CliError> {
         let Some(path) = self.identity.as_ref().filter(|_| event.sealed) else {
             return Ok(None);
@@ -65,19 +65,22 @@ impl IdentityFlag {
         else {
             let wrong = match identities.is_empty() {
                 true => format!(
-                    "{} has no line AGE-SECRET-KEY-1…, as `age-keygen` writes it",
+                    "{} contains no age identity; expected a line AGE-SECRET-KEY-1…, as written by `age-keygen`",
                     path.display()
                 ),
-                false => format!("it is sealed for no identity in {}", path.display()),
+                false => format!(
+                    "the event was not encrypted for any identity in {}",
+                    path.display()
+                ),
             };
-            return Err(CliError::failed(format!("open event {}", event.event), wrong));
+            return Err(CliError::failed(format!("decrypt event {}", event.event), wrong));
         };
         Ok(Some(Opener { identities, key }))
     }
 }
 
 impl Opener {
-    /// Opens what an attempt sent, and what came back.
+    /// Decrypts an attempt's request and responses.
     pub(crate) fn attempt(&self, attempt: &mut Attempt) {
         attempt.excerpt_sealed &= !self.open(&mut attempt.excerpt);
         for refusal in &mut attempt.refusals {
@@ -88,7 +91,8 @@ impl Opener {
         }
     }
 
-    /// Opens bytes in their place; says whether it could. The answer to a batch may have another event's key.
+    /// Decrypts bytes in place, and returns whether it succeeded. The response to a batch may be encrypted with another
+    /// event's key.
     pub(crate) fn open(&self, sealed: &mut Bytes) -> bool {
         let by_identity = || {
             self.identities
@@ -100,7 +104,7 @@ impl Opener {
     }
 }
 
-/// Says that something is sealed, and which command opens it.
+/// Returns the placeholder for sealed data, with the command that decrypts it.
 pub(crate) fn sealed(verb: &str, tenant: &str, event: &str) -> String {
-    format!("sealed; to open it: pushrail events {verb} {event} --tenant {tenant} --identity FILE")
+    format!("sealed; to decrypt it: pushrail events {verb} {event} --tenant {tenant} --identity FILE")
 }

@@ -23,7 +23,7 @@ pub(crate) fn read(path: &Path) -> Result<Vec<u8>, CliError> {
     fs::read(path).map_err(|error| CliError::failed(tried(), error.to_string()))
 }
 
-/// Reads a text, without byte-order marks.
+/// Reads a text file and removes any byte-order mark.
 pub(crate) fn read_text(path: &Path) -> Result<String, CliError> {
     text::decode(read(path)?)
         .map_err(|error| CliError::usage(format!("read {}", path.display()), error.to_string()))
@@ -34,7 +34,7 @@ pub(crate) fn pair(text: &str) -> Result<(String, String), String> {
     let (name, value) = text
         .split_once('=')
         .filter(|(name, _)| !name.is_empty())
-        .ok_or("not NAME=VALUE")?;
+        .ok_or("expected NAME=VALUE")?;
     Ok((name.to_owned(), value.to_owned()))
 }
 

@@ -24,7 +24,7 @@ fn or_null(text: &str) -> Value {
 pub(crate) fn event(event: &v1::Event, with_payload: bool) -> Value {
     let mut value = of(event);
     match (with_payload, event.payload_dropped) {
-        // What was asked for is shown, though it be empty.
+        // A requested payload is shown even if it is empty.
         (true, None) if event.payload.is_empty() => value["payload"] = json!({ "base64": "", "text": "" }),
         (true, None) => {}
         (true, Some(_)) => value["payload"] = Value::Null,

@@ -31,29 +31,36 @@ pub struct Noun {
 /// The command.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
-    /// Create a key and print its secret, which is not shown again
+    /// Create an API key and print its secret, which is shown only once
+    #[command(after_help = "\
+Examples:
+  pushrail keys create ann --role admin
+  pushrail keys create shop-backend --role publisher --tenant acme --ttl 90d")]
     Create {
-        /// The key's id: letters, digits, -, _ and ., at most 128 [default: generated]
+        /// The key's ID: up to 128 letters, digits, '-', '_' and '.' [default: generated]
         #[arg(value_parser = text)]
         key: Option<String>,
-        /// What the key allows
+        /// The key's role, which determines its permissions
         #[arg(long, value_enum)]
         role: RoleName,
-        /// The tenant of a key with the role tenant, publisher or reader
+        /// The key's tenant; required for the roles tenant, publisher and reader
         #[arg(long, value_name = "TENANT", value_parser = bare)]
         tenant: Option<String>,
         /// How long the key is valid, such as 90d [default: until it is revoked]
         #[arg(long, value_name = "DURATION", value_parser = times::span_above_nothing)]
         ttl: Option<Duration>,
-        /// A description
+        /// A description of the key
         #[arg(long, allow_hyphen_values = true, value_parser = FreeText(StringValueParser::new()))]
         description: Option<String>,
     },
-    /// Make a link that opens the console for one tenant, without a key
+    /// Create a portal link, which opens the console for one tenant without an API key
+    #[command(after_help = "\
+Examples:
+  pushrail keys link --tenant acme --role reader --base-url https://events.example.com")]
     Link(LinkArgs),
     /// Show a key without its secret
     Get {
-        /// The key's id
+        /// The key's ID
         #[arg(value_parser = text)]
         key: String,
         #[command(flatten)]
@@ -71,13 +78,13 @@ pub(crate) enum Verb {
     },
     /// Revoke a key; once this returns, no node accepts it
     Revoke {
-        /// The key's id
+        /// The key's ID
         #[arg(value_parser = text)]
         key: String,
         #[command(flatten)]
         confirm: Confirm,
     },
-    /// List refused calls of the last 90 days, counted by key, node and minute
+    /// List the calls denied in the last 90 days, grouped by key, node and minute
     Denied {
         #[command(flatten)]
         pages: Pages,
@@ -92,32 +99,32 @@ pub(crate) struct LinkArgs {
     /// The tenant
     #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = bare)]
     tenant: String,
-    /// What the link allows
+    /// The link's role: tenant can make changes, and reader can only read
     #[arg(long, value_parser = ["tenant", "reader"])]
     role: String,
-    /// When its sessions end, at most 24h [default: 1h]
+    /// How long the link's sessions last, counted from now; at most 24h [default: 1h]
     #[arg(long, value_name = "DURATION", value_parser = times::span_above_nothing)]
     ttl: Option<Duration>,
-    /// An origin whose pages may embed it. Can be repeated
+    /// An origin that may embed the portal, such as https://app.example.com. Can be repeated
     #[arg(long = "embed-origin", value_name = "ORIGIN", value_parser = text)]
     embed_origins: Vec<String>,
-    /// Where browsers reach the nodes' HTTP port [default: the link begins with its path]
+    /// The URL at which browsers reach the nodes' HTTP port [default: print only the link's path]
     #[arg(long, value_name = "URL", value_parser = text)]
     base_url: Option<String>,
 }
 
-/// What a key allows.
+/// The role of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum RoleName {
-    /// Everything: the cluster, its keys and all tenants
+    /// Full access to the cluster, API keys and all tenants
     Admin,
-    /// Everything with all tenants
+    /// Manage all tenants and their data, and read metrics
     Operator,
-    /// Everything with one tenant's destinations, routes, events and deliveries
+    /// Manage one tenant's destinations, routes, events and deliveries
     Tenant,
-    /// Publish events of one tenant
+    /// Publish events for one tenant
     Publisher,
-    /// Read what one tenant has
+    /// Read one tenant's data
     Reader,
 }
 
@@ -157,7 +164,10 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             let answer = client.create_api_key(request).await.trying(tried)?;
             let secret = answer.secret.clone();
             session.show_change_with(answer, &[("secret", secret.clone(), json!(secret))])?;
-            session.note("the secret is shown this once: keep it, and send it as PUSHRAIL_API_KEY or `authorization: Bearer …`");
+            session.note(
+                "save the secret now, as it is not shown again; pass it in PUSHRAIL_API_KEY or in the header \
+                 `authorization: Bearer …`",
+            );
             Ok(())
         }
         Verb::Link(args) => link(session, args).await,
@@ -196,14 +206,14 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
                 })
             };
             session
-                .list(&pages, || "list refused calls".to_owned(), page)
+                .list(&pages, || "list denied calls".to_owned(), page)
                 .await
         }
     }
 }
 
 async fn link(session: &Session, args: LinkArgs) -> Result<(), CliError> {
-    let tried = format!("make a portal link for {}", args.tenant);
+    let tried = format!("create a portal link for {}", args.tenant);
     let role = if args.role == "tenant" {
         Role::Tenant
     } else {
@@ -226,7 +236,7 @@ async fn link(session: &Session, args: LinkArgs) -> Result<(), CliError> {
         json: of(&link),
         names: vec![link.url],
     })?;
-    session.note("the link is a secret: anybody who opens it within 10 minutes is let in");
+    session.note("keep this link secret: anyone who opens it within 10 minutes is signed in");
     Ok(())
 }
 
@@ -276,7 +286,7 @@ fn expiry(key: &ApiKey, times: &Times) -> String {
     match (key.expires.is_some(), key.expired) {
         (false, _) => "never".to_owned(),
         (true, false) => times.with_distance(key.expires),
-        (true, true) => format!("{}, over", times.moment(key.expires)),
+        (true, true) => format!("{}, expired", times.moment(key.expires)),
     }
 }
 

@@ -11,7 +11,7 @@ use crate::format;
 use crate::session::{Output, Session, Trying as _};
 use crate::table::{pairs, table};
 
-/// Show the kinds of destinations
+/// Show the destination types
 #[derive(Debug, Args)]
 pub struct Noun {
     #[command(flatten)]
@@ -23,14 +23,14 @@ pub struct Noun {
 /// The command.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
-    /// Show a kind: its settings, its credential and the meaning of responses
+    /// Show a destination type's settings, credential fields and response rules
     #[command(alias = "get")]
     Show {
-        /// The kind's name
+        /// The destination type, such as webhook
         #[arg(value_parser = text)]
         kind: String,
     },
-    /// List all kinds
+    /// List all destination types
     List,
 }
 
@@ -39,7 +39,7 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
         Verb::Show { kind } => {
             let request = GetKindRequest { kind: kind.clone() };
             let answer = session.client.get_kind(request).await;
-            let answer = answer.trying(|| format!("show kind {kind}"))?;
+            let answer = answer.trying(|| format!("show destination type {kind}"))?;
             let kind = answer.kind.unwrap_or_default();
             session.show(&Output {
                 text: details(&kind),
@@ -49,7 +49,7 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
         }
         Verb::List => {
             let answer = session.client.list_kinds(ListKindsRequest {}).await;
-            let kinds = answer.trying(|| "list kinds".to_owned())?.kinds;
+            let kinds = answer.trying(|| "list destination types".to_owned())?.kinds;
             let rows = kinds
                 .iter()
                 .map(|kind| vec![kind.kind.clone(), kind.family.clone(), kind.description.clone()]);
@@ -74,15 +74,15 @@ fn details(kind: &Kind) -> String {
     text.push_str(&fields(&kind.settings));
     text.push_str("\ncredential\n");
     text.push_str(&fields(&kind.credential));
-    text.push_str("\nwhat an answer means (the first line that fits counts)\n");
+    text.push_str("\nresponse rules (the first matching rule applies)\n");
     let rows = kind.rules.iter().map(|rule| {
         let delivered = rule.class() == RuleClass::Delivered;
         let mut why = rule.why.clone();
         if rule.disables_destination {
-            why.push_str("; the destination is disabled");
+            why.push_str("; disables the destination");
         }
         if rule.floors {
-            why.push_str("; waits at least the policy's floor, unless the receiver names a wait");
+            why.push_str("; the retry waits at least --retry-floor, unless the response specifies a delay");
         }
         vec![
             rule.on.clone(),
@@ -102,7 +102,7 @@ fn details(kind: &Kind) -> String {
 fn request(kind: &Kind) -> String {
     let events = usize::try_from(kind.batch_events_max).unwrap_or_default();
     match kind.settings.iter().any(|field| field.name == "batch") {
-        true => format!("up to {events} events, unless `batch.events` says otherwise"),
+        true => format!("up to {events} events, unless `batch.events` sets another limit"),
         false => format::count(events, "event", "events at most"),
     }
 }
@@ -111,7 +111,8 @@ fn fields(fields: &[KindField]) -> String {
     let rows = fields.iter().map(|field| {
         let presence = match field.presence() {
             Presence::Required => "required".to_owned(),
-            Presence::Made => "made if left out".to_owned(),
+            Presence::Made => "generated if omitted".to_owned(),
+            Presence::Default if field.default_value.is_empty() => "optional".to_owned(),
             Presence::Default => format!("default {}", field.default_value),
             Presence::Unspecified => String::new(),
         };

@@ -26,32 +26,36 @@ use crate::times;
 mod forward;
 mod line;
 
-/// Events fetched at a time.
+/// The number of events fetched per call.
 const PAGE: u32 = 100;
 const TRIED: &str = "listen for events";
 
-/// Receive a tenant's events on this machine as they come, until Ctrl-C
+/// Print a tenant's events as they arrive, or forward them to a local webhook receiver
 #[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  pushrail listen --tenant acme --forward-to http://localhost:3000/hook
+  pushrail listen --tenant acme --type 'order.*' --since 10m")]
 pub struct Listen {
     #[command(flatten)]
-    pub(crate) connection: ConnectionArgs,
-    #[command(flatten)]
     pub(crate) what: What,
+    #[command(flatten)]
+    pub(crate) connection: ConnectionArgs,
 }
 
-/// Which events, and where to.
+/// The events to receive, and where to forward them.
 #[derive(Debug, Args)]
 pub(crate) struct What {
     #[command(flatten)]
     tenant: TenantFlag,
-    /// Send each event to this URL, signed as a webhook is, such as http://localhost:3000/hook; one after the other, each
-    /// once [default: only show them]
+    /// Forward each event to this URL as a signed webhook, such as http://localhost:3000/hook. Events are sent one at a
+    /// time and are not retried [default: only print them]
     #[arg(long, value_name = "URL", value_parser = text)]
     forward_to: Option<String>,
     /// Only events whose type matches this pattern, such as 'order.*'. Can be repeated
     #[arg(long = "type", value_name = "PATTERN", value_parser = text)]
     event_types: Vec<String>,
-    /// Begin with events accepted at or after this time, such as 10m (ago) or 08:26 [default: from now on]
+    /// Start with events accepted at or after this time, such as 10m (ago) or 08:26 [default: now]
     #[arg(
         long,
         value_name = "TIME",
@@ -59,10 +63,10 @@ pub(crate) struct What {
         conflicts_with = "after"
     )]
     since: Option<String>,
-    /// Begin behind this event, where an earlier run has ended
+    /// Start after this event, to resume an earlier run
     #[arg(long, value_name = "EVENT", value_parser = text)]
     after: Option<String>,
-    /// File with the secret to sign with, such as whsec_…; - is stdin [default: generated, and printed]
+    /// File with the signing secret (whsec_…), or - for stdin [default: generate a secret and print it]
     #[arg(long, value_name = "FILE", requires = "forward_to")]
     secret_file: Option<PathBuf>,
 }
@@ -109,7 +113,7 @@ pub(crate) async fn run(session: &Session, what: What) -> Result<(), CliError> {
     }
 }
 
-/// The newest event that was acknowledged so far. Where there is none, a position before all that may come.
+/// Returns the ID of the newest acknowledged event. If there is none, returns an ID that precedes all future events.
 async fn newest(session: &Session, tenant: &str) -> Result<String, CliError> {
     let request = ListEventsRequest {
         tenant: tenant.to_owned(),
@@ -142,7 +146,7 @@ struct Listener<'a> {
     session: &'a Session,
     forwarder: Option<Forwarder>,
     request: ListEventsRequest,
-    /// The last event that was dealt with.
+    /// The last event that was handled.
     last: String,
 }
 
@@ -150,30 +154,31 @@ impl Listener<'_> {
     fn introduction(&self) -> String {
         let tenant = &self.request.tenant;
         match &self.forwarder {
-            None => format!("listening for events of {tenant}; Ctrl-C ends it"),
+            None => format!("listening for events of tenant {tenant}; press Ctrl-C to stop"),
             Some(forwarder) => {
                 let begun = format!(
-                    "forwarding events of {tenant} to {}; Ctrl-C ends it",
+                    "forwarding events of tenant {tenant} to {}; press Ctrl-C to stop",
                     forwarder.url
                 );
                 match &forwarder.made_secret {
-                    Some(secret) => format!("{begun}\nthey are signed with {secret}"),
+                    Some(secret) => format!("{begun}\nthe signing secret is {secret}"),
                     None => begun,
                 }
             }
         }
     }
 
-    /// How to go on later. Where nothing came, a time that was given as a distance must not move on.
+    /// Explains how to resume. If no event arrived, it prints a relative `--since` as an absolute time, so that the
+    /// start does not move.
     fn resumption(&self) -> String {
         let from = match &self.request.since {
             Some(since) if self.last.is_empty() => format!("--since {since}"),
             Some(_) | None => format!("--after {}", self.last),
         };
-        format!("to go on from here: the same command with {from}")
+        format!("to resume from here, run the same command with {from}")
     }
 
-    /// Deals with events until nobody reads what it prints.
+    /// Handles events until stdout is closed.
     async fn follow(&mut self) -> Result<(), CliError> {
         let mut nodes = Nodes::new(self.session, TRIED);
         loop {
@@ -198,7 +203,7 @@ impl Listener<'_> {
             }
         }
         self.request.page_token = answer.next_page_token;
-        // Another node may be behind the one that has answered.
+        // Another node may be behind the one that responded.
         self.request.consistency = Some(Consistency {
             level: Some(consistency::Level::AtLeast(answer.applied)),
         });

@@ -28,11 +28,11 @@ pub struct Noun {
 /// The command.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
-    /// Hand a node's shards and leadership over to other nodes, until it is resumed or restarted
+    /// Move a node's shards and leadership to other nodes. It stays drained until it is resumed or restarted
     Drain {
         #[command(flatten)]
         which: Which,
-        /// How long to wait until everything is handed over
+        /// How long to wait for the drain to finish
         #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = times::span_above_nothing)]
         within: Duration,
     },
@@ -46,7 +46,7 @@ pub(crate) enum Verb {
 /// The node.
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct Which {
-    /// The node's number; required if --server names several nodes
+    /// The node's ID; required if --server lists several nodes
     #[arg(value_name = "NODE", value_parser = clap::value_parser!(u64).range(1..))]
     node: Option<u64>,
 }
@@ -78,7 +78,7 @@ async fn drain(session: &Session, which: Which, within: Duration) -> Result<(), 
         }
         if Instant::now() >= until {
             let wrong = format!(
-                "after {}, it waits for {}",
+                "timed out after {}, still waiting for {}",
                 times::length(within),
                 answer.waits_for
             );
@@ -98,7 +98,7 @@ async fn drain(session: &Session, which: Which, within: Duration) -> Result<(), 
 }
 
 fn progress(answer: &DrainNodeResponse) -> String {
-    let leads = if answer.leader { "leads, and " } else { "" };
+    let leads = if answer.leader { "is the leader and " } else { "" };
     let s = if answer.shards_owned == 1 { "" } else { "s" };
     format!(
         "node {} {leads}has {} shard{s} to hand over",
@@ -122,7 +122,8 @@ impl Which {
         }
     }
 
-    /// Calls the chosen node: by its number, which every other node refuses, or as the only given server.
+    /// Calls the selected node. With an ID, it tries each server, and all other nodes reject the call. Without an ID,
+    /// it calls the only server.
     async fn ask<T>(
         self,
         session: &Session,
@@ -131,9 +132,9 @@ impl Which {
     ) -> Result<(Client, T), CliError> {
         let several = session.client.others().next().is_some();
         if self.node.is_none() && several {
-            let wrong = "--server or PUSHRAIL_SERVER names several nodes, and this is for one";
+            let wrong = "--server or PUSHRAIL_SERVER lists several nodes, but this command applies to one";
             return Err(
-                CliError::usage(tried(), wrong).helping("the same command with the number of the node")
+                CliError::usage(tried(), wrong).helping("the same command with the node's ID as an argument")
             );
         }
         let node = self.node.unwrap_or_default();
@@ -146,12 +147,12 @@ impl Which {
                 Err(error) => return Err(CliError::of(tried(), &error)),
             }
         }
-        let error = CliError::usage(tried(), "no node that answers has this number");
-        Err(error.helping("the same command with --server and the address of that node"))
+        let error = CliError::usage(tried(), "none of the nodes that responded has this ID");
+        Err(error.helping("the same command with that node's address in --server"))
     }
 }
 
-/// Whether another node got the call.
+/// Whether the call was rejected because it reached a different node.
 fn is_another(error: &ClientError) -> bool {
     match error {
         ClientError::Refused { status, .. } => {

@@ -6,7 +6,7 @@ use crate::error::CliError;
 /// A request that may still take effect.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Pending {
-    /// A write. With this flag a repeat of the command takes effect once.
+    /// A write. If the command is repeated with this flag, the write takes effect only once.
     Write {
         /// The flag.
         flag: &'static str,
@@ -15,7 +15,7 @@ pub(crate) enum Pending {
     },
     /// A change of the cluster's members, which continues.
     Members,
-    /// The tenant of a benchmark, which stays.
+    /// A benchmark's tenant, which has not been deleted.
     Tenant(String),
     /// The tenants of a benchmark, whose ids begin with this prefix.
     Tenants(String),
@@ -38,28 +38,30 @@ impl Pending {
     pub(crate) fn tell(&self, error: CliError) -> CliError {
         match self {
             Self::Write { flag, value } => error
-                .noting(["what was sent may have been accepted all the same".to_owned()].into_iter())
+                .noting(["the request was already sent and may have been accepted".to_owned()].into_iter())
                 .helping(&repeat(flag, value)),
             Self::Members => error
-                .noting(["the change goes on by itself".to_owned()].into_iter())
+                .noting(["the membership change continues in the background".to_owned()].into_iter())
                 .helping("pushrail cluster status"),
             Self::Tenant(tenant) => error
-                .noting([format!("tenant {tenant} may be left behind")].into_iter())
+                .noting([format!("tenant {tenant} may still exist")].into_iter())
                 .helping(&format!("pushrail tenants delete {tenant} --yes")),
             Self::Tenants(prefix) => error
                 .noting([format!("tenants whose ids begin with {prefix} may remain")].into_iter())
                 .helping("pushrail tenants list"),
             Self::Job { tenant, job } => error
-                .noting([format!("job {job} goes on by itself")].into_iter())
+                .noting([format!("job {job} continues in the background")].into_iter())
                 .helping(&format!("pushrail dlq jobs get {job} --tenant {tenant}")),
             Self::Drain { node } => error
-                .noting([format!("node {node} goes on handing over")].into_iter())
-                .helping("the same command again, which goes on waiting; or pushrail node resume"),
+                .noting([format!("node {node} continues to drain")].into_iter())
+                .helping(
+                    "the same command again to keep waiting, or pushrail node resume to cancel the drain",
+                ),
         }
     }
 }
 
-/// Returns the command that repeats only what was not done.
+/// Returns a suggestion for how to retry the command safely.
 pub(crate) fn repeat(flag: &str, value: &str) -> String {
-    format!("the same command with {flag} {value}: what was accepted already is not done twice")
+    format!("the same command with {flag} {value}: anything already accepted is not repeated")
 }

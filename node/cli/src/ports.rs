@@ -2,13 +2,15 @@
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 
-/// Below the ports for outgoing connections, which could take one before it is used.
+/// The range is below the ephemeral ports, so that no outgoing connection takes a port before it is used.
 const FIRST_PORT: u16 = 10_000;
 const LAST_PORT: u16 = 18_000;
 
 /// Too few ports are free.
 #[derive(Debug, thiserror::Error)]
-#[error("no port of 127.0.0.1 between {FIRST_PORT} and {LAST_PORT} is free: end what listens there")]
+#[error(
+    "too few ports between {FIRST_PORT} and {LAST_PORT} are free on 127.0.0.1; stop programs that use them"
+)]
 pub struct NoPort;
 
 /// A loopback address.
@@ -16,7 +18,7 @@ pub fn loopback(port: u16) -> SocketAddr {
     SocketAddr::from((Ipv4Addr::LOCALHOST, port))
 }
 
-/// Returns so many different ports on which nothing listens.
+/// Returns `count` different ports that are not in use.
 pub fn free(count: usize) -> Result<Vec<u16>, NoPort> {
     let start = rand::random_range(FIRST_PORT..LAST_PORT);
     let all = (start..LAST_PORT).chain(FIRST_PORT..start);

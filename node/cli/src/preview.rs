@@ -1,4 +1,4 @@
-//! `pushrail routes test` and `pushrail destinations preview`: try a filter or a transform before it is saved.
+//! `pushrail routes test` and `pushrail destinations preview`: test a filter or a transform before it is saved.
 
 use std::fs;
 use std::path::PathBuf;
@@ -15,24 +15,25 @@ use crate::error::CliError;
 use crate::session::{Output, Session, Trying as _};
 use crate::{format, input, stdout};
 
-const NO_EVENT: &str = "no stored event to try: give one with --type and --data\n";
+const NO_EVENT: &str = "no stored event to test; supply a sample with --type and --data\n";
 
 /// A route's filter.
 #[derive(Debug, Args)]
 pub(crate) struct FilterFlags {
-    /// JavaScript that must be true of an event, such as 'data.total > 100'; it sees data, type, attributes and time
+    /// JavaScript expression that an event must satisfy, such as 'data.total > 100'. It can use data, type, attributes
+    /// and time
     #[arg(long, value_name = "JAVASCRIPT", value_parser = text)]
     filter: Option<String>,
-    /// File with the filter
+    /// Read the filter from this file
     #[arg(long, value_name = "FILE", value_parser = script_file, conflicts_with = "filter")]
     filter_file: Option<String>,
-    /// Have no filter
+    /// Use no filter, removing any existing one
     #[arg(long, conflicts_with_all = ["filter", "filter_file"])]
     no_filter: bool,
 }
 
 impl FilterFlags {
-    /// The source, if any flag was given; empty for no filter.
+    /// Returns the source if any of the flags is set. An empty string means no filter.
     pub(crate) fn source(self) -> Option<String> {
         self.filter
             .or(self.filter_file)
@@ -43,19 +44,20 @@ impl FilterFlags {
 /// A destination's transform.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct TransformFlags {
-    /// JavaScript that makes what is sent: an expression, such as '({id: data.id})', or a function `handler`
+    /// JavaScript that computes the payload to send: an expression, such as '({id: data.id})', or a function named
+    /// `handler`
     #[arg(long, value_name = "JAVASCRIPT", value_parser = text)]
     transform: Option<String>,
-    /// File with the transform
+    /// Read the transform from this file
     #[arg(long, value_name = "FILE", value_parser = script_file, conflicts_with = "transform")]
     transform_file: Option<String>,
-    /// Have no transform
+    /// Use no transform, removing any existing one
     #[arg(long, conflicts_with_all = ["transform", "transform_file"])]
     no_transform: bool,
 }
 
 impl TransformFlags {
-    /// The source, if any flag was given; empty for no transform.
+    /// Returns the source if any of the flags is set. An empty string means no transform.
     pub(crate) fn source(self) -> Option<String> {
         self.transform
             .or(self.transform_file)
@@ -72,25 +74,25 @@ fn script_file(path: &str) -> Result<String, String> {
     }
 }
 
-/// The event to try.
+/// The event to test.
 #[derive(Debug, Args)]
 struct Sample {
-    /// A stored event [default: the newest that fits]
+    /// Test this stored event [default: the newest event of a matching type]
     #[arg(long, value_parser = text, conflicts_with = "event_type")]
     event: Option<String>,
-    /// The type of an event that is given here
+    /// Test a sample event of this type instead of a stored event
     #[arg(long = "type", value_name = "TYPE", value_parser = text)]
     event_type: Option<String>,
-    /// Its payload [default: {}]
+    /// The sample event's payload [default: {}]
     #[arg(long, requires = "event_type")]
     data: Option<String>,
-    /// File with its payload; - is stdin
+    /// Read the sample event's payload from this file, or - for stdin
     #[arg(long, value_name = "FILE", requires = "event_type", conflicts_with = "data")]
     data_file: Option<PathBuf>,
-    /// Content type of its payload [default: application/json]
+    /// The sample event's content type [default: application/json]
     #[arg(long, value_parser = text, requires = "event_type")]
     content_type: Option<String>,
-    /// An attribute of it. Can be repeated
+    /// An attribute of the sample event. Can be repeated
     #[arg(long = "attribute", value_name = "NAME=VALUE", value_parser = input::pair, requires = "event_type")]
     attributes: Vec<(String, String)>,
 }
@@ -117,15 +119,15 @@ impl Sample {
     }
 }
 
-/// The route to try.
+/// The route to test.
 #[derive(Debug, Args)]
 pub(crate) struct TestRoute {
-    /// A saved route; flags replace its pattern and its filter
+    /// The ID of an existing route. Flags override its pattern and filter for this test
     #[arg(value_parser = text, required_unless_present_any = ["pattern", "filter", "filter_file"])]
     route: Option<String>,
     #[command(flatten)]
     tenant: TenantFlag,
-    /// Event types, such as 'order.*' [default: all]
+    /// Pattern of event types, such as 'order.*' [default: the route's pattern, or all types]
     #[arg(long, value_parser = text)]
     pattern: Option<String>,
     #[command(flatten)]
@@ -134,10 +136,10 @@ pub(crate) struct TestRoute {
     sample: Sample,
 }
 
-/// The transform to try.
+/// The transform to test.
 #[derive(Debug, Args)]
 pub(crate) struct Preview {
-    /// A saved destination; flags replace its transform
+    /// The ID of an existing destination. Flags override its transform for this preview
     #[arg(value_parser = text)]
     destination: Option<String>,
     #[command(flatten)]
@@ -166,8 +168,8 @@ pub(crate) async fn route(session: &Session, test: TestRoute) -> Result<(), CliE
         None => NO_EVENT.to_owned(),
         Some(true) => format!("{event} matches\n"),
         Some(false) if !answer.error.is_empty() => format!("{event} would be a dead letter\n"),
-        Some(false) if answer.type_matches => format!("{event} does not match: the filter gave false\n"),
-        Some(false) => format!("{event} does not match: its type differs\n"),
+        Some(false) if answer.type_matches => format!("{event} does not match: the filter returned false\n"),
+        Some(false) => format!("{event} does not match: its type is not covered by the pattern\n"),
     };
     text.extend(answer.recent.as_ref().map(|events| recent(events, "match")));
     session.show(&Output {
@@ -249,7 +251,7 @@ fn recent(recent: &RecentEvents, verb: &str) -> String {
     }
     if recent.unreadable > 0 {
         text.push_str(&format!(
-            "{} were not tried: their payloads are sealed or gone\n",
+            "{} could not be tested because their payloads are sealed or deleted\n",
             recent.unreadable
         ));
     }

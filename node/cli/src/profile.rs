@@ -10,9 +10,9 @@ use std::process::Command;
 
 use crate::error::CliError;
 
-/// Names the profile.
+/// The environment variable that selects the profile.
 const VARIABLE: &str = "PUSHRAIL_PROFILE";
-/// What a profile may set, and the variable that it stands for.
+/// The keys of a profile, and their environment variables.
 const KEYS: [(&str, &str); 6] = [
     ("server", "PUSHRAIL_SERVER"),
     ("tenant", "PUSHRAIL_TENANT"),
@@ -24,7 +24,8 @@ const KEYS: [(&str, &str); 6] = [
 
 type Profiles = BTreeMap<String, BTreeMap<String, String>>;
 
-/// Uses the profile that is named by `--profile` or the environment. Does not return if there is one.
+/// Applies the profile that `--profile` or the environment selects. On success, it replaces the process and does not
+/// return.
 pub fn apply(mut args: Vec<OsString>) -> Result<(), CliError> {
     let named = take_flag(&mut args).or_else(|| std::env::var(VARIABLE).ok());
     let Some(name) = named.filter(|name| !name.is_empty()) else {
@@ -38,7 +39,7 @@ pub fn apply(mut args: Vec<OsString>) -> Result<(), CliError> {
     let program = std::env::current_exe().map_err(|error| wrong(error.to_string()))?;
     let mut command = Command::new(program);
     command.args(args.into_iter().skip(1)).env_remove(VARIABLE);
-    // Two variables can hold the key: one that is set wins over either.
+    // Two variables can supply the key. If either is set, it overrides both keys of the profile.
     let is_key = |variable: &str| variable.starts_with("PUSHRAIL_API_KEY");
     let has_key = ["PUSHRAIL_API_KEY", "PUSHRAIL_API_KEY_FILE"]
         .iter()
@@ -76,13 +77,13 @@ fn variables(text: &str, name: &str) -> Result<Vec<(&'static str, String)>, Stri
     let profiles: Profiles = toml::from_str(text).map_err(|error| error.to_string())?;
     let profile = profiles.get(name).ok_or_else(|| {
         let names: Vec<&str> = profiles.keys().map(String::as_str).collect();
-        format!("there is no such profile; there are: {}", names.join(", "))
+        format!("profile not found; available profiles: {}", names.join(", "))
     })?;
     let variable = |(key, value): (&String, &String)| {
         let known = KEYS.iter().find(|(known, _)| known == key);
         let (_, variable) = known.ok_or_else(|| {
             let known: Vec<&str> = KEYS.iter().map(|(key, _)| *key).collect();
-            format!("{name}.{key}: unknown; known are {}", known.join(", "))
+            format!("{name}.{key}: unknown key; valid keys: {}", known.join(", "))
         })?;
         Ok((*variable, value.clone()))
     };
@@ -112,7 +113,7 @@ mod tests {
         assert!(
             variables(text, "x")
                 .unwrap_err()
-                .contains("there are: prod, test")
+                .contains("available profiles: prod, test")
         );
     }
 

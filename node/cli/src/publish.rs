@@ -23,17 +23,22 @@ mod content;
 mod details;
 mod tally;
 
-/// The description of a batch file.
-const FORM: &str = "a batch file has one JSON object a line, such as {\"type\":\"order.paid\",\"data\":{\"total\":12}}, \
-                    or one list of such objects";
+/// The help text that describes the format of a batch file.
+const FORM: &str = "a batch file must contain one JSON object per line, such as \
+                    {\"type\":\"order.paid\",\"data\":{\"total\":12}}, or one JSON array of such objects";
 
 /// Publish events
 #[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  pushrail publish --tenant acme --type order.paid --data '{\"total\": 12}'
+  pushrail publish --tenant acme --type order.paid --data-file order.json --idempotency-key 4711
+  pushrail publish --tenant acme --batch-file events.ndjson")]
 pub struct Publish {
     #[command(flatten)]
-    pub(crate) connection: ConnectionArgs,
-    #[command(flatten)]
     pub(crate) what: What,
+    #[command(flatten)]
+    pub(crate) connection: ConnectionArgs,
 }
 
 /// The events.
@@ -55,21 +60,22 @@ pub(crate) struct What {
     /// The payload
     #[arg(long, allow_hyphen_values = true, value_parser = FreeText(StringValueParser::new()))]
     data: Option<String>,
-    /// File with the payload; - is stdin
+    /// Read the payload from this file, or - for stdin
     #[arg(long, value_name = "FILE")]
     data_file: Option<PathBuf>,
     /// Content type of the payload
     #[arg(long, default_value = "application/json", value_parser = text)]
     content_type: String,
-    /// Makes a repeat harmless for as long as the tenant keeps keys, usually 24 h [default: generated, and printed
-    /// if a repeat may need it]. With --batch-file, lines without a key get this one and their number: KEY.17
+    /// Key that prevents a duplicate event if you retry, for 24 hours by default. With --batch-file, each line without
+    /// a key uses this one and its number, as in KEY.17 [default: generated, and printed if you may need it to retry]
     #[arg(long, value_name = "KEY", allow_hyphen_values = true, value_parser = FreeText(text))]
     idempotency_key: Option<String>,
     #[command(flatten)]
     details: Details,
-    /// File of events: one JSON object a line, or one list; - is stdin. Keys: type, tenant, content_type,
-    /// idempotency_key, attributes (an object), ordering_key, time, deliver_at, expires_at, and one of data (any
-    /// JSON), text (a string) and base64. With -o json, prints one result a line (NDJSON), in order
+    /// Publish the events in this file, or - for stdin: one JSON object per line, or one JSON array. The fields are
+    /// type, tenant, content_type, idempotency_key, attributes (an object), ordering_key, time, deliver_at, expires_at,
+    /// and one of data (any JSON), text (a string) or base64. With -o json, one result per line is printed, in input
+    /// order
     #[arg(long, value_name = "FILE", conflicts_with = "event_type")]
     batch_file: Option<PathBuf>,
 }

@@ -9,19 +9,20 @@ use crate::format;
 /// The flags for a quota.
 #[derive(Clone, Debug, Default, Args)]
 pub(crate) struct QuotaArgs {
-    /// Events that the tenant may publish per second, on average; 0: no limit [default: 0]
+    /// Maximum average number of events published per second, or 0 for no limit [default for a new tenant: 0]
     #[arg(long, value_name = "NUMBER")]
     max_events_per_second: Option<u32>,
-    /// Bytes of payloads that the tenant may publish per second, such as 1MiB; 0: no limit [default: 0]
+    /// Maximum average payload bytes published per second, such as 1MiB, or 0 for no limit [default for a new tenant:
+    /// 0]
     #[arg(long, value_name = "SIZE", value_parser = size)]
     max_bytes_per_second: Option<u64>,
-    /// Deliveries that may wait; further events are refused; 0: no limit [default: 0]
+    /// Reject new events while this many deliveries are waiting, or 0 for no limit [default for a new tenant: 0]
     #[arg(long, value_name = "NUMBER")]
     max_deliveries_waiting: Option<u64>,
 }
 
 impl QuotaArgs {
-    /// Returns the quota for the API: the present one with what was given; `None`: nothing was.
+    /// Applies the flags to the current quota. Returns `None` if no flag is set.
     pub(crate) fn over(&self, present: Option<Quota>) -> Option<Quota> {
         let nothing = self.max_events_per_second.is_none()
             && self.max_bytes_per_second.is_none()
@@ -38,15 +39,15 @@ impl QuotaArgs {
 fn size(text: &str) -> Result<u64, String> {
     let bytes = parse_size(text).or_else(|| text.parse().ok());
     let bytes = bytes.and_then(|bytes| u64::try_from(bytes).ok());
-    bytes.ok_or_else(|| "a size such as 512KiB or 1MiB is needed".to_owned())
+    bytes.ok_or_else(|| "expected a size such as 512KiB or 1MiB".to_owned())
 }
 
-/// "100 events a second, 1.0 MiB a second, 5000 waiting deliveries"; "none" without limits.
+/// Formats a quota, such as "100 events per second, 5000 waiting deliveries", or "none" if it has no limits.
 pub(crate) fn in_words(quota: &Quota) -> String {
     let bytes = usize::try_from(quota.bytes_per_second).unwrap_or(usize::MAX);
     let parts = [
-        (quota.events_per_second > 0).then(|| format!("{} events a second", quota.events_per_second)),
-        (quota.bytes_per_second > 0).then(|| format!("{} a second", format::bytes(bytes))),
+        (quota.events_per_second > 0).then(|| format!("{} events per second", quota.events_per_second)),
+        (quota.bytes_per_second > 0).then(|| format!("{} per second", format::bytes(bytes))),
         (quota.deliveries_waiting > 0).then(|| format!("{} waiting deliveries", quota.deliveries_waiting)),
     ];
     let parts: Vec<String> = parts.into_iter().flatten().collect();
@@ -76,7 +77,7 @@ mod tests {
         let quota = given.over(Some(present)).unwrap();
 
         assert_eq!((quota.events_per_second, quota.deliveries_waiting), (0, 7));
-        assert_eq!(in_words(&quota), "2.0 KiB a second, 7 waiting deliveries");
+        assert_eq!(in_words(&quota), "2.0 KiB per second, 7 waiting deliveries");
         assert_eq!(in_words(&Quota::default()), "none");
         assert_eq!(QuotaArgs::default().over(Some(present)), None);
     }

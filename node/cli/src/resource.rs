@@ -23,42 +23,42 @@ pub(crate) trait Resource {
     const ONE: &'static str;
     /// The name of a list of them in JSON.
     const MANY: &'static str;
-    /// The heads of its table.
+    /// The column headings of its table.
     const HEADS: &'static [&'static str];
-    /// The heads of further columns, which a wide table has.
+    /// The headings of the extra columns that `--wide` adds.
     const WIDE: &'static [&'static str] = &[];
-    /// The columns that a narrow terminal does without, in this order.
+    /// The columns to omit on a narrow terminal, in this order.
     const OPTIONAL: &'static [&'static str] = &[];
 
     /// Its id, which `-o name` prints.
     fn id(&self) -> String;
-    /// A row under the heads.
+    /// Its table row.
     fn row(&self, times: &Times) -> Vec<String>;
-    /// The further columns of a row.
+    /// The extra cells that `--wide` adds to its row.
     fn wide(&self) -> Vec<String> {
         Vec::new()
     }
-    /// For programs.
+    /// Its JSON representation.
     fn json(&self) -> Value;
 }
 
 /// A resource that can also be shown alone.
 pub(crate) trait Detailed: Resource {
-    /// Names and values, one pair a line.
+    /// Names and values, one pair per line.
     fn details(&self, times: &Times) -> Vec<(&'static str, String)>;
 }
 
-/// The state that an answer reflects.
+/// The state that a response reflects.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct StateInfo {
     /// The token of the state.
     pub(crate) applied: String,
-    /// The state's largest age.
+    /// An upper bound on the state's age.
     pub(crate) age: Option<Duration>,
 }
 
 impl StateInfo {
-    /// Creates it from the fields of an answer.
+    /// Creates it from the fields of a response.
     pub(crate) fn new(applied: &str, age: Option<Duration>) -> Self {
         Self {
             applied: applied.to_owned(),
@@ -66,14 +66,14 @@ impl StateInfo {
         }
     }
 
-    /// Adds token, log index and age to an answer's JSON.
+    /// Adds token, log index and age to a response's JSON.
     pub(crate) fn add(&self, object: &mut Map<String, Value>) {
         object.insert("applied".to_owned(), json!(self.applied));
         object.insert("applied_index".to_owned(), index(&self.applied));
         object.insert("age".to_owned(), to_json::length(self.age));
     }
 
-    /// Returns an answer with one named value.
+    /// Returns a response with one named value.
     pub(crate) fn beside(&self, name: &str, value: Value) -> Value {
         let mut object = Map::new();
         object.insert(name.to_owned(), value);
@@ -94,13 +94,13 @@ pub(crate) trait ListResponse {
     type Row: Resource;
     /// Returns the rows, the token of the next page, and the state that it reflects.
     fn open(self) -> (Vec<Self::Row>, String, StateInfo);
-    /// Returns how far a search has come that has not seen all.
+    /// Returns the time that an unfinished search has reached.
     fn searched_to(&self) -> Option<Timestamp> {
         None
     }
 }
 
-/// An answer with one resource.
+/// A response with one resource.
 pub(crate) trait GetResponse {
     /// The resource.
     type One: Detailed;
@@ -108,7 +108,7 @@ pub(crate) trait GetResponse {
     fn open(self) -> (Self::One, StateInfo);
 }
 
-/// The answer to a change, with the present resource.
+/// The response to a change, with the updated resource.
 pub(crate) trait ChangeResponse {
     /// The changed resource.
     type One: Detailed;
@@ -259,8 +259,8 @@ impl Session {
         Ok(())
     }
 
-    /// Makes a change with a request id, which makes repeats harmless: those of the client, and those of the user,
-    /// because errors name the id.
+    /// Sends a change with a request ID, which makes the client's retries safe. Errors include the ID, so that the user
+    /// can retry safely too.
     pub(crate) async fn change<A, F>(
         &self,
         tried: impl FnOnce() -> String,
@@ -281,7 +281,7 @@ impl Session {
         self.show_change_with(answer, &[])
     }
 
-    /// The same, with further values: name, text and JSON.
+    /// Like [`Self::show_change`], with extra values, each given as a name, a text form and a JSON form.
     pub(crate) fn show_change_with<A: ChangeResponse>(
         &self,
         answer: A,

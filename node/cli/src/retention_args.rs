@@ -10,16 +10,17 @@ use crate::times;
 /// The flags for retention.
 #[derive(Clone, Debug, Default, Args)]
 pub(crate) struct RetentionArgs {
-    /// How long attempts are kept: 1d to 365d [default: 90d]
+    /// How long attempts are kept, from 1d to 365d [default for a new tenant: 90d]
     #[arg(long, value_name = "DURATION", value_parser = times::span)]
     keep_attempts: Option<Duration>,
-    /// How long events and their payloads are kept, unless a delivery still needs them: 1d to 365d [default: 30d]
+    /// How long events and their payloads are kept, from 1d to 365d. They are kept longer while a delivery needs them
+    /// [default for a new tenant: 30d]
     #[arg(long, value_name = "DURATION", value_parser = times::span)]
     keep_events: Option<Duration>,
-    /// How long dead letters are kept until they expire: 1d to 90d [default: 14d]
+    /// How long dead letters are kept, from 1d to 90d [default for a new tenant: 14d]
     #[arg(long, value_name = "DURATION", value_parser = times::span)]
     keep_dead_letters: Option<Duration>,
-    /// How long idempotency keys are remembered: 1h to 7d [default: 24h]
+    /// How long idempotency keys are kept, from 1h to 7d [default for a new tenant: 24h]
     #[arg(long, value_name = "DURATION", value_parser = times::span)]
     keep_idempotency_keys: Option<Duration>,
 }
@@ -38,7 +39,7 @@ impl RetentionArgs {
     }
 }
 
-/// "attempts 90 d, events 30 d, dead letters 14 d, idempotency keys 1 d".
+/// Formats retention periods, such as "attempts 90 d, events 30 d, dead letters 14 d, idempotency keys 1 d".
 pub(crate) fn in_words(retention: &Retention) -> String {
     let parts = [
         ("attempts", retention.attempts),

@@ -28,17 +28,22 @@ pub struct Noun {
 /// The command.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
-    /// Create a route for events that are published from now on
+    /// Create a route, which sends matching events to a destination from now on
+    #[command(after_help = "\
+Examples:
+  pushrail routes create orders --tenant acme --pattern 'order.*' --destination shop
+  pushrail routes create --tenant acme --pattern '**' --destination shop --filter 'data.total > 9'")]
     Create {
-        /// The route's id: letters, digits, -, _ and ., at most 128 [default: generated]
+        /// The route's ID: up to 128 letters, digits, '-', '_' and '.' [default: generated]
         #[arg(value_parser = text)]
         route: Option<String>,
         #[command(flatten)]
         tenant: TenantFlag,
-        /// Event types: order.paid (exact), order.* (one segment), order.** (any number)
+        /// Pattern of event types, such as order.paid or 'order.*'. A * matches one segment, and ** matches any number
+        /// of segments
         #[arg(long, value_parser = text)]
         pattern: String,
-        /// The destination's id
+        /// The destination's ID
         #[arg(long, value_parser = text)]
         destination: String,
         #[command(flatten)]
@@ -46,11 +51,15 @@ pub(crate) enum Verb {
         #[command(flatten)]
         request: RequestId,
     },
-    /// Try a pattern and a filter on an event and on the last 100, before they are saved
+    /// Test a pattern and a filter against one event and the last 100 events, without saving anything
+    #[command(after_help = "\
+Examples:
+  pushrail routes test --tenant acme --pattern 'order.*' --type order.paid
+  pushrail routes test orders --tenant acme --filter 'data.total > 100'")]
     Test(preview::TestRoute),
     /// Show a route
     Get {
-        /// The route's id
+        /// The route's ID
         #[arg(value_parser = text)]
         route: String,
         #[command(flatten)]
@@ -58,18 +67,19 @@ pub(crate) enum Verb {
         #[command(flatten)]
         fresh: Fresh,
     },
-    /// Change a route for events that are published from now on
+    /// Update a route; the change applies to events that are published from now on
     #[command(group(clap::ArgGroup::new("what").required(true).multiple(true).args(["pattern", "destination", "filter", "filter_file", "no_filter"])))]
     Update {
-        /// The route's id
+        /// The route's ID
         #[arg(value_parser = text)]
         route: String,
         #[command(flatten)]
         tenant: TenantFlag,
-        /// Event types: order.paid (exact), order.* (one segment), order.** (any number)
+        /// Pattern of event types, such as order.paid or 'order.*'. A * matches one segment, and ** matches any number
+        /// of segments
         #[arg(long, value_parser = text)]
         pattern: Option<String>,
-        /// The destination's id
+        /// The destination's ID
         #[arg(long, value_parser = text)]
         destination: Option<String>,
         #[command(flatten)]
@@ -79,9 +89,9 @@ pub(crate) enum Verb {
         #[command(flatten)]
         request: RequestId,
     },
-    /// Remove a route; events that it has routed are still delivered
+    /// Delete a route; its existing deliveries continue
     Delete {
-        /// The route's id
+        /// The route's ID
         #[arg(value_parser = text)]
         route: String,
         #[command(flatten)]
@@ -147,7 +157,7 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             version,
             request,
         } => {
-            let tried = || format!("change route {route}");
+            let tried = || format!("update route {route}");
             let version = match version.version {
                 Some(version) => version,
                 None => {
@@ -179,7 +189,7 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             confirm,
             request,
         } => {
-            let tried = format!("remove route {route}");
+            let tried = format!("delete route {route}");
             confirm.check(&tried)?;
             let delete = |request_id| {
                 client.delete_route(DeleteRouteRequest {

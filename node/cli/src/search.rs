@@ -35,12 +35,12 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Takes note of how far a page has come.
+    /// Records the time that a page has reached.
     pub(crate) fn has_come(&mut self, searched_to: Option<Timestamp>) {
         self.searched_to = searched_to.or(self.searched_to);
     }
 
-    /// Waits for the next page; `None` if the time is over before.
+    /// Waits for the next page. Returns `None` if the timeout expires first.
     pub(crate) async fn within_time<T>(&mut self, page: impl Future<Output = T>) -> Option<T> {
         self.print();
         let Some(deadline) = self.deadline else {
@@ -54,7 +54,7 @@ impl<'a> Search<'a> {
     fn print(&mut self) {
         if let Some(place) = self.place().filter(|_| self.prints) {
             self.has_printed = true;
-            // A closed stderr is no error.
+            // A closed stderr is not an error.
             drop(write!(io::stderr().lock(), "\r\x1b[K{place} …"));
         }
     }
@@ -71,15 +71,15 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Whether the time was over before the search was.
+    /// Whether the timeout expired before the search finished.
     pub(crate) fn is_out_of_time(&self) -> bool {
         self.is_out_of_time
     }
 
-    /// The error of a search that has not seen all.
+    /// Returns the error for a search that timed out.
     pub(crate) fn out_of_time(&self, tried: String, found: usize) -> CliError {
         let found = format!("{} found so far", format::count(found, "row", "rows"));
-        CliError::failed(tried, "the time was over before all was searched")
+        CliError::failed(tried, "the search timed out before it was complete")
             .exiting(Exit::TimeOut)
             .noting(self.place().into_iter().chain([found]))
             .helping("the same command with a longer --timeout, or with --since and --until")

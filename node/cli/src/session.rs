@@ -18,9 +18,9 @@ use crate::times::{self, Times};
 
 /// A command's output in each format.
 pub struct Output {
-    /// For people.
+    /// The human-readable text.
     pub text: String,
-    /// For programs.
+    /// The JSON output.
     pub json: Value,
     /// Ids only.
     pub names: Vec<String>,
@@ -56,7 +56,7 @@ impl Session {
             None => Trust::public(),
         };
         let client = Client::with_trust(&connection.server, options, &trust)
-            .map_err(|error| CliError::of("find the cluster", &error))?
+            .map_err(|error| CliError::of("connect to the cluster", &error))?
             .named(&connection.actor());
         let client = match key {
             Some(key) => client.with_api_key(&key).ok_or_else(|| {
@@ -82,13 +82,13 @@ impl Session {
         self.pending.replace(pending);
     }
 
-    /// Notes a write that can be repeated harmlessly with this flag.
+    /// Records a write that can be retried safely with this flag.
     pub(crate) fn set_pending_write(&self, flag: &'static str, value: &str) {
         let value = value.to_owned();
         self.set_pending(Some(Pending::Write { flag, value }));
     }
 
-    /// Returns a command that shows more than ids, if only these are printed.
+    /// Returns a command that shows the full result of a write, if the output format prints only IDs.
     pub(crate) fn unseen(&self) -> Option<String> {
         match &*self.pending.borrow() {
             Some(Pending::Write { flag, value }) if self.format == Format::Name => {
@@ -141,7 +141,7 @@ impl Session {
 
     /// Prints a warning to stderr, on one line.
     pub fn warn(&self, text: &str) {
-        // A closed stderr is no error.
+        // A closed stderr is not an error.
         drop(writeln!(io::stderr().lock(), "{}", format::one_line(text)));
     }
 
@@ -149,18 +149,18 @@ impl Session {
     pub(crate) fn more(&self, page_token: &str) {
         if !page_token.is_empty() {
             // Scripts get this, too, because they would not notice missing rows.
-            self.warn("there are more: --limit NUMBER or --all");
+            self.warn("there are more results; use --limit NUMBER or --all to see them");
         }
     }
 
-    /// Reports the state that an answer reflects.
+    /// Reports the state that a response reflects.
     pub(crate) fn reflects(&self, reflected: &StateInfo) {
         self.note(&reflects(reflected));
     }
 }
 
 fn trust(path: &str) -> Result<Trust, CliError> {
-    let tried = || format!("use the authorities of {path}");
+    let tried = || format!("load the CA certificates from {path}");
     let pem = std::fs::read(path).map_err(|error| CliError::usage(tried(), error.to_string()))?;
     Trust::only(&pem).map_err(|error| CliError::of(tried(), &error))
 }

@@ -14,13 +14,17 @@ use crate::session::{Output, Session, Trying as _};
 use crate::table::fitted;
 use crate::times;
 
-/// Count deliveries
+/// Show delivery statistics
 #[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  pushrail stats --tenant acme --by destination
+  pushrail stats --since 24h --every 1h")]
 pub struct Stats {
     #[command(flatten)]
-    pub(crate) connection: ConnectionArgs,
-    #[command(flatten)]
     pub(crate) what: What,
+    #[command(flatten)]
+    pub(crate) connection: ConnectionArgs,
 }
 
 /// What to count.
@@ -32,19 +36,19 @@ pub(crate) struct What {
     /// Only this destination of the tenant
     #[arg(long, value_parser = text, requires = "tenant")]
     destination: Option<String>,
-    /// Only destinations of this kind
+    /// Only destinations of this type, such as webhook
     #[arg(long, value_parser = text)]
     kind: Option<String>,
-    /// One row for each tenant, destination or kind
+    /// Show one row per tenant, destination or destination type (kind)
     #[arg(long, value_parser = group())]
     by: Option<StatsGroup>,
-    /// One row for this much time, in whole minutes, such as 1m or 1h
+    /// Show one row per interval of this length, in whole minutes, such as 1m or 1h
     #[arg(long, value_name = "DURATION", value_parser = times::span_above_nothing)]
     every: Option<Duration>,
-    /// At or after this time, such as 2h (ago) or 2026-11-24 10:00; at most 30 days ago [default: 1h]
+    /// Start of the time range, such as 2h (ago) or 2026-11-24 10:00; at most 30 days ago [default: 1h]
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     since: Option<String>,
-    /// Before this time, in the same forms [default: now]
+    /// End of the time range, in the same formats as --since [default: now]
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     until: Option<String>,
     #[command(flatten)]
@@ -67,7 +71,7 @@ pub(crate) async fn run(session: &Session, what: What) -> Result<(), CliError> {
         consistency: Some(what.fresh.consistency),
     };
     let answer = session.client.get_stats(request).await;
-    let answer = answer.trying(|| "count deliveries".to_owned())?;
+    let answer = answer.trying(|| "get delivery statistics".to_owned())?;
     let total = answer.total.clone().unwrap_or_default();
     let since = session.times.with_distance(total.begins);
     let mut shown = format!(
@@ -93,7 +97,7 @@ pub(crate) async fn run(session: &Session, what: What) -> Result<(), CliError> {
     Ok(())
 }
 
-/// What a person wants first: `14,827 delivered, 99.97 %`.
+/// Formats the summary line, such as `14,827 delivered, 99.97 %`.
 fn sentence(row: &StatsRow) -> String {
     let mut parts = vec![format!("{} delivered", grouped(row.delivered))];
     parts.extend(share(row));
@@ -109,7 +113,7 @@ fn sentence(row: &StatsRow) -> String {
     parts.join(", ")
 }
 
-/// How many of those that ended have arrived, in hundredths of a percent, rounded down: 100 % means all.
+/// Formats the share of delivered among delivered and dead. It is rounded down, so 100 % means that none is dead.
 fn share(row: &StatsRow) -> Option<String> {
     let ended = row.delivered + row.dead;
     let share = row.delivered.saturating_mul(10_000).checked_div(ended)?;
@@ -119,7 +123,7 @@ fn share(row: &StatsRow) -> Option<String> {
     })
 }
 
-/// `14827` as `14,827`.
+/// Formats `14827` as `14,827`.
 fn grouped(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::with_capacity(digits.len() + digits.len() / 3);

@@ -8,7 +8,7 @@ use std::io::{self, IsTerminal as _, Write as _};
 use crate::error::CliError;
 use crate::format;
 
-/// Whether anybody still reads stdout.
+/// Whether stdout still has a reader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Reader {
     Reads,

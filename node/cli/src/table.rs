@@ -7,7 +7,7 @@ use crate::format;
 /// Narrower than this, a wrapped column is harder to read than a long line.
 const WRAPPED_WIDTH_MIN: u16 = 20;
 
-/// Prints a table. On a terminal that is too narrow it leaves out `optional` columns; a pipe gets all.
+/// Prints a table. On a terminal that is too narrow it omits the `optional` columns. A pipe gets all columns.
 pub(crate) fn fitted(
     heads: &[&str],
     optional: &[&str],
@@ -74,7 +74,7 @@ pub fn table(heads: &[&str], rows: impl IntoIterator<Item = Vec<String>>) -> Str
     text
 }
 
-/// Prints names and values, one pair a line.
+/// Prints names and values, one pair per line.
 pub fn pairs(pairs: &[(&str, String)]) -> String {
     let width = pairs.iter().map(|(name, _)| name.len()).max().unwrap_or_default();
     pairs

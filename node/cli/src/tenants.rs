@@ -33,18 +33,22 @@ pub struct Noun {
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
     /// Create a tenant
+    #[command(after_help = "\
+Examples:
+  pushrail tenants create acme
+  pushrail tenants create globex --description 'Globex Ltd' --keep-events 7d")]
     Create {
-        /// The tenant's id: letters, digits, -, _ and ., at most 128 [default: generated]
+        /// The tenant's ID: up to 128 letters, digits, '-', '_' and '.' [default: generated]
         #[arg(value_parser = text)]
         tenant: Option<String>,
-        /// A description
+        /// A description of the tenant
         #[arg(long, default_value = "", allow_hyphen_values = true, value_parser = FreeText(StringValueParser::new()))]
         description: String,
         #[command(flatten)]
         retention: RetentionArgs,
         #[command(flatten)]
         quota: QuotaArgs,
-        /// Seal the payloads of new events for this age recipient, age1…; all that are given replace those before
+        /// Encrypt the payloads of new events for this age recipient (public key, age1…). Can be repeated
         #[arg(long = "recipient", value_name = "RECIPIENT", value_parser = text)]
         recipients: Vec<String>,
         #[command(flatten)]
@@ -52,31 +56,32 @@ pub(crate) enum Verb {
     },
     /// Show a tenant
     Get {
-        /// The tenant's id
+        /// The tenant's ID
         #[arg(value_parser = text)]
         tenant: String,
         #[command(flatten)]
         fresh: Fresh,
     },
-    /// Change a tenant; a shorter retention also applies to existing data within the hour
+    /// Update a tenant; a shorter retention period also applies to existing data within an hour
     Update {
-        /// The tenant's id
+        /// The tenant's ID
         #[arg(value_parser = text)]
         tenant: String,
-        /// A description
+        /// A description of the tenant
         #[arg(long, allow_hyphen_values = true, value_parser = FreeText(StringValueParser::new()))]
         description: Option<String>,
         #[command(flatten)]
         retention: RetentionArgs,
         #[command(flatten)]
         quota: QuotaArgs,
-        /// Seal the payloads of new events for this age recipient, age1…; all that are given replace those before
+        /// Encrypt the payloads of new events for this age recipient (public key, age1…). Can be repeated; the list
+        /// replaces the previous recipients
         #[arg(long = "recipient", value_name = "RECIPIENT", value_parser = text)]
         recipients: Vec<String>,
-        /// Seal the payloads of new events no more
+        /// Stop encrypting the payloads of new events
         #[arg(long, conflicts_with = "recipients")]
         no_recipients: bool,
-        /// Reset the retention that is not given to its defaults
+        /// Reset every retention period that you do not specify to its default
         #[arg(long)]
         keep_defaults: bool,
         #[command(flatten)]
@@ -84,9 +89,9 @@ pub(crate) enum Verb {
         #[command(flatten)]
         request: RequestId,
     },
-    /// Remove a tenant without destinations and routes
+    /// Delete a tenant; it must have no destinations or routes
     Delete {
-        /// The tenant's id
+        /// The tenant's ID
         #[arg(value_parser = text)]
         tenant: String,
         #[command(flatten)]
@@ -96,9 +101,9 @@ pub(crate) enum Verb {
         #[command(flatten)]
         request: RequestId,
     },
-    /// Erase the payloads of all events that a tenant has published, and discard their open deliveries
+    /// Erase the payloads of all of a tenant's events, and discard their scheduled deliveries and dead letters
     Expunge {
-        /// The tenant's id; it may have been removed
+        /// The tenant's ID; this also works for a deleted tenant
         #[arg(value_parser = text)]
         tenant: String,
         #[command(flatten)]
@@ -159,7 +164,7 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             version,
             request,
         } => {
-            let tried = || format!("change tenant {tenant}");
+            let tried = || format!("update tenant {tenant}");
             let seen = client.get_tenant(GetTenantRequest {
                 tenant: tenant.clone(),
                 consistency: linearizable(),
@@ -186,7 +191,7 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             confirm,
             request,
         } => {
-            let tried = format!("remove tenant {tenant}");
+            let tried = format!("delete tenant {tenant}");
             confirm.check(&tried)?;
             let delete = |request_id| {
                 client.delete_tenant(DeleteTenantRequest {

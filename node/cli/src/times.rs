@@ -8,10 +8,10 @@ use jiff::tz::TimeZone;
 use jiff::{SignedDuration, SpanRelativeTo, Timestamp};
 
 /// What [`Times::read`] accepts.
-const MOMENT_FORMS: &str = "a time such as 2026-11-24 10:00, 2026-11-24T10:00:00Z or, of today, 10:00; a day such as \
-                            2026-11-24 or yesterday; or how long ago, such as 2h";
+const MOMENT_FORMS: &str = "a time (2026-11-24 10:00, 2026-11-24T10:00:00Z, or 10:00 for today), a date \
+                            (2026-11-24, yesterday) or a duration (2h)";
 
-/// The time zone and the present time.
+/// The time zone and the current time.
 #[derive(Clone, Debug)]
 pub(crate) struct Times {
     zone: TimeZone,
@@ -27,7 +27,7 @@ impl Times {
         }
     }
 
-    /// Uses the state's clock as the present time, so that distances are right on any machine.
+    /// Uses the state's clock as the current time, so that relative times are correct on any machine.
     #[must_use]
     pub(crate) fn at(&self, now: Option<prost_types::Timestamp>) -> Self {
         Self {
@@ -58,7 +58,7 @@ impl Times {
             .map_or(full.clone(), |(brief, _)| brief.to_owned())
     }
 
-    /// Prints a time and its distance: "14:03:11 +02:00, in 4 m 12 s".
+    /// Prints a time in absolute and relative form: "14:03:11 +02:00, in 4 m 12 s".
     pub(crate) fn with_distance(&self, moment: Option<prost_types::Timestamp>) -> String {
         match self.distance(moment) {
             Some(distance) => format!("{}, {distance}", self.moment(moment)),
@@ -66,7 +66,7 @@ impl Times {
         }
     }
 
-    /// Prints the distance: "in 4 m 12 s", "4 m 12 s ago", "now".
+    /// Prints a relative time: "in 4 m 12 s", "4 m 12 s ago", "now".
     pub(crate) fn distance(&self, moment: Option<prost_types::Timestamp>) -> Option<String> {
         let moment = moment.and_then(of_proto)?;
         let distance = moment.duration_since(self.now);
@@ -86,10 +86,10 @@ impl Times {
     }
 
     /// Parses a time as typed or as copied from a table: a day, a time of day or both, with or without an offset,
-    /// or a distance from now. Without an offset it uses the zone of the tables.
+    /// or a relative time. Without an offset it uses the zone of the tables.
     pub(crate) fn read(&self, text: &str) -> Result<prost_types::Timestamp, String> {
         let text = text.trim();
-        // Tables may print the distance after the time.
+        // Tables may print the relative time after the time.
         let moment = match text.split_once(", ") {
             Some((moment, behind)) if distance(behind).is_some() => moment,
             Some(_) | None => text,
@@ -133,7 +133,7 @@ impl Times {
     }
 }
 
-/// Parses a distance from now: "2h", "2h ago" and "-2h" are in the past, "in 2h" in the future.
+/// Parses a relative time: "2h", "2h ago" and "-2h" are in the past, "in 2h" in the future.
 fn distance(text: &str) -> Option<SignedDuration> {
     let length = |text| SignedDuration::try_from(span(text).ok()?).ok();
     if text == "now" {
@@ -146,37 +146,37 @@ fn distance(text: &str) -> Option<SignedDuration> {
     length(behind.unwrap_or(text)).map(|length| -length)
 }
 
-/// Parses a duration: "1s", "250ms", "2h", "1h 30m". Refuses a number without a unit.
+/// Parses a duration: "1s", "250ms", "2h", "1h 30m". Rejects a number without a unit.
 pub(crate) fn span(text: &str) -> Result<Duration, String> {
-    let wrong = || "a length of time with its unit, such as 250ms, 5s, 2h or 1d".to_owned();
+    let wrong = || "expected a duration with a unit, such as 250ms, 5s, 2h or 1d".to_owned();
     // A time of day would be read as hours, minutes and seconds.
     if text.contains(':') {
         return Err(wrong());
     }
     let span: jiff::Span = text.parse().map_err(|_| wrong())?;
-    // A day here is 24 hours: retries know no daylight saving.
+    // A day is always 24 hours, because retry delays ignore daylight saving time.
     let length = span
         .to_duration(SpanRelativeTo::days_are_24_hours())
         .map_err(|_| wrong())?;
     Duration::try_from(length).map_err(|_| wrong())
 }
 
-/// The same, but refuses zero.
+/// Like [`span`], but rejects zero.
 pub(crate) fn span_above_nothing(text: &str) -> Result<Duration, String> {
     let length = span(text)?;
     if length.is_zero() {
-        return Err("a length of time above 0, such as 5s".to_owned());
+        return Err("expected a duration greater than 0, such as 5s".to_owned());
     }
     Ok(length)
 }
 
-/// "4 m 12 s", "2 h 5 m", "3 d 4 h", "0.4 s", "12 ms".
+/// Formats a duration, such as "4 m 12 s", "2 h 5 m", "3 d 4 h", "0.4 s" or "12 ms".
 pub(crate) fn length(length: Duration) -> String {
     let millis = length.as_millis();
     if millis < 100 {
         return format!("{millis} ms");
     }
-    // From here on tenths count, and 59.97 s is a minute.
+    // Longer durations are rounded to tenths of a second, and then to seconds, so 59.97 s prints as a minute.
     if millis < 9_950 {
         let tenths = (millis + 50) / 100;
         return format!("{}.{} s", tenths / 10, tenths % 10);

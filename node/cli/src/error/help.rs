@@ -3,7 +3,7 @@
 use pushrail_api::reasons::Reason;
 use pushrail_api::{TlsProblem, Try, Violation};
 
-/// The most common kind.
+/// The most common destination type.
 pub(super) const USUAL_KIND: &str = "webhook";
 /// Parts of messages that already say what is allowed.
 const ALLOWANCES: [&str; 4] = ["known:", "must ", "may have", "at most"];
@@ -13,7 +13,7 @@ const ALLOWANCES: [&str; 4] = ["known:", "must ", "may have", "at most"];
 pub(crate) enum Help {
     /// A command, or several separated by `; `.
     Command(String),
-    /// A text.
+    /// An explanation.
     Words(String),
 }
 
@@ -26,7 +26,7 @@ impl Help {
         }
     }
 
-    /// Returns advice where no node could be reached.
+    /// Returns advice for when no node could be reached.
     pub(super) fn against_silence(tries: &[Try]) -> Self {
         let with = |problem| tries.iter().find(|one| one.tls == Some(problem));
         if let Some(one) = with(TlsProblem::PlainText) {
@@ -37,36 +37,37 @@ impl Help {
         }
         if with(TlsProblem::UnknownAuthority).is_some() {
             return Self::Command(
-                "the same command with --ca-file PATH, which names the certificate of the nodes' authority"
+                "the same command with --ca-file PATH, using the CA that signed the nodes' certificates"
                     .to_owned(),
             );
         }
         if with(TlsProblem::OtherName).is_some() {
             return Self::Words(
-                "name the node with --server as its certificate does, or give it another one".to_owned(),
+                "use a host name from the node's certificate in --server, or issue it a new certificate"
+                    .to_owned(),
             );
         }
         Self::Words(
-            "name nodes that run with --server or PUSHRAIL_SERVER; start one: pushrail serve --help"
+            "set --server or PUSHRAIL_SERVER to a running node; to start one, see `pushrail serve --help`"
                 .to_owned(),
         )
     }
 
-    /// Suggests to use TLS.
+    /// Suggests connecting with TLS.
     pub(super) fn use_tls(address: &str) -> Self {
         Self::Command(format!(
-            "the same command with --server https://{}, and with --ca-file PATH for a private authority",
+            "the same command with --server https://{}, and with --ca-file PATH for a private CA",
             bare(address)
         ))
     }
 
-    /// Suggests to look up a kind.
+    /// Suggests looking up a destination type.
     pub(super) fn kind(kind: &str) -> Self {
         Self::Command(format!("pushrail kinds show {kind}"))
     }
 
-    /// Returns advice for invalid fields: suggests to look up the kind if its fields are invalid and the message
-    /// does not say what is allowed.
+    /// Returns advice for invalid fields. Suggests looking up the destination type if its fields are invalid and the
+    /// message does not say what is allowed.
     pub(super) fn against_fields(wrong: &[Violation]) -> Option<Self> {
         let said = |one: &Violation| ALLOWANCES.iter().any(|words| one.description.contains(words));
         let of_kind = |one: &Violation| {
@@ -80,8 +81,8 @@ impl Help {
         unsaid.then(|| Self::kind(USUAL_KIND))
     }
 
-    /// Returns advice for a reason: a command, or the reason's own text. That text addresses callers of the API;
-    /// some reasons have another one here.
+    /// Returns advice for a reason: a command, or the reason's own remedy. The remedies are written for API callers, so
+    /// some are replaced here.
     pub(super) fn against(reason: &str) -> Option<Self> {
         let command = match reason {
             // The message has all details.
@@ -91,19 +92,19 @@ impl Help {
             "DESTINATION_NOT_FOUND" => "pushrail destinations list --tenant <tenant>",
             "ROUTE_NOT_FOUND" => "pushrail routes list --tenant <tenant>",
             "EVENT_NOT_FOUND" => {
-                "the same command with --consistency linearizable, or with another --tenant; events go when their \
-                 retention is over"
+                "the same command with --consistency linearizable, or with another --tenant; events are deleted \
+                 after their retention period"
             }
             "DEAD_LETTER_NOT_FOUND" => {
                 return Some(Self::Words(
-                    "it was replayed, discarded or has expired (pushrail events explain <event>), or this node does not know \
-                     it yet (--consistency linearizable)"
+                    "it may have been replayed or discarded, or have expired (see `pushrail events explain <event>`); \
+                     if it is new, use --consistency linearizable"
                         .to_owned(),
                 ));
             }
             "JOB_NOT_FOUND" => "pushrail dlq jobs list --tenant <tenant>",
             "KIND_NOT_FOUND" => "pushrail kinds list",
-            "REMOVED_SINCE" => "the same command with another --request-id, if it is to be done anew",
+            "REMOVED_SINCE" => "the same command with a new --request-id to run it again",
             "CLUSTER_NOT_FORMED" => "pushrail cluster init --member 1=<peer>,<client>,<http> …",
             "CLUSTER_EXISTS"
             | "NO_QUORUM"
@@ -112,11 +113,13 @@ impl Help {
             | "LAST_NODE_IN_SERVICE" => "pushrail cluster status",
             "FORMAT_NEEDED" => "pushrail cluster raise-format, once every node runs the new version",
             "IDEMPOTENCY_KEY_CONFLICT" => {
-                return Some(Self::Words("give each event a key of its own".to_owned()));
+                return Some(Self::Words(
+                    "use a different idempotency key for each event".to_owned(),
+                ));
             }
             "FENCE_PENDING" => {
                 return Some(Self::Words(
-                    "repeat it with the same request id: it waits again".to_owned(),
+                    "run the command again with the same request ID to continue waiting".to_owned(),
                 ));
             }
             _ => return Reason::named(reason).map(|reason| Self::Words(fragment(reason.remedy))),
@@ -158,7 +161,7 @@ mod tests {
                     reason.name
                 ),
                 Some(Help::Words(words)) => {
-                    // Users of the shell do not know pages, tokens and metadata.
+                    // These API concepts mean nothing to users of the command line.
                     for unheard in ["metadata", "token", "page", "Nothing"] {
                         assert!(!words.contains(unheard), "{}: {words}", reason.name);
                     }
@@ -171,7 +174,7 @@ mod tests {
         );
         assert_eq!(
             Help::against("REMOVED_SINCE").unwrap().line(),
-            "try: the same command with another --request-id, if it is to be done anew"
+            "try: the same command with a new --request-id to run it again"
         );
         assert_eq!(Help::against("A_REASON_OF_A_LATER_VERSION"), None);
     }

@@ -23,7 +23,7 @@ fn an_error_says_what_was_tried_what_is_wrong_and_what_helps() {
     assert_eq!(
         error.text(),
         "error: cannot publish order.paid: there is no tenant `acme`\n\
-         \x20 answered by 127.0.0.1:7400\n\
+         \x20 response from 127.0.0.1:7400\n\
          \x20 try: pushrail tenants list; pushrail tenants create <id>\n"
     );
     assert_eq!(error.exit(), Exit::NotFound);
@@ -70,7 +70,7 @@ fn a_silence_is_told_as_such_with_what_makes_a_repeat_harmless() {
         accepted,
         tried: vec![Try {
             address: "a:1".to_owned(),
-            why: "it did not answer in time".to_owned(),
+            why: "it did not respond in time".to_owned(),
             tls: None,
         }],
     };
@@ -82,10 +82,10 @@ fn a_silence_is_told_as_such_with_what_makes_a_repeat_harmless() {
 
     assert_eq!(
         write.text(),
-        "error: cannot pause it: no answer came in time\n\
+        "error: cannot pause it: the request timed out\n\
          \x20 it is unknown whether it was accepted\n\
-         \x20 a:1: it did not answer in time\n\
-         \x20 try: the same command with --request-id req-1: what was accepted already is not done twice\n"
+         \x20 a:1: it did not respond in time\n\
+         \x20 try: the same command with --request-id req-1: anything already accepted is not repeated\n"
     );
     assert_eq!((write.exit(), lost.exit()), (Exit::TimeOut, Exit::Unavailable));
     assert!(
@@ -114,16 +114,16 @@ fn a_no_of_one_node_is_not_the_last_word_after_the_silence_of_another() {
             address: "a:1".to_owned(),
             status: Box::new(status),
             accepted: Some(Accepted::Unknown),
-            tried: vec![tries("it did not answer in time"), tries(message)],
+            tried: vec![tries("it did not respond in time"), tries(message)],
         },
     );
 
     assert_eq!(
         error.text(),
         "error: cannot pause it: not accepted by a majority of the nodes (no leader is known)\n\
-         \x20 of another try it is unknown whether it was accepted\n\
-         \x20 b:1: it did not answer in time\n\
-         \x20 answered by a:1\n\
+         \x20 the request was sent more than once, and it is unknown whether another copy was accepted\n\
+         \x20 b:1: it did not respond in time\n\
+         \x20 response from a:1\n\
          \x20 try: pushrail cluster status\n"
     );
 }
@@ -192,8 +192,8 @@ fn of_a_change_that_stands_nobody_hears_that_it_is_unknown_whether_it_was_accept
             error.text(),
             format!(
                 "error: cannot pause it: {message}\n\
-                 \x20 answered by a:1\n\
-                 \x20 try: the same command with --request-id req-1: what was accepted already is not done twice\n"
+                 \x20 response from a:1\n\
+                 \x20 try: the same command with --request-id req-1: anything already accepted is not repeated\n"
             )
         );
     }

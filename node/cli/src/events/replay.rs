@@ -17,15 +17,15 @@ use crate::table::table;
 /// The event.
 #[derive(Debug, Args)]
 pub(crate) struct Replay {
-    /// The event's id
+    /// The event's ID
     #[arg(value_parser = text)]
     event: String,
     #[command(flatten)]
     tenant: TenantFlag,
-    /// Only to this destination [default: to all that it was sent to]
+    /// Replay only to this destination [default: every destination that the event was routed to]
     #[arg(long, value_parser = text)]
     destination: Option<String>,
-    /// Run the destination's present transform, instead of sending the same payload again
+    /// Apply the destination's current transform instead of sending the same payload again
     #[arg(long)]
     retransform: bool,
     #[command(flatten)]
@@ -79,7 +79,9 @@ pub(super) async fn run(session: &Session, replay: Replay) -> Result<(), CliErro
         .iter()
         .any(|result| result.outcome() == Outcome::Underway)
     {
-        session.note("what is underway keeps its time; `pushrail deliveries retry DELIVERY` sends it now");
+        session.note(
+            "`underway` deliveries keep their schedule; to send one now: pushrail deliveries retry DELIVERY",
+        );
     }
     let help = format!(
         "pushrail events explain {} --tenant {}",
@@ -88,23 +90,26 @@ pub(super) async fn run(session: &Session, replay: Replay) -> Result<(), CliErro
     check(&answer.results, tried(), &help)
 }
 
-/// Whether the event is sent to a destination, now or already.
+/// Whether a delivery to the destination was started or is already in progress.
 fn is_sent(result: &DeliveryResult) -> bool {
     matches!(result.outcome(), Outcome::Started | Outcome::Underway)
 }
 
-/// Returns an error unless the event is sent everywhere.
+/// Returns an error unless the event is being sent to every destination.
 fn check(results: &[DeliveryResult], tried: String, help: &str) -> Result<(), CliError> {
     let sent = results.iter().filter(|result| is_sent(result)).count();
     let (wrong, exit) = if results.is_empty() {
-        ("no route had sent it anywhere".to_owned(), Exit::Conflict)
+        (
+            "the event was not routed to any destination".to_owned(),
+            Exit::Conflict,
+        )
     } else if sent == results.len() {
         return Ok(());
     } else {
         let left = results.len() - sent;
         let of = format::count(results.len(), "destination", "destinations");
         let exit = if sent == 0 { Exit::Conflict } else { Exit::Partly };
-        (format!("it cannot be sent again to {left} of {of}"), exit)
+        (format!("the event cannot be replayed to {left} of {of}"), exit)
     };
     let any = |outcome| results.iter().any(|result| result.outcome() == outcome);
     let help = if any(Outcome::KeyNeeded) {

@@ -7,7 +7,7 @@ use pushrail_model::ids::DeliveryId;
 use crate::times::{self, Times};
 use crate::{attempts, format, identity};
 
-/// Characters of a response shown with an attempt.
+/// The maximum number of characters of a response that are shown with an attempt.
 const EXCERPT_LETTERS_MAX: usize = 160;
 
 pub(super) fn one_attempt(text: &mut String, tenant: &str, attempt: &Attempt, times: &Times) {
@@ -28,8 +28,8 @@ pub(super) fn one_attempt(text: &mut String, tenant: &str, attempt: &Attempt, ti
     let mut lines = Vec::new();
     if let Some(exchange) = &attempt.exchange {
         lines.push(match exchange.events.saturating_sub(1) {
-            1 => "sent together with another event".to_owned(),
-            others => format!("sent together with {others} other events"),
+            1 => "sent in a batch with 1 other event".to_owned(),
+            others => format!("sent in a batch with {others} other events"),
         });
     }
     let sealed = identity::sealed("explain", tenant, &attempt.event);
@@ -64,8 +64,8 @@ pub(super) fn one_attempt(text: &mut String, tenant: &str, attempt: &Attempt, ti
             lines.push("this disabled the destination".to_owned());
         }
         if attempt.excerpt_sealed {
-            lines.push(format!("answer: {sealed}"));
-        } else if let Some(excerpt) = excerpt("answer", &attempt.excerpt, attempt.excerpt_cut) {
+            lines.push(format!("response: {sealed}"));
+        } else if let Some(excerpt) = excerpt("response", &attempt.excerpt, attempt.excerpt_cut) {
             lines.push(excerpt);
         }
     }
@@ -73,7 +73,7 @@ pub(super) fn one_attempt(text: &mut String, tenant: &str, attempt: &Attempt, ti
         lines.push(format!("the receiver asked to wait {}", times::length(asked)));
     }
     if !attempt.effective {
-        lines.push("it came too late to change anything".to_owned());
+        lines.push("this attempt was recorded too late to affect the delivery".to_owned());
     } else if let Some(verdict::Verdict::Retry(retry)) = attempt
         .verdict
         .as_ref()
@@ -85,7 +85,7 @@ pub(super) fn one_attempt(text: &mut String, tenant: &str, attempt: &Attempt, ti
                 .map(times::length)
                 .unwrap_or_default();
             lines.push(format!(
-                "waits {after}: next due at {}",
+                "retry after {after}, due at {}",
                 times.moment(attempt.next_due)
             ));
         }
@@ -95,19 +95,21 @@ pub(super) fn one_attempt(text: &mut String, tenant: &str, attempt: &Attempt, ti
     }
 }
 
-/// Prints an earlier request that was refused because of another event.
+/// Describes an earlier batch that was rejected because of one of its events.
 fn refusal(refusal: &Refusal, delivery: &str) -> String {
     let why = refusal.failure.as_ref().map(|failure| failure.why.as_str());
     let told = match refusal.first_delivery == delivery {
-        true if refusal.excerpt_sealed => Some(" (the answer is sealed)".to_owned()),
-        true => excerpt("answer", &refusal.excerpt, refusal.excerpt_cut).map(|answer| format!(" ({answer})")),
+        true if refusal.excerpt_sealed => Some(" (the response is sealed)".to_owned()),
+        true => {
+            excerpt("response", &refusal.excerpt, refusal.excerpt_cut).map(|answer| format!(" ({answer})"))
+        }
         false => {
             let first = refusal.first_delivery.parse::<DeliveryId>().ok();
-            first.map(|first| format!("; the answer is on record at {}", first.event))
+            first.map(|first| format!("; the response is recorded with {}", first.event))
         }
     };
     format!(
-        "before it, {} together were refused because of one of them: {}{}",
+        "an earlier batch of {} was rejected because of one event: {}{}",
         format::count(
             usize::try_from(refusal.events).unwrap_or_default(),
             "event",

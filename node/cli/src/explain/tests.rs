@@ -151,28 +151,28 @@ tenant     acme
 accepted   13:59:59 +02:00, 3 m 12 s ago, through node 2
 key        \"order-17\"
 routing    3 of 4 routes matched
-  + all       **         → hooks    matched; another route had chosen this destination already
+  + all       **         → hooks    matched; another route already selected this destination
   - invoices  invoice.*  → billing  the type does not match
   + orders    order.*    → hooks    matched
   + paid      order.paid → ledger   matched
 
 dlv_1 → hooks  (webhook https://hooks.example/in)
   #1  14:00:00 +02:00  500 transient (server), took 12 ms, by node 3
-      sent together with 2 other events
+      sent in a batch with 2 other events
       the receiver failed
-      answer: {\"error\": \"no\"}
-      waits 4.0 s: next due at 14:00:04 +02:00
+      response: {\"error\": \"no\"}
+      retry after 4.0 s, due at 14:00:04 +02:00
   #2  14:00:04 +02:00  503 transient (server), took 12 ms, by node 3
       the receiver failed
-      answer: {\"error\": \"no\"}
+      response: {\"error\": \"no\"}
       the receiver asked to wait 7 m 19 s
-      waits 7 m 19 s: next due at 14:07:23 +02:00
+      retry after 7 m 19 s, due at 14:07:23 +02:00
   ⇒ retry 2 of 10, next at 14:07:23 +02:00, in 4 m 12 s, by node 3 (shard 532, epoch 4)
 
 dlv_2 → ledger  (webhook https://ledger.example/in)
   #1  14:00:00 +02:00  401 permanent (auth), took 3 ms, by node 1
       the receiver does not accept the credential
-  ⇒ dead since 14:00:01 +02:00, 3 m 10 s ago: the failure was permanent; kept until 2026-12-08 14:00:01 +02:00; run it again: pushrail dlq replay dlv_2 --tenant acme
+  ⇒ dead since 14:00:01 +02:00, 3 m 10 s ago: the failure was permanent; kept until 2026-12-08 14:00:01 +02:00; to replay it: pushrail dlq replay dlv_2 --tenant acme
 "
     );
 }
@@ -207,10 +207,10 @@ fn a_held_destination_a_late_attempt_and_a_replay_are_told() {
 dlv_1 → hooks  (webhook https://hooks.example/in)
   #1  14:00:00 +02:00  500 transient (server), took 12 ms, by node 3
       the receiver failed
-      answer: {\"error\": \"no\"}
-      it came too late to change anything
-  replayed: run 2, no attempt is on record yet
-  ⇒ nothing while the destination is paused, since 14:02:11 +02:00, 1 m ago; after a resume: first attempt
+      response: {\"error\": \"no\"}
+      this attempt was recorded too late to affect the delivery
+  replayed: run 2, no attempt recorded yet
+  ⇒ on hold: the destination has been paused since 14:02:11 +02:00, 1 m ago; next when resumed: first attempt
 "
     );
 }
@@ -261,8 +261,8 @@ fn an_attempt_that_is_due_may_be_under_way() {
         text,
         "\
 dlv_1 → hooks  (webhook https://hooks.example/in)
-  no attempt is on record yet
-  ⇒ first attempt, due since 14:03:01 +02:00, 10 s ago, by node 3 (shard 532, epoch 4); it may be under way: an attempt is on record when it is over
+  no attempt recorded yet
+  ⇒ first attempt, due since 14:03:01 +02:00, 10 s ago, by node 3 (shard 532, epoch 4); it may be in progress, as attempts are recorded only when they finish
 "
     );
 }
@@ -280,6 +280,6 @@ fn an_attempt_that_waits_for_a_key_is_not_said_to_be_under_way() {
 
     one_delivery(&mut text, "acme", &due, &fixed());
 
-    let said = "; but it waits until the credential can be read: on node 3, there is no such key\n";
+    let said = "; blocked until the credential can be decrypted: on node 3, there is no such key\n";
     assert!(text.ends_with(said), "{text}");
 }

@@ -12,7 +12,7 @@ pub(super) fn line<'a>(into: &mut String, cells: impl Iterator<Item = &'a str>) 
 }
 
 fn cell(into: &mut String, text: &str) {
-    // A spreadsheet would take it for a formula, and customers' text could be any.
+    // The text comes from customers, and a spreadsheet would run it as a formula.
     let guard = if text.starts_with(['=', '+', '-', '@', '\t', '\r']) {
         "'"
     } else {

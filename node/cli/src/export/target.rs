@@ -11,23 +11,23 @@ use crate::error::{CliError, Exit};
 use crate::export::failed;
 use crate::stdout::{self, Reader};
 
-/// How far an export is.
+/// The progress of an export.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Position {
     /// What is exported, and how.
     pub(super) export: String,
-    /// The span of time, in RFC 3339.
+    /// The time range, in RFC 3339.
     pub(super) since: Option<String>,
     pub(super) until: Option<String>,
-    /// So many bytes of the file are certain.
+    /// The number of bytes of the file that are complete and on disk.
     pub(super) bytes: u64,
-    /// So many rows stand in them.
+    /// The number of rows in those bytes.
     pub(super) rows: usize,
-    /// Where the list goes on.
+    /// The token of the next page.
     pub(super) page_token: String,
 }
 
-/// Takes the text of an export.
+/// The output of an export.
 #[derive(Debug)]
 pub(super) enum Target {
     Stdout,
@@ -39,7 +39,7 @@ pub(super) enum Target {
 }
 
 impl Target {
-    /// Opens the file where its last position says, or a new one where `begin` does.
+    /// Opens the file at its saved position. A new export starts at the position that `begin` returns.
     pub(super) fn open(
         path: Option<&Path>,
         begin: impl FnOnce() -> Result<Position, CliError>,
@@ -58,9 +58,12 @@ impl Target {
         let goes_on = last.is_some();
         let last = last.unwrap_or_else(|| new.clone());
         if last.export != new.export {
-            let wrong = format!("another export to it was interrupted: {}", last.export);
+            let wrong = format!(
+                "the file belongs to a different, interrupted export: {}",
+                last.export
+            );
             return Err(CliError::usage(tried(), wrong).advising(&format!(
-                "repeat that one, choose another file, or remove this one and {}",
+                "resume that export, choose another file, or delete both the file and {}",
                 position.display()
             )));
         }
@@ -70,24 +73,27 @@ impl Target {
         match file.try_lock() {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) => {
-                return Err(CliError::failed(tried(), "another export writes to it").exiting(Exit::Conflict));
+                return Err(CliError::failed(tried(), "another export is writing to the file")
+                    .exiting(Exit::Conflict));
             }
             Err(TryLockError::Error(error)) => return Err(failed(tried())(error)),
         }
         let length = file.metadata().map_err(failed(tried()))?.len();
         if length > 0 && !goes_on {
-            let wrong = "it exists already, and no export to it was interrupted";
+            let wrong = "the file already exists and is not an interrupted export";
             return Err(CliError::failed(tried(), wrong)
                 .exiting(Exit::Conflict)
-                .advising("choose another file, or remove this one"));
+                .advising("choose another file, or delete this one"));
         }
         if length < last.bytes {
             let wrong = format!(
-                "it has {length} bytes, and had {} when it was interrupted",
+                "the file has {length} bytes, but had {} when the export was interrupted",
                 last.bytes
             );
-            return Err(CliError::failed(tried(), wrong)
-                .advising(&format!("remove it and {}, and begin anew", position.display())));
+            return Err(CliError::failed(tried(), wrong).advising(&format!(
+                "delete the file and {}, then export again",
+                position.display()
+            )));
         }
         let cut = file
             .set_len(last.bytes)
@@ -112,13 +118,13 @@ impl Target {
         Ok(Reader::Reads)
     }
 
-    /// Notes how far the export is.
+    /// Saves the export's position.
     pub(super) fn save(&mut self, present: &Position) -> Result<(), CliError> {
         let Self::File { file, position, .. } = self else {
             return Ok(());
         };
         let new = beside(position, ".new");
-        // Order: the rows are on disk before the position says so, and the position is whole before it takes its name.
+        // Order: the rows are synced before the position is written, and the position is synced before it is renamed.
         let saved = file.sync_data().and_then(|()| {
             let mut out = File::create(&new)?;
             out.write_all(&serde_json::to_vec(present)?)?;
@@ -128,7 +134,7 @@ impl Target {
         saved.map_err(failed(format!("write to {}", position.display())))
     }
 
-    /// The export is complete: nothing is left to go on with.
+    /// Completes the export and deletes its position file.
     pub(super) fn finish(self) -> Result<(), CliError> {
         let Self::File { file, path, position } = self else {
             return Ok(());
@@ -141,11 +147,11 @@ impl Target {
 fn read(path: &Path, bytes: &[u8]) -> Result<Position, CliError> {
     serde_json::from_slice(bytes).map_err(|error| {
         CliError::failed(format!("read {}", path.display()), error.to_string())
-            .advising("remove it and the export beside it, and begin anew")
+            .advising("delete this position file and the exported file, then export again")
     })
 }
 
-/// The same path with something behind its name.
+/// Returns the path with a suffix appended to its file name.
 fn beside(path: &Path, suffix: &str) -> PathBuf {
     let mut name = OsString::from(path);
     name.push(suffix);
@@ -225,7 +231,7 @@ mod tests {
             open(&path, "a")
                 .unwrap_err()
                 .text()
-                .contains("it has 2 bytes, and had 4")
+                .contains("the file has 2 bytes, but had 4")
         );
     }
 }

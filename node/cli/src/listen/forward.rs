@@ -24,7 +24,7 @@ use crate::error::CliError;
 use crate::input;
 
 const KIND: &str = "webhook";
-/// What may be dialled beside public addresses: the program is the caller's own.
+/// The networks that are allowed in addition to public addresses. This is safe because the user chooses the URL.
 const OWN_NETWORKS: [&str; 6] = [
     "127.0.0.0/8",
     "10.0.0.0/8",
@@ -36,16 +36,16 @@ const OWN_NETWORKS: [&str; 6] = [
 
 /// Sends events to one URL.
 pub(super) struct Forwarder {
-    /// Where to.
+    /// The URL that receives the events.
     pub(super) url: String,
-    /// The secret, if nobody has brought one.
+    /// The generated secret, if the user did not supply one.
     pub(super) made_secret: Option<String>,
     link: std::sync::Arc<dyn Link>,
     time_limit: Duration,
 }
 
 impl Forwarder {
-    /// Checks URL and secret; connects nowhere.
+    /// Validates the URL and the secret, without connecting.
     pub(super) fn open(url: &str, secret_file: Option<&Path>) -> Result<Self, CliError> {
         let url = whole(url);
         let (secret, made_secret) = match secret_file {
@@ -79,13 +79,13 @@ impl Forwarder {
         })
     }
 
-    /// Sends an event once, and returns what came back.
+    /// Sends an event once, and returns the result.
     pub(super) async fn send(&self, event: &Event) -> TestDestinationResponse {
         let began = Instant::now();
         let reply = match event.payload_dropped {
-            None if event.sealed => Reply::failed(Fault::Unsendable, "its payload is sealed"),
+            None if event.sealed => Reply::failed(Fault::Unsendable, "the payload is sealed"),
             None => self.exchange(event).await,
-            Some(_) => Reply::expired("its payload was expunged, or is past its retention"),
+            Some(_) => Reply::expired("the payload was erased, or deleted after its retention period"),
         };
         let outcome = registry::adapter(KIND).map_or(Outcome::Delivered, |adapter| {
             rules::classify(adapter.spec(), &reply)
@@ -109,7 +109,7 @@ impl Forwarder {
         });
         let dispatch = Dispatch {
             event_id: event.event.clone(),
-            // No kind sends it to a receiver.
+            // No destination type sends this ID to the receiver.
             delivery: DeliveryId { event: id, place: 0 },
             number: AttemptNumber(1),
             tenant: &event.tenant,
@@ -132,7 +132,7 @@ fn now() -> Timestamp {
     Timestamp::ZERO.plus(Span::from_duration(since))
 }
 
-/// A URL as people type it: without a scheme it is plain HTTP.
+/// Adds `http://` to a URL that has no scheme.
 fn whole(url: &str) -> String {
     let url = url.trim();
     match url.contains("://") {

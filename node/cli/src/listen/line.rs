@@ -8,12 +8,12 @@ use serde_json::Value;
 use crate::times::{self, Times};
 use crate::{format, json as to_json};
 
-/// Letters of an answer's body that a line has room for; -o json has all that is kept.
+/// The maximum number of characters of a response body in a line. `-o json` prints the whole excerpt.
 const BODY_LETTERS_MAX: usize = 200;
-/// Width of the types in most products, so that the lines align.
+/// The width of the type column. Most event types fit, so that the lines align.
 const TYPE_WIDTH: usize = 16;
 
-/// One line for people.
+/// Formats the human-readable line.
 pub(super) fn text(times: &Times, event: &Event, came: Option<&TestDestinationResponse>) -> String {
     let came = match came {
         Some(came) => answer(came),
@@ -28,7 +28,7 @@ pub(super) fn text(times: &Times, event: &Event, came: Option<&TestDestinationRe
     format::one_line(&line)
 }
 
-/// Status and latency; of a failure also why.
+/// Formats the status and the latency, and the reason for a failure.
 fn answer(came: &TestDestinationResponse) -> String {
     let status = came
         .answer
@@ -52,7 +52,7 @@ fn answer(came: &TestDestinationResponse) -> String {
     text
 }
 
-/// One object for programs: the event, and beside it what came back, as `destinations test` prints it.
+/// Returns the event and the response as one JSON object. The response has the fields of `destinations test`.
 pub(super) fn json(event: &Event, came: Option<&TestDestinationResponse>) -> Value {
     let mut object = serde_json::Map::new();
     object.insert("event".to_owned(), to_json::event(event, true));

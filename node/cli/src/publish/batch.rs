@@ -16,11 +16,11 @@ use crate::error::CliError;
 use crate::session::Session;
 use crate::{format, json as to_json};
 
-/// Events and bytes of one call, below a node's limits.
+/// The maximum number of events and bytes per call. Both are below a node's limits.
 const BATCH_EVENTS_MAX: usize = 500;
 const BATCH_BYTES_MAX: usize = 3 * 1024 * 1024;
 
-/// Publishes all events, until a whole call fails.
+/// Publishes all events, and stops early if a whole call fails.
 pub(super) async fn publish(session: &Session, batch: Batch, key: &str) -> Result<(), CliError> {
     warn(session, &batch);
     let Batch { unit, events } = batch;
@@ -97,9 +97,9 @@ fn calls(events: Vec<Numbered>) -> Vec<Vec<Numbered>> {
     calls
 }
 
-/// Returns one result for each event; a missing one is unknown.
+/// Returns one result for each event. A missing result becomes an error.
 fn outcomes(results: Vec<PublishResult>, count: usize) -> Vec<Result<Receipt, Refused>> {
-    let missing = || Refused::of(&Status::unknown("the node gave no result"), 0);
+    let missing = || Refused::of(&Status::unknown("the node returned no result for this event"), 0);
     let mut outcomes: Vec<_> = results
         .into_iter()
         .enumerate()
@@ -115,7 +115,7 @@ fn outcomes(results: Vec<PublishResult>, count: usize) -> Vec<Result<Receipt, Re
     outcomes
 }
 
-/// Prints results one a line. Errors are included only in JSON; tables report them at the end.
+/// Prints one result per line. Only JSON output includes errors; the other formats report them at the end.
 fn print(
     session: &Session,
     numbered: &Numbered,

@@ -24,12 +24,12 @@ pub(super) fn fault(event: &NewEvent) -> Option<String> {
 /// Returns the warning about such payloads.
 pub(super) fn warning(which: &str, fault: &str) -> String {
     format!(
-        "warning: {which}: not valid JSON ({fault}); published as it is. If it is not meant to be JSON, say what it is \
-         with --content-type, such as text/plain"
+        "warning: {which}: not valid JSON ({fault}); publishing it unchanged. If it is not meant to be JSON, set \
+         --content-type, for example to text/plain"
     )
 }
 
-/// "application/json; charset=utf-8", "application/cloudevents+json".
+/// Whether a content type is JSON, such as `application/json; charset=utf-8` or `application/cloudevents+json`.
 fn is_json(content_type: &str) -> bool {
     let media_type = content_type.split(';').next().unwrap_or_default();
     let media_type = media_type.trim().to_ascii_lowercase();

@@ -13,19 +13,19 @@ use crate::times::Times;
 /// The flags.
 #[derive(Debug, Default, Args)]
 pub(super) struct Details {
-    /// An attribute for receivers and to find the event by, such as order=4711. Can be repeated
+    /// An attribute that receivers get and that you can search by, such as order=4711. Can be repeated
     #[arg(long = "attribute", value_name = "NAME=VALUE", value_parser = pair, conflicts_with = "batch_file")]
     attributes: Vec<(String, String)>,
-    /// Events with the same key stay in order at destinations that keep an order
+    /// Events with the same ordering key are delivered to each destination in the order in which they were accepted
     #[arg(long, value_name = "KEY", value_parser = text, conflicts_with = "batch_file")]
     ordering_key: Option<String>,
     /// When the event happened [default: now]
     #[arg(long, value_name = "TIME", conflicts_with = "batch_file")]
     time: Option<String>,
-    /// Deliver the event at this time, at most 30 days ahead: a time, or a duration from now such as 2h
+    /// Deliver the event at this time, or after a duration such as 2h; at most 30 days from now
     #[arg(long, value_name = "TIME", conflicts_with = "batch_file")]
     deliver_at: Option<String>,
-    /// Do not deliver the event after this time: a time, or a duration from now such as 2h
+    /// Do not deliver the event after this time, or after a duration such as 2h
     #[arg(long, value_name = "TIME", conflicts_with = "batch_file")]
     expires_at: Option<String>,
 }
@@ -39,7 +39,7 @@ impl Details {
             };
             let from_now = ahead.then(|| times.read(&format!("in {text}")).ok()).flatten();
             let read = from_now.map_or_else(|| times.read(&text), Ok);
-            let wrong = |wrong| CliError::usage(format!("read {flag} {text}"), format!("it must be {wrong}"));
+            let wrong = |wrong| CliError::usage(format!("parse {flag} {text}"), format!("expected {wrong}"));
             read.map(Some).map_err(wrong)
         };
         Ok(NewEvent {

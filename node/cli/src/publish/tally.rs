@@ -8,7 +8,7 @@ use crate::error::{CliError, Exit, Help};
 use crate::format;
 use crate::pending::repeat;
 
-/// Largest number of printed errors; the JSON output has all.
+/// The maximum number of errors to print. The JSON output includes all of them.
 const ERRORS_SHOWN_MAX: usize = 10;
 
 /// The error of one event, with what the command line adds.
@@ -68,7 +68,7 @@ impl Tally {
         }
     }
 
-    /// Adds a refused event.
+    /// Adds a rejected event.
     pub(super) fn refuse(&mut self, number: usize, why: Refused) {
         match self.groups.iter_mut().find(|(known, _)| *known == why) {
             Some((_, numbers)) => numbers.push(number),
@@ -108,7 +108,8 @@ impl Tally {
         let mut error = CliError::failed(tried, wrong).exiting(self.exit()).noting(shown);
         if self.groups.len() > ERRORS_SHOWN_MAX {
             let more = self.groups.len() - ERRORS_SHOWN_MAX;
-            error = error.noting([format!("and {more} more; -o json prints each event's")].into_iter());
+            error =
+                error.noting([format!("and {more} more; use -o json to see each event's error")].into_iter());
         }
         if !self.unsent.is_empty() {
             error = error.noting([format!("{}: not sent", ranges(self.unit, &self.unsent))].into_iter());
@@ -139,13 +140,15 @@ impl Tally {
 
 fn told(Refused { why, .. }: &Refused, unit: &str, numbers: &[usize]) -> String {
     let accepted = match why.accepted {
-        Some(Accepted::Unknown) if !why.wrong.contains("accepted") => "; it is unknown whether accepted",
+        Some(Accepted::Unknown) if !why.wrong.contains("accepted") => {
+            "; it is unknown whether it was accepted"
+        }
         Some(Accepted::Unknown | Accepted::No) | None => "",
     };
     format!("{}: {}{accepted}", ranges(unit, numbers), why.wrong)
 }
 
-/// "line 3", "lines 1-500, 503", "event 3".
+/// Formats numbers as ranges, such as "line 3", "lines 1-500, 503" or "event 3".
 pub(super) fn ranges(unit: &str, numbers: &[usize]) -> String {
     let mut runs: Vec<(usize, usize)> = Vec::new();
     for &number in numbers {
@@ -209,7 +212,7 @@ mod tests {
     #[test]
     fn where_nothing_was_accepted_the_errors_own_exit_code_stands_and_the_key_is_named() {
         let mut tally = Tally::new("line");
-        let silent = CliError::failed("publish", "no answer came").exiting(Exit::Unavailable);
+        let silent = CliError::failed("publish", "no response").exiting(Exit::Unavailable);
         let cause = ClientError::Unanswered {
             lost: Lost::Time,
             accepted: Some(Accepted::Unknown),
@@ -222,9 +225,9 @@ mod tests {
 
         assert_eq!(
             error.text(),
-            "error: cannot publish 9 of 9 events: line 1: no answer came; it is unknown whether accepted\n\
+            "error: cannot publish 9 of 9 events: line 1: no response; it is unknown whether it was accepted\n\
              \x20 lines 2-9: not sent\n\
-             \x20 try: the same command with --idempotency-key cli-1: what was accepted already is not done twice\n"
+             \x20 try: the same command with --idempotency-key cli-1: anything already accepted is not repeated\n"
         );
         assert_eq!(error.exit(), Exit::Unavailable);
     }
