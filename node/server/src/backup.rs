@@ -1,7 +1,8 @@
-//! A backup on disk: `backup.json` describes it, and `files/` has the files of the state, each under its name and checksum.
+//! A backup on disk. `backup.json` describes it, and `files/` contains the state's files, each stored under its name
+//! and checksum.
 //!
-//! Invariant: the files that `backup.json` names stay until another `backup.json` has replaced it, so an interrupted run
-//! leaves the earlier backup whole.
+//! Invariant: the files that `backup.json` lists are kept until a new `backup.json` replaces it, so an interrupted run
+//! leaves the previous backup intact.
 
 pub(crate) mod directory;
 pub(crate) mod fetch;
@@ -22,20 +23,20 @@ use serde::{Deserialize, Serialize};
 /// The version of the layout.
 pub(crate) const VERSION: u32 = 1;
 
-/// A backup could not be made or read.
+/// A backup could not be created or read.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum BackupError {
-    /// A file could not be used.
-    #[error("use {path}")]
+    /// A file could not be read or written.
+    #[error("access {path}")]
     Io {
         path: PathBuf,
         #[source]
         source: io::Error,
     },
-    /// The directory is in use, or holds something else.
+    /// The directory is in use or contains other data.
     #[error("{0}")]
     Refused(String),
-    /// Bytes are not what they should be.
+    /// The data is damaged or incomplete.
     #[error("{0}")]
     Damaged(String),
     /// The state in the files cannot be read.
@@ -64,13 +65,13 @@ pub(crate) struct StoredFile {
     pub(crate) checksum: String,
 }
 
-/// What a state holds.
+/// A summary of a state.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Summary {
     pub(crate) term: u64,
     pub(crate) index: u64,
     pub(crate) format: u32,
-    /// Of its last entry.
+    /// The time of the last applied entry.
     pub(crate) time: String,
     pub(crate) digest: String,
     pub(crate) credential_keys: BTreeSet<String>,
@@ -89,7 +90,7 @@ impl Summary {
         })
     }
 
-    /// The names of the needed keys, for people.
+    /// Formats the names of the keys that a restore needs.
     pub(crate) fn keys_text(&self) -> String {
         if self.credential_keys.is_empty() {
             return "none".to_owned();
@@ -105,13 +106,13 @@ impl Manifest {
             return Ok(());
         }
         Err(BackupError::Damaged(format!(
-            "the state has the digest {}, and the backup names {}",
+            "the state's digest is {}, but backup.json expects {}",
             found.digest, self.state.digest
         )))
     }
 }
 
-/// Names the file in an error.
+/// Returns a function that adds the path to an I/O error.
 fn at(path: &Path) -> impl Fn(io::Error) -> BackupError {
     move |source| BackupError::Io {
         path: path.to_owned(),
@@ -119,12 +120,10 @@ fn at(path: &Path) -> impl Fn(io::Error) -> BackupError {
     }
 }
 
-/// Refuses a name that could lead out of its directory.
+/// Rejects a name that could escape its directory.
 fn check_name(name: &str) -> Result<(), BackupError> {
     if Path::new(name).file_name().is_some_and(|last| last == name) {
         return Ok(());
     }
-    Err(BackupError::Damaged(format!(
-        "`{name}` is no plain name of a file"
-    )))
+    Err(BackupError::Damaged(format!("`{name}` is not a plain file name")))
 }

@@ -23,13 +23,18 @@ use pushrail_core::serve;
 use crate::sandbox;
 use crate::version;
 
-/// Pushrail: events in once, delivered to every destination at least once.
+/// Pushrail delivers your product's events to your customers' systems, at least once.
 #[derive(Debug, Parser)]
 #[command(name = "pushrail", version = version::TEXT, propagate_version = true)]
 #[command(after_help = "\
-Exit codes: 0 ok, 1 failed, 2 usage, 3 not found, 4 not allowed, 5 conflict, 6 unavailable, 7 partly done,
-124 time-out, 130 interrupted; of `serve` also 65: data on the disk are damaged, 70: a defect of Pushrail,
-74: the disk failed, 77: the cluster has removed the node.")]
+To try Pushrail on this machine, run `pushrail sandbox`.
+
+Exit codes:
+  0 success, 1 failure, 2 invalid usage, 3 not found, 4 not allowed, 5 conflict,
+  6 unavailable, 7 partial success, 124 timeout, 130 interrupted
+
+Additional exit codes of `pushrail serve`:
+  65 damaged data, 70 internal error, 74 disk error, 77 removed from the cluster")]
 struct Cli {
     /// The command.
     #[command(subcommand)]
@@ -39,20 +44,34 @@ struct Cli {
 #[derive(Debug, Subcommand)]
 enum Verb {
     /// Run a node
+    #[command(after_help = "\
+Examples:
+  pushrail serve --node-id 1 --data-dir ./data
+  pushrail serve --config /etc/pushrail/node.toml
+
+A new node waits until you run `pushrail cluster init` or `pushrail cluster add`.")]
     Serve(Flags),
-    /// Try Pushrail: run three nodes in one process, with a page that shows deliveries, until Ctrl-C
+    /// Try Pushrail locally with three nodes and a test receiver in one process
+    #[command(after_help = "\
+Examples:
+  pushrail sandbox
+  pushrail sandbox --keep ./sandbox")]
     Sandbox(sandbox::Flags),
     /// Manage the cluster and its members
     Cluster(Cluster),
-    /// Say what is wrong with a cluster, a stopped node's directory or a backup, and what to do
+    /// Diagnose a cluster, a stopped node's data directory or a backup, and suggest fixes
+    #[command(after_help = "\
+Examples:
+  pushrail doctor
+  pushrail doctor --data-dir /var/backups/pushrail")]
     Doctor(Doctor),
     #[command(flatten)]
     Client(pushrail_cli::Verb),
-    /// Check or print the configuration
+    /// Check or print a node's configuration
     Config(config::Noun),
-    /// Make certificates for a start
+    /// Generate a private CA and TLS certificates for the nodes
     Certs(certs::Certs),
-    /// Print a shell's completion script
+    /// Print a shell completion script
     Completion(completion::Completion),
     /// Write the manual pages
     Man(man::Man),
@@ -70,19 +89,27 @@ struct Cluster {
 enum ClusterVerb {
     #[command(flatten)]
     Client(cluster::Verb),
-    /// Copy all data of the running cluster into a directory of this machine, and verify the copy
+    /// Back up the running cluster to a local directory, and verify the backup
+    #[command(after_help = "\
+Examples:
+  pushrail cluster backup --to /var/backups/pushrail")]
     Backup(backup::Backup),
-    /// Make the first node of a new cluster from a backup or a stopped node's directory; contacts no node
+    /// Create the first node of a new cluster from a backup or a stopped node's data directory. This command runs
+    /// offline
+    #[command(after_help = "\
+Examples:
+  pushrail cluster restore --from /var/backups/pushrail --data-dir /var/lib/pushrail \\
+    --member 1=10.0.0.1:7401,10.0.0.1:7400,10.0.0.1:7402 --keys-file /etc/pushrail/keys")]
     Restore(restore::RestoreArgs),
 }
 
 #[derive(Debug, Args)]
 struct Doctor {
-    #[command(flatten)]
-    connection: ConnectionArgs,
-    /// Read this directory of a stopped node, or this backup, instead of asking the cluster
+    /// Check this backup or stopped node's data directory instead of the running cluster
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
+    #[command(flatten)]
+    connection: ConnectionArgs,
 }
 
 /// Runs the command that the process's arguments name, and returns its exit code.

@@ -1,5 +1,5 @@
-//! `pushrail sandbox`: runs three nodes in one process on loopback, and a receiver that shows deliveries. For
-//! trying things out, not for deployment. The nodes are those of `serve`.
+//! `pushrail sandbox`: runs three nodes and a receiver that shows deliveries, in one process on loopback. It is for
+//! experiments, not for deployment. The nodes run the same code as `serve`.
 
 mod directory;
 mod messages;
@@ -29,27 +29,27 @@ use crate::sandbox::directory::{Directory, NODES, NodePorts};
 use crate::sandbox::receiver::Receiver;
 use crate::version;
 
-/// Time for the last threads before the files are removed.
+/// How long to wait for the remaining threads before the files are deleted.
 const THREADS_LIMIT: Duration = Duration::from_secs(5);
 
 /// The flags of `pushrail sandbox`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Flags {
-    /// Keep all data in this directory, and go on with what an earlier sandbox left there
+    /// Store the data in this directory, and reuse it on the next start [default: a temporary directory]
     #[arg(long, value_name = "DIR")]
     keep: Option<PathBuf>,
-    /// How to print where everything is
+    /// Output format of the sandbox's addresses
     #[arg(short, long, value_enum, default_value_t)]
     output: Format,
-    /// What the nodes say of themselves on stderr: a level, or parts such as info,openraft=error
+    /// The nodes' log level on stderr, such as info, or a filter such as info,openraft=error
     #[arg(long, value_name = "LEVEL", default_value = "error", value_parser = log_level)]
     log_level: String,
 }
 
-/// How places are printed.
+/// The output format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 enum Format {
-    /// For eyes, with what to do next.
+    /// Text, with suggested next steps.
     #[default]
     Table,
     /// One JSON object on one line.
@@ -58,14 +58,14 @@ enum Format {
 
 fn log_level(text: &str) -> Result<String, String> {
     let rule = units::log_level();
-    (rule.parse)(text).ok_or_else(|| format!("allowed is {}", rule.allowed))
+    (rule.parse)(text).ok_or_else(|| format!("expected {}", rule.allowed))
 }
 
 /// The sandbox failed.
 #[derive(Debug, thiserror::Error)]
 pub enum SandboxError {
     /// A directory could not be used.
-    #[error("use directory {path}")]
+    #[error("cannot use directory {path}")]
     Directory {
         /// Its path.
         path: PathBuf,
@@ -73,29 +73,29 @@ pub enum SandboxError {
         #[source]
         source: io::Error,
     },
-    /// The directory holds something else.
-    #[error("{path} holds something else: name an empty or new directory, or one that a sandbox left")]
+    /// The directory contains other data.
+    #[error("{path} contains other files; use a new or empty directory, or one from an earlier sandbox")]
     Foreign {
         /// Its path.
         path: PathBuf,
     },
-    /// All ports are taken.
+    /// Too few ports are free.
     #[error(transparent)]
     NoPort(#[from] NoPort),
     /// Threads or signal handlers could not be set up.
-    #[error("begin")]
+    #[error("cannot set up threads and signal handlers")]
     Begin(#[source] io::Error),
     /// The receiver did not start.
-    #[error("start the receiver (another sandbox may run on this directory, end it first)")]
+    #[error("cannot start the receiver (if another sandbox uses this directory, stop it first)")]
     Receiver(#[source] io::Error),
     /// A node's configuration is invalid.
-    #[error("configure a node")]
+    #[error("cannot configure a node")]
     Config(#[from] ConfigError),
     /// A node did not start.
-    #[error("start a node")]
+    #[error("cannot start a node")]
     Node(#[from] ServeError),
-    /// Cluster, tenant, destination or route could not be created.
-    #[error("{tried}")]
+    /// The cluster, tenant, destination or route could not be created.
+    #[error("cannot {tried}")]
     Setup {
         /// The failed step.
         tried: &'static str,
@@ -103,12 +103,12 @@ pub enum SandboxError {
         #[source]
         source: Box<pushrail_api::ClientError>,
     },
-    /// A part failed.
-    #[error("a part of it failed: {0}")]
+    /// A node or the receiver failed while running.
+    #[error("a node or the receiver failed: {0}")]
     Failed(String),
 }
 
-/// Runs a sandbox until Ctrl-C, and ends the process.
+/// Runs a sandbox until Ctrl-C, and then exits the process.
 pub fn main(flags: &Flags) -> ! {
     telemetry::start(&LogConfig {
         format: LogFormat::Auto,
@@ -120,7 +120,7 @@ pub fn main(flags: &Flags) -> ! {
         // The panic has been logged.
         Err(_) => exit::end(exit::INTERNAL),
         Ok(Err(error)) => {
-            say(&format!("error: the sandbox: {}\n", chain(&error)));
+            say(&format!("error: sandbox: {}\n", chain(&error)));
             exit::end(exit::FAILED)
         }
     }
@@ -133,7 +133,7 @@ fn sandbox(flags: &Flags) -> Result<(), SandboxError> {
     };
     let runtime = tokio::runtime::Runtime::new().map_err(SandboxError::Begin)?;
     let outcome = runtime.block_on(run(&directory, flags.output));
-    // Order: nothing writes any more when the files are removed.
+    // Order: all writers stop before the files are deleted.
     runtime.shutdown_timeout(THREADS_LIMIT);
     let (path, kept) = (directory.path.clone(), directory.is_kept());
     directory.remove_temporary()?;
@@ -153,7 +153,7 @@ async fn run(directory: &Directory, output: Format) -> Result<(), SandboxError> 
         Format::Table => messages::begin(directory, &sandbox.receiver),
         Format::Json => format!("{}\n", messages::as_json(directory, &sandbox.receiver)),
     };
-    // The reader may have gone after the first line.
+    // The reader may close the pipe after the first line.
     let mut out = io::stdout().lock();
     drop(out.write_all(text.as_bytes()).and_then(|()| out.flush()));
     drop(out);
@@ -181,7 +181,7 @@ fn signals() -> Result<tokio::sync::mpsc::Receiver<()>, SandboxError> {
         let sender = sender.clone();
         tokio::spawn(async move {
             while listening.recv().await.is_some() {
-                // The listener has ended, or has signals enough.
+                // This fails only if the channel is closed or already has signals queued.
                 sender.try_send(()).ok();
             }
         });
@@ -220,7 +220,7 @@ impl Sandbox {
         })
     }
 
-    /// Resolves when a node or the receiver cannot go on.
+    /// Resolves when a node or the receiver fails.
     async fn failed(&self) -> String {
         let nodes = self.nodes.iter().map(|node| Box::pin(node.failed()));
         tokio::select! {
@@ -231,7 +231,7 @@ impl Sandbox {
 
     async fn stop(self) {
         self.supervisor.stop();
-        // The receiver stops first, because slow answers would delay the nodes.
+        // The receiver stops first, because slow responses would delay the nodes.
         self.receiver.stop().await;
         join_all(self.nodes.into_iter().map(Running::stop)).await;
     }

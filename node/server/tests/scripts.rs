@@ -282,7 +282,7 @@ async fn a_filter_that_always_loops_is_cut_short_and_others_get_their_turns() {
     }
 
     for results in looping.await {
-        assert_failed(&results[0], "longer than 50 ms on 8 events in a row");
+        assert_failed(&results[0], "longer than 50 ms on 8 consecutive events");
         assert_eq!(results[1], Ok(true));
     }
 }

@@ -14,7 +14,8 @@ use crate::backup::{BackupError, Manifest, StoredFile, Summary, VERSION, at, che
 
 const MANIFEST: &str = "backup.json";
 const FILES: &str = "files";
-/// Its name also tells an interrupted first backup from a stranger's directory, whose files must not be removed.
+/// The lock file also distinguishes an interrupted first backup from an unrelated directory, whose files must not be
+/// deleted.
 const LOCK: &str = "backup.lock";
 /// A file that is being written.
 const PARTIAL: &str = "partial";
@@ -26,7 +27,7 @@ pub(crate) struct BackupDir {
 }
 
 impl BackupDir {
-    /// Whether a backup was begun in `root`.
+    /// Whether a backup was started in `root`.
     pub(crate) fn is_at(root: &Path) -> bool {
         root.join(MANIFEST).exists() || root.join(LOCK).exists()
     }
@@ -43,7 +44,7 @@ impl BackupDir {
         };
         let unfinished = || {
             BackupError::Damaged(format!(
-                "{} has no {MANIFEST}: the backup was not finished",
+                "{} has no {MANIFEST}: the backup is incomplete",
                 root.display()
             ))
         };
@@ -51,15 +52,15 @@ impl BackupDir {
         Ok((dir, manifest))
     }
 
-    /// Takes a directory for a backup of `cluster`. It must be missing, be empty, or hold an earlier one.
+    /// Prepares a directory for a backup of `cluster`. It must be missing, be empty, or contain an earlier backup.
     pub(crate) fn create(root: &Path, cluster: &str) -> Result<Self, BackupError> {
         let refused = |holds: String| {
             BackupError::Refused(format!(
-                "{} holds {holds}; name an empty directory",
+                "{} contains {holds}; use an empty directory",
                 root.display()
             ))
         };
-        // Payloads lie in it.
+        // The backup contains payloads, so only its owner may read it.
         let make = |path: &Path| {
             DirBuilder::new()
                 .recursive(true)
@@ -71,7 +72,7 @@ impl BackupDir {
         if !Self::is_at(root)
             && let Some(name) = names(root)?.iter().find(|name| *name != "lost+found")
         {
-            return Err(refused(format!("`{name}` and no backup")));
+            return Err(refused(format!("`{name}` and is not a backup")));
         }
         let lock = File::create(root.join(LOCK)).map_err(at(root))?;
         locked(root, lock.try_lock())?;
@@ -81,14 +82,14 @@ impl BackupDir {
         };
         let earlier = dir.manifest();
         if let Err(BackupError::Damaged(why)) = earlier {
-            // It may be of another cluster, so it is not replaced unasked.
+            // It may belong to another cluster, so it is not replaced automatically.
             return Err(BackupError::Damaged(format!(
-                "{why}; remove {MANIFEST}, or name an empty directory"
+                "{why}; delete {MANIFEST} or use an empty directory"
             )));
         }
         if let Some(earlier) = earlier?.filter(|earlier| earlier.cluster != cluster) {
             return Err(refused(format!(
-                "a backup of cluster {}, and this is cluster {cluster}",
+                "a backup of cluster {}, but this is cluster {cluster}",
                 earlier.cluster
             )));
         }
@@ -123,11 +124,8 @@ impl BackupDir {
 
     /// Opens these files as a state, and reads all of it.
     pub(crate) fn read_through(&self, files: &[StoredFile]) -> Result<Summary, BackupError> {
-        let links = tempfile::tempdir().map_err(|error| {
-            BackupError::Refused(format!(
-                "TMPDIR must name a directory that can be written: {error}"
-            ))
-        })?;
+        let links = tempfile::tempdir()
+            .map_err(|error| BackupError::Refused(format!("TMPDIR must be a writable directory: {error}")))?;
         for file in files {
             let path = self.path(file);
             let link = |target| symlink(target, links.path().join(&file.name));
@@ -137,14 +135,15 @@ impl BackupDir {
         Ok(Summary::of(&view)?)
     }
 
-    /// Makes `manifest` the backup, and removes all other files.
+    /// Writes `manifest`, and deletes all files that it does not list.
     pub(crate) fn commit(&self, manifest: &Manifest) -> Result<(), BackupError> {
         let (files, path) = (self.root.join(FILES), self.root.join(MANIFEST));
         let write = || {
             let mut file = File::create(self.partial())?;
             writeln!(file, "{}", serde_json::to_string_pretty(manifest)?)?;
             file.sync_all()?;
-            // Order: the names of the files are on disk before the manifest, and that before anything is removed.
+            // Order: the files' directory is synced before the manifest is replaced, and the manifest is synced before
+            // anything is deleted.
             File::open(&files)?.sync_all()?;
             fs::rename(self.partial(), &path)?;
             File::open(&self.root)?.sync_all()
@@ -164,7 +163,7 @@ impl BackupDir {
         manifest.check(&self.read_through(&manifest.files)?)
     }
 
-    /// Copies the files into the new directory `target`, and checks them on the way.
+    /// Copies the files into the new directory `target`, and verifies their checksums.
     pub(crate) fn copy_to(&self, manifest: &Manifest, target: &Path) -> Result<(), BackupError> {
         fs::create_dir(target).map_err(at(target))?;
         for file in &manifest.files {
@@ -212,7 +211,8 @@ impl BackupDir {
             .map_err(|error| BackupError::Damaged(format!("{} is damaged: {error}", path.display())))?;
         if manifest.version > VERSION || manifest.state.format > NEWEST {
             return Err(BackupError::Refused(format!(
-                "{} has version {} and data format {}; this program reads up to {VERSION} and {NEWEST}",
+                "{} has version {} and data format {}; this pushrail supports up to version {VERSION} and \
+                 data format {NEWEST}",
                 path.display(),
                 manifest.version,
                 manifest.state.format
@@ -228,7 +228,9 @@ impl BackupDir {
 
 fn locked(root: &Path, tried: Result<(), TryLockError>) -> Result<(), BackupError> {
     tried.map_err(|error| match error {
-        TryLockError::WouldBlock => BackupError::Refused(format!("another process uses {}", root.display())),
+        TryLockError::WouldBlock => {
+            BackupError::Refused(format!("another process is using {}", root.display()))
+        }
         TryLockError::Error(error) => at(root)(error),
     })
 }

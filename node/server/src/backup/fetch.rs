@@ -1,5 +1,5 @@
-//! Fetches the files of a backup from a node. A file of an earlier run is kept if each of its pieces has the node's checksum:
-//! a name says nothing, because every node numbers its files by itself.
+//! Downloads the files of a backup from a node. A file from an earlier run is reused if each of its pieces matches the
+//! node's checksum. The name alone is not enough, because each node numbers its files independently.
 
 use std::fs::{self, File};
 use std::io::{Read as _, Write as _};
@@ -12,7 +12,7 @@ use xxhash_rust::xxh3::Xxh3;
 use crate::backup::directory::BackupDir;
 use crate::backup::{BackupError, StoredFile, at, check_name};
 
-/// Brings all files into `dir`. Returns them, and the number of bytes that the node sent.
+/// Downloads all files into `dir`. Returns them, and the number of bytes that the node sent.
 pub(crate) async fn fetch(
     client: &Client,
     started: &StartBackupResponse,
@@ -82,7 +82,7 @@ impl Fetcher<'_> {
                 || checksum(&piece.data) != piece.checksum
             {
                 return Err(BackupError::Damaged(format!(
-                    "{} arrived damaged at byte {offset}",
+                    "{} was damaged in transfer at byte {offset}",
                     file.name
                 )));
             }

@@ -1,5 +1,5 @@
-//! `pushrail` with one deliberate bug, which the environment variable `FAULTY` names: for the failure suite, which has to
-//! find it. Only the feature `faulty` builds this program, and only this program has that.
+//! `pushrail` with one deliberate bug, which the failure suite must find. The environment variable `FAULTY` selects the
+//! bug. This program is built only with the feature `faulty`, and no other program enables a bug.
 
 use std::io::Write as _;
 use std::process::ExitCode;
@@ -11,10 +11,10 @@ fn main() -> ExitCode {
     let wanted = std::env::var("FAULTY").unwrap_or_default();
     let Some((_, bug)) = Bug::ALL.into_iter().find(|(name, _)| *name == wanted) else {
         let names = Bug::ALL.map(|(name, _)| name).join(", ");
-        // A closed stderr is no error.
+        // A closed stderr is not an error.
         drop(writeln!(
             std::io::stderr(),
-            "error: FAULTY=`{wanted}` names no bug: {names}"
+            "error: FAULTY=`{wanted}` is not a known bug; valid values: {names}"
         ));
         return ExitCode::from(2);
     };

@@ -19,12 +19,13 @@ use crate::backup::directory::BackupDir;
 use crate::backup::fetch::fetch;
 use crate::backup::{BackupError, Manifest, VERSION};
 
-/// Time for one call: the first one flushes the node's state.
+/// The timeout of each call. The first call has to flush the node's state.
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Args)]
 pub(super) struct Backup {
-    /// An empty directory, or one with an earlier backup of this cluster, which is replaced; only changed files are fetched
+    /// Directory for the backup. It must be new, be empty, or contain an earlier backup of this cluster. An earlier
+    /// backup is replaced, and only changed files are downloaded
     #[arg(long, value_name = "DIR")]
     to: PathBuf,
 }
@@ -56,7 +57,7 @@ pub(super) async fn run(session: &Session, args: Backup) -> Result<(), CliError>
             ("data format", state.format.to_string()),
             (
                 "size",
-                format!("{}, {} fetched", disk_bytes(bytes), disk_bytes(fetched_bytes)),
+                format!("{}, {} downloaded", disk_bytes(bytes), disk_bytes(fetched_bytes)),
             ),
             ("credential keys", state.keys_text()),
         ]),
@@ -75,7 +76,9 @@ pub(super) async fn run(session: &Session, args: Backup) -> Result<(), CliError>
         names: vec![args.to.display().to_string()],
     })?;
     if !state.credential_keys.is_empty() {
-        session.note("a restore needs these keys (credentials.keys_file); the backup does not hold them");
+        session.note(
+            "keep these keys (credentials.keys_file): a restore needs them, and they are not in the backup",
+        );
     }
     Ok(())
 }
@@ -87,7 +90,7 @@ async fn store(
 ) -> Result<(Manifest, u64), BackupError> {
     let dir = BackupDir::create(to, &started.cluster)?;
     let (files, fetched_bytes) = fetch(client, started, &dir).await?;
-    // On its own thread, so that the connection answers pings meanwhile.
+    // This runs on its own thread, so that the connection keeps responding to pings.
     let reading = tokio::task::spawn_blocking(move || (dir.read_through(&files), dir, files));
     let (state, dir, files) = joined(reading.await).expect("the runtime outlives the command");
     let manifest = Manifest {
@@ -105,7 +108,7 @@ async fn store(
 pub(super) fn failed(tried: String, error: &BackupError) -> CliError {
     match error {
         BackupError::Call(error) => match CliError::of(tried, error) {
-            // The node with the files was lost, and another one answered.
+            // The node with the files was lost, and another node responded.
             lost if lost.exit() == Exit::NotFound => lost.exiting(Exit::Unavailable),
             other => other,
         },

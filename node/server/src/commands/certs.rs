@@ -1,7 +1,7 @@
 //! `pushrail certs`: generates a certificate authority and node certificates to get started with TLS.
 //!
-//! Invariant: it never overwrites a file, leaves nothing behind if it fails, and creates key files that only their owner
-//! can read.
+//! Invariant: it never overwrites a file, leaves nothing behind if it fails, and creates key files that only their
+//! owner can read.
 
 use std::fs;
 use std::io::{self, ErrorKind, Write as _};
@@ -18,19 +18,22 @@ use crate::commands::certs::new_files::NewFiles;
 mod make;
 mod new_files;
 
-const RESTORE_AUTHORITY: &str = "nothing was changed: put the authority's ca.crt and ca.key into the directory, or name an \
-                                 empty directory to create a new authority";
+const RESTORE_AUTHORITY: &str = "nothing was changed: put the CA's ca.crt and ca.key into the directory, or use an \
+                                 empty directory to create a new CA";
 
-/// Make certificates for a start: an authority of your own, and one for each node
+/// Generate a private CA and TLS certificates for the nodes
 #[derive(Debug, Args)]
 #[command(after_help = "\
-A second run with the same directory adds nodes with the same authority. Nothing is overwritten.
-The configuration of each node goes to stdout.")]
+Examples:
+  pushrail certs --out certs --node 1=node-1.example.com,10.0.0.1 --node 2=10.0.0.2
+
+The command prints the TLS configuration for each node, and never overwrites a file.
+To add nodes under the same CA, run it again with the same directory.")]
 pub(super) struct Certs {
-    /// The directory; created if missing
+    /// The output directory; created if it does not exist
     #[arg(long, value_name = "DIR")]
     out: PathBuf,
-    /// A node's number, and all names and addresses by which others reach it; may be repeated
+    /// A node's ID, and all host names and IP addresses at which others reach it. Can be repeated
     #[arg(long = "node", value_name = "NUMBER=HOST,…", required = true, value_parser = node)]
     nodes: Vec<Node>,
 }
@@ -44,7 +47,7 @@ struct Node {
 
 fn node(text: &str) -> Result<Node, String> {
     let wrong =
-        || "a number and hosts without ports are needed, such as 1=node-1.example.com,10.0.0.1".to_owned();
+        || "expected a node ID and hosts without ports, such as 1=node-1.example.com,10.0.0.1".to_owned();
     let (number, hosts) = text.split_once('=').ok_or_else(wrong)?;
     let hosts: Vec<String> = hosts.split(',').map(|host| host.trim().to_owned()).collect();
     let is_host = |host: &String| {
@@ -87,7 +90,7 @@ pub(super) fn run(certs: &Certs) -> Result<(), CliError> {
     let made = make_all(certs)?;
     write(made.configuration.as_bytes())?;
     made.files.keep();
-    // If stderr is closed, the exit code still tells.
+    // If stderr is closed, the exit code still reports the result.
     drop(io::stderr().lock().write_all(made.notes.as_bytes()));
     Ok(())
 }
@@ -100,7 +103,7 @@ struct Made {
 }
 
 fn make_all(certs: &Certs) -> Result<Made, CliError> {
-    let tried = || format!("make certificates in {}", certs.out.display());
+    let tried = || format!("create certificates in {}", certs.out.display());
     let failed = |error: &dyn std::fmt::Display| CliError::failed(tried(), error.to_string());
     let directory = absolute(&certs.out).map_err(|error| failed(&error))?;
     let nodes: Vec<(&Node, Files)> = certs
@@ -108,7 +111,7 @@ fn make_all(certs: &Certs) -> Result<Made, CliError> {
         .iter()
         .map(|node| (node, Files::new(&directory, &format!("node-{}", node.number))))
         .collect();
-    // Order: nothing is made where a part cannot be.
+    // Order: check all nodes before creating any file.
     for (at, (node, files)) in nodes.iter().enumerate() {
         if nodes
             .iter()
@@ -117,7 +120,7 @@ fn make_all(certs: &Certs) -> Result<Made, CliError> {
         {
             return Err(CliError::usage(
                 tried(),
-                format!("node {} is given twice", node.number),
+                format!("node {} is listed twice", node.number),
             ));
         }
         let there = [&files.certificate, &files.key]
@@ -125,10 +128,10 @@ fn make_all(certs: &Certs) -> Result<Made, CliError> {
             .find(|path| path.exists());
         if let Some(path) = there {
             return Err(
-                CliError::failed(tried(), format!("{} exists already", path.display()))
+                CliError::failed(tried(), format!("{} already exists", path.display()))
                     .exiting(Exit::Conflict)
                     .advising(
-                        "nothing was changed: leave this node out, or move its files away to renew them",
+                        "nothing was changed: omit this node, or move its files away to renew its certificate",
                     ),
             );
         }
@@ -155,8 +158,8 @@ fn make_all(certs: &Certs) -> Result<Made, CliError> {
         configuration.push_str(&section(node.number, files, &authority_files.certificate));
     }
     let notes = format!(
-        "Callers trust these nodes with --ca-file {0} or PUSHRAIL_CA_FILE={0}.\n\
-         Keep {1} away from the nodes: whoever has it can make further ones.\n",
+        "To connect to these nodes, use --ca-file {0} or PUSHRAIL_CA_FILE={0}.\n\
+         Do not copy {1} to the nodes: anyone who has it can issue node certificates.\n",
         authority_files.certificate.display(),
         authority_files.key.display()
     );
@@ -183,7 +186,7 @@ fn read_authority(directory: &Path, files: &Files) -> Result<Option<Pair>, Strin
             let mut names = entries.map(|entry| entry.file_name().to_string_lossy().into_owned());
             match names.find(|name| name.starts_with("node-") && name.ends_with(".crt")) {
                 Some(name) => Err(format!(
-                    "the directory has {name}, but not the authority that signed it"
+                    "the directory contains {name}, but not the CA that signed it"
                 )),
                 None => Ok(None),
             }
@@ -194,7 +197,8 @@ fn read_authority(directory: &Path, files: &Files) -> Result<Option<Pair>, Strin
 /// Issues a node's certificate, and checks it as the other nodes will.
 fn issue(authority: &Pair, files: &Files, node: &Node) -> Result<Pair, String> {
     let (certificate, key) = (files.certificate.display(), files.key.display());
-    let cannot_sign = |why: &dyn std::fmt::Display| format!("{certificate} and {key} cannot sign: {why}");
+    let cannot_sign =
+        |why: &dyn std::fmt::Display| format!("{certificate} and {key} cannot sign certificates: {why}");
     let pair = make::node(authority, node.number, &node.hosts).map_err(|error| cannot_sign(&error))?;
     match verify_issued(&pair.certificate, &authority.certificate) {
         Ok(()) => Ok(pair),
@@ -203,7 +207,7 @@ fn issue(authority: &Pair, files: &Files, node: &Node) -> Result<Pair, String> {
     }
 }
 
-/// The section of a node's configuration.
+/// Returns the `[tls]` section of a node's configuration.
 fn section(node: u64, files: &Files, authority: &Path) -> String {
     let lines = [
         ("certificate_file", &*files.certificate),

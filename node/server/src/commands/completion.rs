@@ -7,12 +7,13 @@ use pushrail_cli::session::write;
 
 use crate::commands::Cli;
 
-/// Print a shell's completion script
+/// Print a shell completion script
 #[derive(Debug, Args)]
 #[command(after_help = "\
-bash: pushrail completion bash >~/.local/share/bash-completion/completions/pushrail
-zsh:  pushrail completion zsh >\"${fpath[1]}/_pushrail\"
-fish: pushrail completion fish >~/.config/fish/completions/pushrail.fish")]
+Examples:
+  pushrail completion bash >~/.local/share/bash-completion/completions/pushrail
+  pushrail completion zsh >\"${fpath[1]}/_pushrail\"
+  pushrail completion fish >~/.config/fish/completions/pushrail.fish")]
 pub(super) struct Completion {
     /// The shell
     #[arg(value_enum)]

@@ -18,7 +18,7 @@ use pushrail_core::telemetry::chain;
 use rustix::fs::{Access, access};
 use serde_json::{Value, json};
 
-/// Check or print the configuration
+/// Check or print a node's configuration
 #[derive(Debug, Args)]
 pub(super) struct Noun {
     #[command(subcommand)]
@@ -28,8 +28,11 @@ pub(super) struct Noun {
 /// The command.
 #[derive(Debug, Subcommand)]
 pub(super) enum Verb {
-    /// Check the configuration from flags, environment and file, and the keys and certificates that it names; exits
-    /// with 0 if it is valid, else with 2
+    /// Validate the configuration from flags, the environment and the file, including the keys and certificates that it
+    /// refers to. Exits with 0 if it is valid and 2 if not
+    #[command(after_help = "\
+Examples:
+  pushrail config check --config /etc/pushrail/node.toml")]
     Check {
         #[command(flatten)]
         flags: Flags,
@@ -52,7 +55,7 @@ pub(super) enum Format {
     Table,
     /// One JSON object.
     Json,
-    /// A file for `--config`.
+    /// A TOML file that `--config` accepts.
     Toml,
 }
 
@@ -80,15 +83,15 @@ pub(super) fn run(verb: Verb) -> Result<(), CliError> {
             .filter_map(Result::err)
             .collect();
             if !wrong.is_empty() {
-                return Err(CliError::usage("start a node with this", wrong.join("; ")));
+                return Err(CliError::usage("use this configuration", wrong.join("; ")));
             }
             if let Ok(Some(note)) = directory {
                 drop(writeln!(io::stderr().lock(), "note: {note}"));
             }
-            // There is no data to print. If stderr is closed, the exit code still tells.
+            // There is no data to print. If stderr is closed, the exit code still reports the result.
             drop(writeln!(
                 io::stderr().lock(),
-                "node {} could start with this",
+                "the configuration of node {} is valid",
                 config.node_id
             ));
             Ok(())
@@ -120,12 +123,12 @@ fn directory(data_dir: &Path) -> Result<Option<String>, String> {
         )
     };
     if !nearest.is_dir() {
-        return Err(about("is no directory"));
+        return Err(about("is not a directory"));
     }
     let denied = access(nearest, Access::WRITE_OK | Access::EXEC_OK).err();
     Ok(denied.map(|error| {
         about(&format!(
-            "cannot be written to by this user ({error}); the node must run as one who can"
+            "is not writable by this user ({error}); run the node as a user with write access"
         ))
     }))
 }
@@ -156,7 +159,7 @@ fn as_toml(values: &[Effective]) -> String {
     for one in values {
         let (section, name) = one.key.rsplit_once('.').unwrap_or(("", one.key));
         let line = match one.value.as_str() {
-            MASK => format!("# {name} is a secret ({}): give it as before\n", one.source),
+            MASK => format!("# {name} is a secret ({}): set it separately\n", one.source),
             value => format!("{name} = {}  # {}\n", literal(value), one.source),
         };
         match sections.iter_mut().find(|(known, _)| *known == section) {

@@ -16,7 +16,7 @@ use pushrail_raft::error::{RECOVERY, StartError};
 use crate::backup::directory::BackupDir;
 use crate::backup::{BackupError, Summary};
 
-/// With less a node soon fails to flush its state.
+/// With less free space, a node soon fails to flush its state.
 const FREE_BYTES_MIN: u64 = 64 << 20;
 /// The default of `disk.reserve`.
 const FREE_BYTES_LOW: u64 = 1 << 30;
@@ -34,9 +34,9 @@ pub(super) fn examine(dir: &Path) -> Report {
         let is_unread = matches!(error, BackupError::Refused(_))
             || matches!(&error, BackupError::Io { source, .. } if source.kind() == ErrorKind::PermissionDenied);
         let remedy = if is_unread {
-            "mend that, and run this again: the backup may be whole"
+            "fix this and run the command again; the backup itself may be intact"
         } else {
-            "take the backup again with `pushrail cluster backup`, or use another one"
+            "take a new backup with `pushrail cluster backup`, or use another backup"
         };
         report.error(chain(&error), remedy);
     }
@@ -60,7 +60,7 @@ fn stopped_node(report: &mut Report, node: &StoppedNode) {
             state_facts(report, &state);
             if restored.is_some() {
                 report.warning(
-                    "the state on disk was restored, and is not resumed",
+                    "the data was restored, and the cluster has not been resumed yet",
                     "start the node, and run `pushrail cluster resume`",
                 );
             }
@@ -78,7 +78,7 @@ fn stopped_node(report: &mut Report, node: &StoppedNode) {
     }
     if node.cluster().is_none() {
         report.warning(
-            "the node belongs to no cluster",
+            "the node does not belong to a cluster",
             "start it, and run `pushrail cluster init` or `pushrail cluster add`",
         );
     }
@@ -96,8 +96,7 @@ fn free_space(report: &mut Report, dir: &Path) {
     let Some(free) = disk::free_bytes(dir) else { return };
     report.fact("disk_free_bytes", free);
     let problem = format!("the disk has only {} free", disk_bytes(free));
-    let remedy =
-        "enlarge the disk or remove other files, but none of the data directory; then start the node";
+    let remedy = "enlarge the disk or delete files outside the data directory, then start the node";
     if free < FREE_BYTES_MIN {
         report.error(problem, remedy);
     } else if free < FREE_BYTES_LOW {
@@ -108,11 +107,12 @@ fn free_space(report: &mut Report, dir: &Path) {
 fn unusable(report: &mut Report, error: &StartError) {
     let remedy = match error {
         StartError::Damaged { .. } => {
-            "put this directory aside, and start the node on an empty one: the others fill it. If they are lost, run \
-             `pushrail cluster restore` on a backup, or with --without-log on this directory if only its log is damaged"
+            "move this directory aside and start the node on an empty one; it will copy the data from the other \
+             nodes. If they are lost, run `pushrail cluster restore` on a backup, or with --without-log on this \
+             directory if only its log is damaged"
         }
         StartError::Refused { .. } => {
-            "name the directory of a stopped node or a backup; ask a running node with --server"
+            "set --data-dir to a backup or a stopped node's directory; to check a running node, use --server"
         }
         StartError::Removed { .. } => "delete this directory",
         StartError::Version { .. } => "use the version of pushrail that wrote it",
@@ -121,7 +121,7 @@ fn unusable(report: &mut Report, error: &StartError) {
         | StartError::Log(_)
         | StartError::Listen { .. }
         | StartError::Setting(_)
-        | StartError::Core(_) => "run this as the user of the node, and check the disk",
+        | StartError::Core(_) => "run this command as the user that runs the node, and check the disk",
     };
     report.error(chain(error).replace(&format!("; {RECOVERY}"), ""), remedy);
 }

@@ -12,10 +12,13 @@ use crate::commands::Cli;
 /// Write the manual pages
 #[derive(Debug, Args)]
 #[command(after_help = "\
-For everybody: pushrail man /usr/local/share/man/man1; for yourself: pushrail man ~/.local/share/man/man1
-Then: man pushrail, man pushrail-serve, man pushrail-events-explain")]
+Examples:
+  pushrail man /usr/local/share/man/man1    # for all users
+  pushrail man ~/.local/share/man/man1      # for the current user
+
+Then read them with `man pushrail` or, for example, `man pushrail-events-explain`.")]
 pub(super) struct Man {
-    /// The directory; created if missing
+    /// The output directory; created if it does not exist
     #[arg(value_name = "DIR")]
     directory: PathBuf,
 }
@@ -27,7 +30,7 @@ pub(super) fn run(man: &Man) -> Result<(), CliError> {
             format!("write the manual pages to {}", directory.display()),
             error.to_string(),
         )
-        .advising("name a directory that you may write to")
+        .advising("choose a directory that you can write to")
     })?;
     write(format!("{}\n", directory.join("pushrail.1").display()).as_bytes())
 }
@@ -48,11 +51,7 @@ mod tests {
         generate(directory.path()).unwrap();
 
         let page = |name: &str| fs::read_to_string(directory.path().join(format!("{name}.1"))).unwrap();
-        assert!(
-            page("pushrail").contains("124 time\\-out"),
-            "{}",
-            page("pushrail")
-        );
+        assert!(page("pushrail").contains("124 timeout"), "{}", page("pushrail"));
         for noun in Cli::command().get_subcommands() {
             let name = format!("pushrail-{}", noun.get_name());
             assert!(page(&name).contains("SYNOPSIS"), "{name}");

@@ -27,22 +27,24 @@ use crate::commands::backup;
 
 #[derive(Debug, Args)]
 pub(super) struct RestoreArgs {
-    /// A backup, or the data directory of a stopped node; it is not changed
+    /// The backup, or the data directory of a stopped node, to restore from. It is not modified
     #[arg(long, value_name = "DIR")]
     from: PathBuf,
     /// The empty data directory of the new cluster's first node
     #[arg(long, value_name = "DIR")]
     data_dir: PathBuf,
-    /// That node, each address as others reach it; add the other nodes with `pushrail cluster add`
+    /// The new node's ID and the addresses at which others reach it. Add the other nodes later with `pushrail cluster
+    /// add`
     #[arg(long, value_name = "NODE=PEER,CLIENT,HTTP", value_parser = member)]
     member: MemberAddresses,
-    /// The file with the credential keys that the new nodes will have; the keys can also be in PUSHRAIL_CREDENTIALS__KEYS
+    /// File with the key ring that the new nodes will use. You can also set the keys in PUSHRAIL_CREDENTIALS__KEYS
     #[arg(long, value_name = "PATH", env = "PUSHRAIL_CREDENTIALS__KEYS_FILE")]
     keys_file: Option<PathBuf>,
-    /// Restore although credential keys are missing; what they seal cannot be delivered
+    /// Restore even if keys are missing from the key ring. Credentials and private events that were encrypted with them
+    /// cannot be used
     #[arg(long)]
     without_keys: bool,
-    /// Take only the state of a node whose log is damaged; what it accepted last is lost
+    /// Restore only the state of a node whose log is damaged. Its most recent writes are lost
     #[arg(long)]
     without_log: bool,
 }
@@ -56,7 +58,7 @@ pub(super) async fn run(session: &Session, args: RestoreArgs) -> Result<(), CliE
     };
     let keyring = Keyring::load(&keys).map_err(|error| CliError::usage(args.tried(), chain(&error)))?;
     if !args.from.is_dir() {
-        return Err(CliError::usage(args.tried(), "--from names no directory"));
+        return Err(CliError::usage(args.tried(), "--from is not a directory"));
     }
     open_files::raise_limit();
     let restore = Restore::begin(&args.data_dir, node).map_err(|error| args.failed(error))?;
@@ -88,27 +90,27 @@ pub(super) async fn run(session: &Session, args: RestoreArgs) -> Result<(), CliE
     })?;
     if !missing.is_empty() {
         session.warn(&format!(
-            "warning: credential keys are missing: {}. Their destinations get nothing until their credentials are \
-             rotated, and private events that they seal cannot be delivered",
+            "warning: credential keys are missing: {}. Destinations that need them receive nothing until you \
+             rotate their credentials, and private events that need them cannot be delivered",
             missing.join(", ")
         ));
     }
     if args.without_log {
         session.warn(&format!(
-            "warning: what the cluster accepted after {} is lost",
+            "warning: everything that the cluster accepted after {} is lost",
             state.time
         ));
     }
     session.note(&format!(
-        "next: start node {node} on {}, with auth.bootstrap_key_file if it asks for API keys; add the other nodes with \
-         `pushrail cluster add`; then run `pushrail cluster resume`",
+        "next: start node {node} on {} (set auth.bootstrap_key_file if it requires API keys), add the other nodes \
+         with `pushrail cluster add`, then run `pushrail cluster resume`",
         args.data_dir.display()
     ));
     Ok(())
 }
 
 impl RestoreArgs {
-    /// Brings the state into the new directory, and reads all of it there.
+    /// Copies the state into the new directory, and verifies it there.
     fn load(&self, restore: &Restore, keyring: &Keyring) -> Result<(ClusterRow, Summary), CliError> {
         if !BackupDir::is_at(&self.from) {
             let loaded = if self.without_log {
@@ -122,12 +124,12 @@ impl RestoreArgs {
         if self.without_log {
             return Err(CliError::usage(
                 self.tried(),
-                "--without-log is for a node's directory, and this is a backup",
+                "--without-log applies only to a node's data directory, but --from is a backup",
             ));
         }
         let failed = |error| backup::failed(self.tried(), &error);
         let (dir, manifest) = BackupDir::open(&self.from).map_err(failed)?;
-        // Refuses before the long copy.
+        // Check the keys first, because the copy can take a long time.
         self.missing_keys(keyring, &manifest.state)?;
         dir.copy_to(&manifest, &restore.state_path()).map_err(failed)?;
         let (source, state) = self.read(restore)?;
@@ -141,10 +143,10 @@ impl RestoreArgs {
         let wrong = match read.map_err(|error| self.failed(error.into()))? {
             (Some(source), state) if state.format <= NEWEST => return Ok((source, state)),
             (Some(_), state) => format!(
-                "its data have format {}; this program reads up to {NEWEST}",
+                "the data has format {}, but this pushrail supports only formats up to {NEWEST}",
                 state.format
             ),
-            (None, _) => "its node never belonged to a cluster".to_owned(),
+            (None, _) => "the node never belonged to a cluster".to_owned(),
         };
         Err(CliError::failed(self.tried(), wrong))
     }
@@ -159,12 +161,15 @@ impl RestoreArgs {
             missing.join(", ")
         );
         let error = CliError::failed(self.tried(), wrong).exiting(Exit::Conflict);
-        Err(error.helping("the same command with --keys-file, or with --without-keys if they are lost"))
+        Err(error.helping("the same command with --keys-file, or with --without-keys if the keys are lost"))
     }
 
     fn failed(&self, error: StartError) -> CliError {
         // The usual remedy needs the other nodes, which are lost.
-        let wrong = chain(&error).replace(RECOVERY, "restore from another node or from a backup; if only the log is damaged, --without-log takes the state");
+        let wrong = chain(&error).replace(
+            RECOVERY,
+            "restore from another node or a backup, or use --without-log if only the log is damaged",
+        );
         let is_refused = matches!(error, StartError::Refused { .. });
         CliError::failed(self.tried(), wrong).exiting(if is_refused { Exit::Conflict } else { Exit::Failed })
     }

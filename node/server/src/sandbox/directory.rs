@@ -99,7 +99,7 @@ impl Directory {
         self.path.join(format!("node-{node}"))
     }
 
-    /// The file with the nodes' key ring; it is made at the first start.
+    /// The file with the nodes' key ring; it is generated at the first start.
     pub(super) fn keys_file(&self) -> Result<PathBuf, SandboxError> {
         let path = self.path.join("keys");
         if !path.exists() {

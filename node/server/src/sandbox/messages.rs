@@ -28,20 +28,20 @@ pub(super) fn begin(directory: &Directory, receiver: &Receiver) -> String {
     let http = http.unwrap_or_default();
     let path = directory.path.display();
     let data = if directory.is_kept() {
-        format!("{path}, kept when it ends")
+        format!("{path}, kept on exit")
     } else {
-        format!("{path}, removed when it ends")
+        format!("{path}, deleted on exit")
     };
     format!(
         "\
-Pushrail sandbox: three nodes in one process, on this machine, for trying things out. It is not a deployment: whatever
-ends the process ends all three nodes, and nobody is asked who he is.
+Pushrail sandbox: three nodes in one process on this machine, for experiments only. It is not a deployment:
+all three nodes stop with the process, and no API key is required.
 
-  console      http://{http}/console  begin here: live deliveries, destinations, replays
-  receiver     {page}  shows what arrives, and lets you choose how it is answered
+  console      http://{http}/console  start here: live deliveries, destinations, replays
+  receiver     {page}  shows incoming requests, and lets you choose the response
 {nodes}  tenant       {TENANT}
-  destination  {DESTINATION}, to {hooks}
-  route        {PATTERN}, every type of event
+  destination  {DESTINATION}, a webhook to {hooks}
+  route        {PATTERN}, matches every event type
   data         {data}
 
 In another terminal:
@@ -50,16 +50,16 @@ In another terminal:
   export PUSHRAIL_URL=http://{http}/v1/tenants/{TENANT}
   pushrail publish --type order.paid --data '{{\"total\": 12}}'
   curl \"$PUSHRAIL_URL/events?type=order.paid\" -d '{{\"total\": 12}}'
-  pushrail events explain <the event that it prints>
+  pushrail events explain <the ID of a published event>
   pushrail dlq list --destination {DESTINATION}
   pushrail cluster status
 
-Ctrl-C ends it.
+Press Ctrl-C to stop.
 "
     )
 }
 
-/// The same as JSON.
+/// The message at the start, as JSON.
 pub(super) fn as_json(directory: &Directory, receiver: &Receiver) -> Value {
     let http: Vec<String> = directory
         .ports
@@ -84,9 +84,9 @@ pub(super) fn as_json(directory: &Directory, receiver: &Receiver) -> Value {
 pub(super) fn end(path: &Path, kept: bool) -> String {
     let path = path.display();
     if kept {
-        format!("stopped; go on with: pushrail sandbox --keep {path}\n")
+        format!("stopped; to continue with this data, run: pushrail sandbox --keep {path}\n")
     } else {
-        format!("stopped, and {path} is removed\n")
+        format!("stopped, and deleted {path}\n")
     }
 }
 

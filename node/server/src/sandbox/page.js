@@ -1,4 +1,4 @@
-// Asks what has arrived since it last asked. What came from outside is only ever set as text, never as HTML.
+// Polls for new requests. Untrusted content is only ever set as text, never as HTML.
 "use strict";
 
 const list = document.getElementById("requests");
@@ -17,9 +17,9 @@ function draw(request) {
   const answered = request.answered;
   const kind = answered === null ? "open" : answered < 300 ? "yes" : "no";
   const row = element("li", "", kind);
-  const word = answered === null ? "not answered yet" : "answered " + answered;
+  const word = answered === null ? "response pending" : "responded " + answered;
   row.append(element("p", "#" + request.number + "  " + request.at + "  " + request.event + "  " + word));
-  const body = request.body + (request.whole ? "" : "\n… (" + request.bytes + " bytes in all)");
+  const body = request.body + (request.whole ? "" : "\n… (" + request.bytes + " bytes in total)");
   row.append(element("pre", body));
   const more = element("details", "");
   more.append(element("summary", "headers"));
@@ -52,9 +52,9 @@ async function look() {
       }
     }
     choose(news.answer);
-    state.textContent = news.total ? news.total + " requests so far." : "Nothing has arrived yet.";
+    state.textContent = news.total ? "Requests received: " + news.total : "No requests yet.";
   } catch {
-    state.textContent = "The sandbox does not answer: has it ended?";
+    state.textContent = "The sandbox is not responding. It may have stopped.";
   }
   setTimeout(look, 500);
 }

@@ -1,7 +1,7 @@
-//! The sandbox's receiver: accepts deliveries, shows them on a page, and answers as chosen there.
+//! The sandbox's receiver: accepts deliveries, shows them on a page, and sends the response selected there.
 //!
 //! Any page in the browser can call loopback, so requests for another host name, and changes without a JSON content
-//! type, are refused.
+//! type, are rejected.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -26,7 +26,7 @@ use crate::sandbox::requests::{Answer, Requests};
 
 /// The path for deliveries.
 pub(super) const PATH: &str = "/hooks";
-/// The delay of a slow answer: visible, but below the time limit of an attempt.
+/// The delay of a slow response. It is noticeable, but below the time limit of an attempt.
 const SLOW: Duration = Duration::from_secs(10);
 /// Allows only this page's own two files, and no frames.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; \
@@ -63,7 +63,10 @@ impl Receiver {
         let stopped = shared.stop.clone().cancelled_owned();
         let serving = async move {
             let served = axum::serve(listener, app).with_graceful_shutdown(stopped).await;
-            served.map_or_else(|error| error.to_string(), |()| "it returned".to_owned())
+            served.map_or_else(
+                |error| error.to_string(),
+                |()| "it stopped unexpectedly".to_owned(),
+            )
         };
         let task = tokio::spawn(supervisor.fallible_task("the receiver", serving));
         Ok(Self { shared, task })
@@ -74,12 +77,12 @@ impl Receiver {
         format!("http://{}/", self.shared.address)
     }
 
-    /// The path for deliveries.
+    /// The URL for deliveries.
     pub(super) fn hooks(&self) -> String {
         format!("http://{}{PATH}", self.shared.address)
     }
 
-    /// Ends slow answers and stops.
+    /// Sends any delayed responses immediately, and stops.
     pub(super) async fn stop(mut self) {
         self.shared.stop.cancel();
         // A browser may keep its connection open.
@@ -129,7 +132,7 @@ fn file(content_type: &'static str, text: &'static str) -> (Named, &'static str)
     (typed(content_type), text)
 }
 
-/// Refuses other host names, which DNS rebinding could use.
+/// Rejects other host names, which DNS rebinding could use.
 async fn only_ours(State(shared): State<Arc<Shared>>, request: Request, next: Next) -> Response {
     let host = request.headers().get(HOST).and_then(|host| host.to_str().ok());
     let port = shared.address.port();
@@ -175,7 +178,8 @@ async fn answer(State(shared): State<Arc<Shared>>, headers: HeaderMap, body: Byt
             (StatusCode::NO_CONTENT, String::new())
         }
         Err(_) => {
-            let why = "allowed is {\"answer\": \"200\"}, or 500, 401, slow\n".to_owned();
+            let why = "expected {\"answer\": VALUE}, where VALUE is \"200\", \"500\", \"401\" or \"slow\"\n"
+                .to_owned();
             (StatusCode::BAD_REQUEST, why)
         }
     }
@@ -195,10 +199,10 @@ async fn take(
     let at = jiff::Timestamp::now().to_string();
     let (number, answer) = shared.received().add(at, event, all, &body);
     if answer == Answer::Slow {
-        // The answer is the same after the delay and at the sandbox's end.
+        // The response is the same whether the delay ends or the sandbox stops.
         drop(tokio::time::timeout(SLOW, shared.stop.cancelled()).await);
     }
     shared.received().answered(number, answer.status());
     let status = StatusCode::from_u16(answer.status()).unwrap_or(StatusCode::OK);
-    (status, "the sandbox's receiver answers as it was told\n")
+    (status, "response from the sandbox's test receiver\n")
 }

@@ -1,15 +1,16 @@
-//! The requests that the sandbox's receiver got, and how it answers. Pure; `receiver` serves it.
+//! The state of the sandbox's receiver: the requests that it got, and the response that it sends. `receiver` does the
+//! I/O.
 
 use std::collections::VecDeque;
 
 use serde::{Deserialize, Serialize};
 
-/// Largest number of remembered requests.
+/// The maximum number of requests that are kept.
 const REMEMBERED: usize = 200;
-/// Bytes of a body that are shown.
+/// The maximum number of bytes of a body that are shown.
 const BODY_SHOWN_BYTES: usize = 16 * 1024;
 
-/// How the receiver answers.
+/// How the receiver responds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Answer {
     /// Delivered.
@@ -42,7 +43,7 @@ impl Answer {
 pub(super) struct Request {
     /// Counted from 1.
     number: u64,
-    /// When it came, RFC 3339.
+    /// When it arrived, in RFC 3339.
     at: String,
     /// The header `webhook-id`.
     event: String,
@@ -50,33 +51,33 @@ pub(super) struct Request {
     headers: Vec<(String, String)>,
     /// The beginning of the body, with invalid text replaced.
     body: String,
-    /// Whether that is all of it.
+    /// Whether `body` is complete.
     whole: bool,
-    /// Bytes of all of it.
+    /// The size of the whole body in bytes.
     bytes: usize,
-    /// `None` while it is held.
+    /// The response status, or `None` while the response is delayed.
     answered: Option<u16>,
     /// The revision in which it last changed.
     #[serde(skip)]
     changed: u64,
 }
 
-/// The answer to the page's poll.
+/// The response to the page's poll.
 #[derive(Debug, Serialize)]
 pub(super) struct Update<'a> {
     /// The revision for the next poll.
     revision: u64,
-    /// The number of all requests.
+    /// The total number of requests received.
     total: u64,
-    /// The number of the oldest that is remembered.
+    /// The number of the oldest request that is kept.
     oldest: u64,
-    /// How it answers now.
+    /// The currently selected response.
     answer: Answer,
-    /// Those that came or changed since.
+    /// The requests that arrived or changed since the last poll.
     requests: Vec<&'a Request>,
 }
 
-/// All requests and the present answer.
+/// All requests and the selected response.
 #[derive(Debug, Default)]
 pub(super) struct Requests {
     answer: Answer,
@@ -86,12 +87,12 @@ pub(super) struct Requests {
 }
 
 impl Requests {
-    /// Sets the answer for new requests.
+    /// Sets the response for new requests.
     pub(super) fn choose(&mut self, answer: Answer) {
         self.answer = answer;
     }
 
-    /// Stores a request; returns its number and the answer.
+    /// Stores a request; returns its number and the response to send.
     pub(super) fn add(
         &mut self,
         at: String,
@@ -119,7 +120,7 @@ impl Requests {
         (self.total, self.answer)
     }
 
-    /// Notes the answer to a request.
+    /// Records the response to a request.
     pub(super) fn answered(&mut self, number: u64, status: u16) {
         self.revision += 1;
         if let Some(request) = self.requests.iter_mut().find(|request| request.number == number) {

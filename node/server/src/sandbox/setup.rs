@@ -1,5 +1,5 @@
-//! Sets a sandbox up through the public API: cluster, tenant, destination and route. A kept sandbox has them
-//! already; removed ones are created again, and a message says so.
+//! Creates the sandbox's cluster, tenant, destination and route through the public API. A kept sandbox already has
+//! them. If the user deleted one, it is created again and a message is printed.
 
 use std::time::Duration;
 
@@ -29,7 +29,7 @@ const STEP_LIMIT: Duration = Duration::from_secs(30);
 
 /// Creates everything that is missing.
 pub(super) async fn all(nodes: &[NodePorts; NODES], hooks: &str) -> Result<(), SandboxError> {
-    let client = client(nodes).map_err(|error| failed("find the nodes", error))?;
+    let client = client(nodes).map_err(|error| failed("connect to the nodes", error))?;
     let members = nodes.iter().zip(1..).map(|(ports, node)| MemberAddresses {
         node,
         peer: loopback(ports.peer).to_string(),
@@ -52,7 +52,7 @@ pub(super) async fn all(nodes: &[NodePorts; NODES], hooks: &str) -> Result<(), S
     };
     make("the tenant demo", tenant)
         .await
-        .map_err(|error| failed("make the tenant demo", error))?;
+        .map_err(|error| failed("create the tenant demo", error))?;
     let receiver = |request_id| {
         client.create_destination(CreateDestinationRequest {
             request_id,
@@ -61,10 +61,10 @@ pub(super) async fn all(nodes: &[NodePorts; NODES], hooks: &str) -> Result<(), S
     };
     make("the destination receiver", receiver)
         .await
-        .map_err(|error| failed("make the destination", error))?;
+        .map_err(|error| failed("create the destination", error))?;
     // Routes can be duplicated, so the sandbox creates one only if none leads to the receiver.
     let routed = is_routed(&client).await;
-    if routed.map_err(|error| failed("look at the routes", error))? {
+    if routed.map_err(|error| failed("list the routes", error))? {
         return Ok(());
     }
     let route = |request_id| {
@@ -76,9 +76,9 @@ pub(super) async fn all(nodes: &[NodePorts; NODES], hooks: &str) -> Result<(), S
             ..CreateRouteRequest::default()
         })
     };
-    make("the route to it", route)
+    make("the route to the receiver", route)
         .await
-        .map_err(|error| failed("make the route", error))
+        .map_err(|error| failed("create the route", error))
 }
 
 /// Whether any route leads to the receiver.
@@ -101,8 +101,8 @@ async fn is_routed(client: &Client) -> Result<bool, ClientError> {
     }
 }
 
-/// Creates an object unless it exists. For a day, the state remembers the first request, even if its object was
-/// removed; then a new request id creates it again.
+/// Creates an object unless it exists. The cluster remembers the first request ID for a day, even if the object was
+/// deleted. In that case, a new request ID creates the object again.
 async fn make<T, F>(what: &str, ask: impl Fn(String) -> F) -> Result<(), ClientError>
 where
     F: Future<Output = Result<T, ClientError>>,
@@ -113,7 +113,7 @@ where
     }
     let anew = ask(random_id("sandbox")).await.map(drop);
     if anew.is_ok() {
-        say(&format!("{what} had been removed, and is made anew\n"));
+        say(&format!("{what} had been deleted and was created again\n"));
     }
     there(anew)
 }
@@ -153,7 +153,7 @@ fn destination(hooks: &str) -> CreateDestinationRequest {
     }
 }
 
-/// Accepts objects of an earlier sandbox.
+/// Treats an object that already exists, from an earlier sandbox, as a success.
 fn there(made: Result<(), ClientError>) -> Result<(), ClientError> {
     match made {
         Err(error)
@@ -185,7 +185,7 @@ mod tests {
     use super::*;
     use pushrail_api::reasons::{ALREADY_EXISTS, Reason, TENANT_NOT_FOUND};
 
-    /// Asks with these answers, one after the other; whether it went well, and under which request ids.
+    /// Runs `make` against these responses, in order. Returns whether it succeeded, and the request IDs that it used.
     async fn made(answers: &[Result<(), Reason>]) -> (bool, Vec<String>) {
         let asked = RefCell::new(Vec::new());
         let ask = |request_id| {

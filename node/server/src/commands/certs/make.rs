@@ -19,13 +19,13 @@ pub(super) struct Pair {
     pub(super) key: String,
 }
 
-/// Makes an authority.
+/// Generates a certificate authority.
 pub(super) fn authority() -> Result<Pair, Error> {
     let mut params = CertificateParams::default();
-    // Its name tells it from others that may follow.
+    // The random suffix distinguishes it from later authorities.
     let name = format!("Pushrail authority {:08x}", rand::random::<u32>());
     params.distinguished_name.push(DnType::CommonName, name);
-    // It signs nodes, and no further authorities.
+    // It can sign node certificates, but not intermediate authorities.
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     valid(&mut params, AUTHORITY_DAYS);
@@ -36,7 +36,7 @@ pub(super) fn authority() -> Result<Pair, Error> {
     })
 }
 
-/// Makes a node's certificate for these host names and addresses. It serves for both sides of a connection.
+/// Generates a node's certificate for these host names and addresses. It is valid for both servers and clients.
 pub(super) fn node(authority: &Pair, number: u64, hosts: &[String]) -> Result<Pair, Error> {
     let issuer = Issuer::from_ca_cert_pem(&authority.certificate, KeyPair::from_pem(&authority.key)?)?;
     let mut params = CertificateParams::new(hosts)?;
