@@ -148,7 +148,7 @@ fn fragment(sentence: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use pushrail_api::reasons::ALL;
+    use pushrail_api::reasons::{ALL, ALREADY_EXISTS};
 
     #[test]
     fn what_is_to_be_tried_is_a_command_and_words_are_called_help() {
@@ -170,7 +170,7 @@ mod tests {
         }
         assert_eq!(
             Help::against("ALREADY_EXISTS").unwrap().line(),
-            "help: choose another id, or look at the one that is there"
+            format!("help: {}", fragment(ALREADY_EXISTS.remedy))
         );
         assert_eq!(
             Help::against("REMOVED_SINCE").unwrap().line(),
