@@ -39,11 +39,11 @@ pub struct Config {
     pub listen: SocketAddr,
     /// The address for other nodes.
     pub peer_listen: SocketAddr,
-    /// The address for health checks and metrics.
+    /// The address for the HTTP API, the console, health checks and metrics.
     pub http_listen: SocketAddr,
     /// Whether addresses beyond loopback are allowed without TLS and API keys.
     pub insecure_listen: bool,
-    /// Who may call.
+    /// Authentication.
     pub auth: AuthConfig,
     /// The node's certificates.
     pub tls: TlsConfig,
@@ -69,7 +69,7 @@ pub struct Config {
     pub shutdown: ShutdownConfig,
 }
 
-/// Who may call.
+/// Authentication.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AuthConfig {
     /// Whether callers need an API key.
@@ -81,7 +81,7 @@ pub struct AuthConfig {
 /// Whether callers need an API key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum KeysMode {
-    /// Where others than this machine reach the node, unless `insecure_listen` lets them in.
+    /// Keys are required if the gRPC or HTTP address is not a loopback address, unless `insecure_listen` is set.
     #[default]
     Auto,
     /// Always.
@@ -105,7 +105,7 @@ pub enum LogFormat {
     /// Human on a terminal, JSON elsewhere.
     #[default]
     Auto,
-    /// One JSON object a line.
+    /// One JSON object per line.
     Json,
     /// Readable text.
     Human,
@@ -121,20 +121,20 @@ pub struct PublishConfig {
 /// Notices: events that Pushrail publishes itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NoticesConfig {
-    /// The operator's tenant, which gets those of all tenants.
+    /// The operator's tenant, which receives the notices of all tenants.
     pub tenant: Option<TenantId>,
 }
 
 /// Limits and networks for deliveries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeliveryConfig {
-    /// Attempts of this node at a time.
+    /// The maximum number of concurrent attempts on this node.
     pub concurrency: usize,
     /// Largest number of unrecorded deliveries; beyond it no attempt starts.
     pub unrecorded_max: usize,
     /// Networks that are allowed besides public addresses.
     pub allowed_networks: Vec<IpNet>,
-    /// Networks that are always refused, even if public or allowed.
+    /// Networks that are always blocked, even if they are public or allowed.
     pub refused_networks: Vec<IpNet>,
     /// Time limit for connecting, including TLS.
     pub connect_timeout: Duration,
@@ -145,23 +145,23 @@ pub struct DeliveryConfig {
 /// The keys for credentials, from a file or given directly.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CredentialsConfig {
-    /// A file with one `id:base64` a line; the first key seals, all open.
+    /// A file with one `id:base64` per line. The first key encrypts, and all keys decrypt.
     pub keys_file: Option<PathBuf>,
     /// The same, separated by commas; meant for the environment.
     pub keys: Hidden,
 }
 
-/// A text that is never printed by accident.
+/// A string that is never printed by accident.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Hidden(String);
 
 impl Hidden {
-    /// Hides a text.
+    /// Wraps a secret string.
     pub fn new(text: String) -> Self {
         Self(text)
     }
 
-    /// The text.
+    /// Returns the secret string.
     pub fn expose(&self) -> &str {
         &self.0
     }
@@ -184,13 +184,13 @@ pub struct RaftConfig {
     pub election_max: Duration,
     /// Largest difference between the nodes' wall clocks.
     pub clock_bound: Duration,
-    /// Size of the log on disk at which its beginning is purged.
+    /// The size of the log on disk at which its oldest entries are purged.
     pub log_bytes_max: usize,
     /// The same, in entries.
     pub log_entries_max: u64,
-    /// Bytes of snapshots that the node sends per second, to all others together.
+    /// The total bytes per second at which the node sends snapshots.
     pub snapshot_bytes_per_second: usize,
-    /// Time within which erased data leaves the node's disk.
+    /// The time within which erased data is removed from the node's disk.
     pub erase_within: Duration,
 }
 
@@ -213,7 +213,7 @@ pub struct DiskConfig {
 /// Shutdown.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShutdownConfig {
-    /// Time for attempts in flight to end and be recorded.
+    /// The time for attempts in flight to finish and be recorded.
     pub limit: Duration,
 }
 
@@ -366,15 +366,15 @@ impl Config {
             };
             if !address.ip().is_loopback() && !self.insecure_listen && !is_guarded {
                 let needed = match key {
-                    "peer_listen" => "certificates for the nodes (tls.peer_certificate_file)",
+                    "peer_listen" => "peer certificates (tls.peer_certificate_file)",
                     _ => "TLS (tls.certificate_file) and API keys (auth.required)",
                 };
                 keys.refuse(
                     key,
                     &format!(
-                        "a loopback address (127.0.0.0/8 or ::1), because whoever reaches this port otherwise rules the cluster: \
-                         it takes {needed} to listen elsewhere; where the network itself keeps others out, set \
-                         insecure_listen = true"
+                        "a loopback address (127.0.0.0/8 or ::1), because anyone who can reach this port would control \
+                         the cluster; to listen on another address, configure {needed}, or set insecure_listen = true \
+                         if the network is trusted"
                     ),
                 );
             }
@@ -382,7 +382,7 @@ impl Config {
         for (at, (key, address)) in listens.iter().enumerate() {
             let same = listens.iter().take(at).find(|(_, other)| other == address);
             if let Some((other, _)) = same.filter(|_| address.port() != 0) {
-                keys.refuse(key, &format!("another address than that of {other}"));
+                keys.refuse(key, &format!("a different address from {other}"));
             }
         }
         self.tls.check(keys);
@@ -395,16 +395,16 @@ impl Config {
         if self.credentials.keys_file.is_some() && !self.credentials.keys.expose().is_empty() {
             keys.refuse(
                 "credentials.keys",
-                "nothing, where credentials.keys_file names a file",
+                "no value, because credentials.keys_file is set",
             );
         }
         if self.egress.proxy_credentials_file.is_some() && self.egress.proxy.is_none() {
             keys.refuse(
                 "egress.proxy_credentials_file",
-                "nothing where egress.proxy names no proxy",
+                "no value, because egress.proxy is not set",
             );
         }
-        // If the other value is invalid, a default stands in its place.
+        // If the other value is invalid, it was replaced by a placeholder that must not be compared.
         if self.delivery.connect_timeout > self.delivery.attempt_timeout
             && !keys.refused("delivery.attempt_timeout")
         {

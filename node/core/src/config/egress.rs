@@ -36,13 +36,13 @@ pub enum EgressError {
         source: io::Error,
     },
     /// The proxy's credentials are malformed; the text is not shown.
-    #[error("egress.proxy_credentials_file {path} does not hold what it must: {CREDENTIALS_FORM}")]
+    #[error("egress.proxy_credentials_file {path} must contain {CREDENTIALS_FORM}")]
     Form {
         /// Its path.
         path: PathBuf,
     },
     /// The certificates cannot be used.
-    #[error("egress.ca_file {path} does not hold what it must, certificates in PEM: {why}")]
+    #[error("egress.ca_file {path} must contain certificates in PEM format: {why}")]
     Certificates {
         /// Its path.
         path: PathBuf,
@@ -62,20 +62,20 @@ impl EgressConfig {
             why,
         };
         let bytes = std::fs::read(path).map_err(|error| refused(error.to_string()))?;
-        // Between certificates there may be remarks in any encoding.
+        // The file may have comments in any encoding between the certificates.
         let pem = decode(bytes.clone()).map_or(bytes, String::into_bytes);
         let roots = CertificateDer::pem_slice_iter(&pem)
             .map(|one| one.map(|one| one.to_vec()))
             .collect::<Result<Vec<_>, _>>()
             .map_err(|error| refused(error.to_string()))?;
         if roots.is_empty() {
-            return Err(refused("there is none in it".to_owned()));
+            return Err(refused("no certificate found".to_owned()));
         }
         // Checks each certificate now; otherwise an invalid one would fail only when it is used.
         let mut store = RootCertStore::empty();
         for (at, root) in roots.iter().enumerate() {
             let added = store.add(CertificateDer::from(root.clone()));
-            added.map_err(|error| refused(format!("number {}: {error}", at + 1)))?;
+            added.map_err(|error| refused(format!("certificate {}: {error}", at + 1)))?;
         }
         Ok(roots)
     }

@@ -16,33 +16,33 @@ use crate::text_file;
 /// The flags of a node.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct Flags {
-    /// The configuration file (TOML); deploy/config/node.toml shows every key
+    /// Path of the TOML configuration file. deploy/config/node.toml lists every key
     #[arg(long, value_name = "PATH", env = "PUSHRAIL_CONFIG")]
     pub config: Option<PathBuf>,
-    /// This node's number: at least 1, never reused
+    /// ID of this node: a positive integer that is unique in the cluster and never reused
     #[arg(long, value_name = "NUMBER")]
     pub node_id: Option<String>,
-    /// Directory of the log and the state
+    /// Directory in which this node stores its data
     #[arg(long, value_name = "PATH")]
     pub data_dir: Option<String>,
-    /// Address for gRPC clients [default: 127.0.0.1:7400]
+    /// Address for the gRPC API [default: 127.0.0.1:7400]
     #[arg(long, value_name = "ADDRESS")]
     pub listen: Option<String>,
-    /// Address for the other nodes [default: 127.0.0.1:7401]
+    /// Address for connections from other nodes [default: 127.0.0.1:7401]
     #[arg(long, value_name = "ADDRESS")]
     pub peer_listen: Option<String>,
-    /// Address for /healthz, /readyz and /metrics [default: 127.0.0.1:7402]
+    /// Address for the HTTP API, the console, /healthz, /readyz and /metrics [default: 127.0.0.1:7402]
     #[arg(long, value_name = "ADDRESS")]
     pub http_listen: Option<String>,
-    /// Allow addresses beyond loopback without TLS and API keys
+    /// Allow listening on non-loopback addresses without TLS or API keys
     #[arg(long)]
     pub insecure_listen: bool,
-    /// Set any other configuration key, such as delivery.concurrency=256; may be repeated
+    /// Set any configuration key, such as delivery.concurrency=256. Can be repeated
     #[arg(long, value_name = "KEY=VALUE")]
     pub set: Vec<String>,
 }
 
-/// Variables with the same prefix that are no configuration keys.
+/// Variables with the same prefix that are not configuration keys.
 const OTHER_VARIABLES: [&str; 11] = [
     "PUSHRAIL_CONFIG",
     "PUSHRAIL_SERVER",
@@ -58,7 +58,7 @@ const OTHER_VARIABLES: [&str; 11] = [
     "PUSHRAIL_HOME",
 ];
 
-/// Loads the configuration from flags, environment (only `PUSHRAIL_…` counts) and file.
+/// Loads the configuration from the flags, the `PUSHRAIL_…` environment variables and the file.
 pub fn load(
     flags: &Flags,
     environment: impl Iterator<Item = (impl Into<OsString>, impl Into<OsString>)>,
@@ -66,7 +66,7 @@ pub fn load(
     load_with_sources(flags, environment).map(|(config, _)| config)
 }
 
-/// The same, with the effective value and source of every key.
+/// Like [`load`], but also returns the effective value and source of every key.
 pub fn load_with_sources(
     flags: &Flags,
     environment: impl Iterator<Item = (impl Into<OsString>, impl Into<OsString>)>,
@@ -120,7 +120,7 @@ fn give_environment(
     environment: impl Iterator<Item = (impl Into<OsString>, impl Into<OsString>)>,
 ) {
     for (name, value) in environment {
-        // Other variables need not be text.
+        // Unrelated variables may have names that are not UTF-8.
         let Ok(name) = name.into().into_string() else {
             continue;
         };

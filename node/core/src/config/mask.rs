@@ -5,7 +5,7 @@
 pub const MASK: &str = "***";
 /// Endings of keys and sections that hold secrets, also with an `s`. A `…_file` key names a file and holds none.
 const SECRETS: [&str; 5] = ["secret", "token", "password", "credential", "key"];
-/// Length from which unbroken letters and digits count as random: 18 bytes in base64, 12 in hex.
+/// The length from which a run of letters and digits is treated as random: 18 bytes in base64, or 12 in hex.
 const DRAWN_MIN: usize = 24;
 
 /// Returns a value without secrets.
@@ -16,7 +16,7 @@ pub(super) fn redacted(key: &str, value: &str) -> String {
     }
 }
 
-/// Returns a refused value without secrets.
+/// Returns a rejected value without secrets.
 pub(super) fn refused(key: &str, value: &str) -> String {
     let misplaced = names_file(key) && !value.is_empty() && !is_path(value);
     let password = last_word(key) == "proxy" && ends_in_password(value);
@@ -26,7 +26,7 @@ pub(super) fn refused(key: &str, value: &str) -> String {
     }
 }
 
-/// Whether a text looks like a key. Others may be a secret that ends in `=`, as base64 does.
+/// Whether a string looks like a configuration key. Any other string may be a base64 secret that ends in `=`.
 pub(super) fn is_key(text: &str) -> bool {
     let written = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || matches!(c, '_' | '-' | '.');
     !text.is_empty() && text.chars().all(written)
@@ -41,13 +41,13 @@ pub(super) fn is_secret(key: &str) -> bool {
     !names_file(key) && key.split('.').any(secret)
 }
 
-/// Whether a text is clearly a path, and not the content of the file.
+/// Whether a string is clearly a path, and not the content of the file.
 pub(super) fn is_path(value: &str) -> bool {
     // A key in base64 may begin with a slash, but it ends with `=`.
     !value.ends_with('=') && ["/", "./", "../"].iter().any(|start| value.starts_with(start))
 }
 
-/// Whether a text ends like `user:password` without a host.
+/// Whether a string ends like `user:password` without a host.
 fn ends_in_password(value: &str) -> bool {
     let last = value.rsplit_once(':').map(|(_, last)| last);
     last.is_some_and(|last| !last.starts_with("//") && !last.bytes().all(|byte| byte.is_ascii_digit()))
@@ -61,7 +61,7 @@ fn last_word(name: &str) -> &str {
     name.rsplit(['_', '.']).next().unwrap_or_default()
 }
 
-/// Whether a part of a text looks random, as keys and tokens do.
+/// Whether part of a string looks random, as keys and tokens do.
 fn looks_random(value: &str) -> bool {
     let parts = value.split(|c: char| !c.is_ascii_alphanumeric() && !"+/=".contains(c));
     let mut long = parts.filter(|part| part.len() >= DRAWN_MIN);

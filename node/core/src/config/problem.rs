@@ -7,7 +7,10 @@ use crate::config::keys::Source;
 
 /// The configuration is invalid; lists all errors.
 #[derive(Debug, thiserror::Error)]
-#[error("configuration refused:{}\n  try: correct this, and ask `pushrail config check` with the same flags", lines(.problems))]
+#[error(
+    "invalid configuration:{}\n  try: fix the errors, then run `pushrail config check` with the same flags",
+    lines(.problems)
+)]
 pub struct ConfigError {
     /// The errors.
     pub problems: Vec<Problem>,
@@ -49,9 +52,9 @@ pub enum Problem {
     },
     /// A file that cannot be read.
     Unreadable {
-        /// Which.
+        /// The file's path.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         why: String,
     },
     /// A line that is not TOML.
@@ -65,7 +68,7 @@ pub enum Problem {
     },
     /// A `PUSHRAIL_` variable that is not UTF-8.
     NotText {
-        /// Which.
+        /// The variable's name.
         name: String,
     },
     /// A secret on the command line.
@@ -99,12 +102,12 @@ impl fmt::Display for Problem {
                 value,
                 source,
                 allowed,
-            } => write!(f, "{key} = `{value}` ({source}): allowed is {allowed}"),
+            } => write!(f, "{key} = `{value}` ({source}): expected {allowed}"),
             Self::Missing { key, allowed } => {
                 let flag = key.replace('_', "-");
                 write!(
                     f,
-                    "{key} is not given: allowed is {allowed}; give it by --{flag}, {} or the file",
+                    "{key} is required: expected {allowed}; set it with --{flag}, {} or the configuration file",
                     variable(key)
                 )
             }
@@ -112,24 +115,25 @@ impl fmt::Display for Problem {
                 write!(f, "unknown key {key} ({source}); ")?;
                 match similar(key, names) {
                     Some(name) => write!(f, "did you mean {name}?"),
-                    None => write!(f, "there are {}", names.join(", ")),
+                    None => write!(f, "valid keys: {}", names.join(", ")),
                 }
             }
             Self::Unreadable { path, why } => write!(
                 f,
-                "{} cannot be read ({why}): name a TOML file by --config or PUSHRAIL_CONFIG, or none",
+                "cannot read the configuration file {}: {why}; check --config or PUSHRAIL_CONFIG",
                 path.display()
             ),
-            Self::Syntax { path, line, why } => write!(f, "{}:{line}: not TOML: {why}", path.display()),
-            Self::NotText { name } => write!(f, "{name} is not text: allowed is UTF-8"),
+            Self::Syntax { path, line, why } => write!(f, "{}:{line}: invalid TOML: {why}", path.display()),
+            Self::NotText { name } => write!(f, "{name} is not valid UTF-8"),
             Self::Exposed { key } => write!(
                 f,
-                "{key} is a secret, and every user of this machine may read a command line: give it by {} or a file",
+                "{key} is a secret, and other users of this machine can see the command line; set it with {} or in a \
+                 file",
                 variable(key)
             ),
             Self::Set { place } => write!(
                 f,
-                "--set number {place} is no KEY=VALUE: allowed is a key and what it is to be, such as delivery.concurrency=256"
+                "--set argument {place} is invalid: expected KEY=VALUE, such as delivery.concurrency=256"
             ),
         }
     }
@@ -140,7 +144,7 @@ fn variable(key: &str) -> String {
     format!("PUSHRAIL_{}", key.to_uppercase().replace('.', "__"))
 }
 
-/// Suggests a known key: one that differs in a few letters, or has the same last part.
+/// Suggests a known key that differs in a few characters, or has the same last part.
 fn similar<'a>(given: &str, names: &[&'a str]) -> Option<&'a str> {
     let last = |key: &str| key.rsplit('.').next().unwrap_or_default().to_owned();
     let close = |name: &&&str| {

@@ -19,13 +19,13 @@ pub struct TlsConfig {
     pub certificate_file: Option<PathBuf>,
     /// Its key.
     pub key_file: Option<PathBuf>,
-    /// The certificate chain by which this node proves itself to others.
+    /// The certificate chain with which this node authenticates to other nodes.
     pub peer_certificate_file: Option<PathBuf>,
     /// Its key.
     pub peer_key_file: Option<PathBuf>,
     /// The authorities of all nodes' certificates.
     pub peer_ca_file: Option<PathBuf>,
-    /// Whether plain text is accepted as well, while a cluster is moved to TLS.
+    /// Whether plaintext connections are accepted too, while a cluster is migrated to TLS.
     pub accept_plain: bool,
 }
 
@@ -39,12 +39,12 @@ pub(crate) struct NamedFile<'a> {
 }
 
 impl TlsConfig {
-    /// Whether the ports for clients and HTTP take TLS alone.
+    /// Whether the gRPC and HTTP ports require TLS.
     pub fn protects_clients(&self) -> bool {
         self.client_files().is_some() && !self.accept_plain
     }
 
-    /// Whether the port for other nodes takes TLS alone, from nodes with a certificate.
+    /// Whether the peer port requires mutual TLS.
     pub fn protects_peers(&self) -> bool {
         self.peer_files().is_some() && !self.accept_plain
     }
@@ -95,14 +95,14 @@ impl TlsConfig {
             };
             for (key, _) in group.iter().filter(|(_, path)| path.is_none()) {
                 refused = true;
-                keys.refuse(key, &format!("the path of a file, where {given} names one"));
+                keys.refuse(key, &format!("a file path, because {given} is set"));
             }
         }
         let none = self.client_files().is_none() && self.peer_files().is_none();
         if self.accept_plain && none && !refused {
             keys.refuse(
                 ACCEPT_PLAIN,
-                &format!("false, where neither {CERTIFICATE} nor {PEER_CERTIFICATE} names a file: all is plain text then"),
+                &format!("false, because TLS is off unless {CERTIFICATE} or {PEER_CERTIFICATE} is set"),
             );
         }
     }
@@ -138,7 +138,7 @@ mod tests {
         ] {
             let error = read(given).unwrap_err();
 
-            assert_eq!(error.matches("allowed is").count(), missing.len(), "{error}");
+            assert_eq!(error.matches("): expected ").count(), missing.len(), "{error}");
             assert!(
                 missing.iter().all(|key| error.contains(&format!("{key} ="))),
                 "{error}"

@@ -19,11 +19,11 @@ use crate::config::mask;
 pub struct Rule<T> {
     /// What it accepts.
     pub allowed: String,
-    /// The value, if the text is one.
+    /// Returns the value, or `None` if the string is invalid.
     pub parse: Parse<T>,
 }
 
-/// Parses a text.
+/// Parses a string.
 pub type Parse<T> = Box<dyn Fn(&str) -> Option<T>>;
 
 fn rule<T>(allowed: impl Into<String>, parse: impl Fn(&str) -> Option<T> + 'static) -> Rule<T> {
@@ -36,7 +36,7 @@ fn rule<T>(allowed: impl Into<String>, parse: impl Fn(&str) -> Option<T> + 'stat
 /// A whole number.
 pub fn whole(min: u64, max: u64) -> Rule<u64> {
     let allowed = if max == u64::MAX {
-        format!("a whole number, at least {min}")
+        format!("a whole number of at least {min}")
     } else {
         format!("a whole number from {min} to {max}")
     };
@@ -54,20 +54,20 @@ pub fn count(min: usize, max: usize) -> Rule<usize> {
 
 /// The path of a directory.
 pub fn directory() -> Rule<String> {
-    rule("the path of a directory", |text| {
+    rule("a directory path", |text| {
         let path = !text.is_empty() && stray::reason(text).is_none();
         path.then(|| text.to_owned())
     })
 }
 
-/// Any text that is not in quotes, or none.
+/// Any string that is not in quotes. It may be empty.
 pub fn any_text() -> Rule<String> {
-    rule("a text", |text| {
+    rule("a string", |text| {
         stray::enclosed(text).is_none().then(|| text.to_owned())
     })
 }
 
-/// Yes or no.
+/// A boolean.
 pub fn yes_or_no() -> Rule<bool> {
     rule("true or false", |text| text.parse().ok())
 }
@@ -86,7 +86,7 @@ pub fn choice<T: Copy + 'static>(choices: &'static [(&'static str, T)]) -> Rule<
 /// A log level.
 pub fn log_level() -> Rule<String> {
     rule(
-        "off, error, warn, info, debug or trace, or parts such as `info,pushrail_raft=debug`",
+        "off, error, warn, info, debug or trace, or a list of filters such as `info,pushrail_raft=debug`",
         |text| {
             let parts: Vec<&str> = text.split(',').map(str::trim).collect();
             let filter = parts.join(",");
@@ -99,14 +99,14 @@ pub fn log_level() -> Rule<String> {
 fn levels(parts: &[&str]) -> bool {
     parts.iter().all(|part| {
         let level = part.rsplit_once('=').map_or(*part, |(_, level)| level);
-        // The library also accepts numbers and empty texts, which are unclear to readers.
+        // The library also accepts numbers and empty strings, which are unclear to readers.
         level.parse::<LevelFilter>().is_ok() && level.starts_with(|first: char| first.is_ascii_alphabetic())
     })
 }
 
 /// An address to listen on.
 pub fn address() -> Rule<Address> {
-    rule("an address and a port, such as 127.0.0.1:7400", |text| {
+    rule("an IP address and port, such as 127.0.0.1:7400", |text| {
         text.parse().ok().map(Address)
     })
 }
@@ -124,7 +124,7 @@ impl Default for Address {
 /// Networks, separated by commas.
 pub fn networks() -> Rule<Vec<IpNet>> {
     rule(
-        "networks such as 10.0.0.0/8 or fd00::/8, those of IPv4 written as IPv4",
+        "networks in CIDR notation, such as 10.0.0.0/8 or fd00::/8 (write IPv4 networks in IPv4 notation)",
         |text| {
             let parts = text.split(',').map(str::trim).filter(|part| !part.is_empty());
             let networks: Vec<IpNet> = parts.map(|part| part.parse().ok()).collect::<Option<_>>()?;
@@ -135,7 +135,7 @@ pub fn networks() -> Rule<Vec<IpNet>> {
 
 /// An egress proxy, or nothing.
 pub fn proxy() -> Rule<Option<Proxy>> {
-    rule(format!("{PROXY_FORM}; or nothing"), |text| match text {
+    rule(format!("{PROXY_FORM}, or an empty value"), |text| match text {
         "" => Some(None),
         text => Proxy::parse(text).map(Some),
     })
@@ -143,7 +143,7 @@ pub fn proxy() -> Rule<Option<Proxy>> {
 
 /// A tenant's id, or nothing.
 pub fn tenant_or_empty() -> Rule<Option<TenantId>> {
-    rule("a tenant's id, or nothing", |text| match text {
+    rule("a tenant id, or an empty value", |text| match text {
         "" => Some(None),
         text => text.parse().ok().map(Some),
     })
@@ -151,7 +151,7 @@ pub fn tenant_or_empty() -> Rule<Option<TenantId>> {
 
 /// The path of a file, or nothing.
 pub fn path_or_empty() -> Rule<Option<PathBuf>> {
-    let allowed = "the path of a file, beginning with / or ./ so that it is not taken for what stands in it; or nothing";
+    let allowed = "a file path that starts with / or ./ (not the file's contents), or an empty value";
     rule(allowed, |text| match text {
         "" => Some(None),
         text => {
@@ -165,7 +165,7 @@ pub fn path_or_empty() -> Rule<Option<PathBuf>> {
 pub fn duration(min: &'static str, max: &'static str) -> Rule<Duration> {
     let (low, high) = (parse_duration(min), parse_duration(max));
     rule(
-        format!("a number with its unit (us, ms, s, m, h, d), from {min} to {max}"),
+        format!("a duration from {min} to {max}, with a unit (us, ms, s, m, h or d)"),
         move |text| parse_duration(text).filter(|value| Some(*value) >= low && Some(*value) <= high),
     )
 }

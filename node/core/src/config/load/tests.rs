@@ -51,7 +51,10 @@ fn what_is_not_text_is_refused_of_ours_and_passed_over_of_others() {
     let refused = refusal(load(&flags(None, &[]), ours.into_iter()));
 
     assert!(passed.is_ok(), "{passed:?}");
-    assert!(refused.contains("PUSHRAIL_DATA_DIR is not text"), "{refused}");
+    assert!(
+        refused.contains("PUSHRAIL_DATA_DIR is not valid UTF-8"),
+        "{refused}"
+    );
 }
 
 #[test]
@@ -121,28 +124,28 @@ fn an_unknown_key_is_refused_with_its_source_and_what_there_is() {
 #[test]
 fn a_bad_value_is_refused_with_what_is_allowed() {
     let cases = [
-        (
-            "delivery.attempt_timeout=20",
-            "a number with its unit (us, ms, s, m, h, d), from 10ms to 5m",
-        ),
+        ("delivery.attempt_timeout=20", "a duration from 10ms to 5m"),
         ("publish.payload_bytes_max=2MiB", "from 1B to 1MiB"),
         ("delivery.concurrency=0", "a whole number from 1 to 65536"),
         ("log.format=xml", "one of auto, json, human"),
         ("log.level=", "error, warn, info, debug or trace"),
-        ("listen=localhost", "an address and a port"),
-        ("delivery.allowed_networks=10.0.0.0/99", "networks such as"),
-        ("delivery.refused_networks=2001:db8::", "networks such as"),
+        ("listen=localhost", "an IP address and port"),
+        (
+            "delivery.allowed_networks=10.0.0.0/99",
+            "networks in CIDR notation",
+        ),
+        (
+            "delivery.refused_networks=2001:db8::",
+            "networks in CIDR notation",
+        ),
         ("insecure_listen=yes", "true or false"),
         ("raft.election_min=150ms", "at least twice raft.heartbeat"),
         ("raft.election_max=400ms", "more than raft.election_min"),
         ("delivery.connect_timeout=30s", "at most delivery.attempt_timeout"),
         ("egress.proxy=proxy.internal:3128", "http://host:port"),
         ("egress.proxy=https://proxy.internal:3128", "http://host:port"),
-        ("egress.proxy_credentials_file=/x", "nothing where egress.proxy"),
-        (
-            "peer_listen=127.0.0.1:7400",
-            "another address than that of listen",
-        ),
+        ("egress.proxy_credentials_file=/x", "egress.proxy is not set"),
+        ("peer_listen=127.0.0.1:7400", "a different address from listen"),
     ];
     for (set, allowed) in cases {
         let (key, value) = set.split_once('=').unwrap();
@@ -178,11 +181,11 @@ fn everything_that_is_wrong_is_said_at_once() {
     let text = refusal(load(&flags, env(&[("PUSHRAIL_LISTEN", "here")])));
 
     for part in [
-        format!("{}:1: not TOML", path.display()),
+        format!("{}:1: invalid TOML", path.display()),
         format!("log.format = `xml` ({}:3)", path.display()),
-        "node_id is not given".to_owned(),
+        "node_id is required".to_owned(),
         "listen = `here` (PUSHRAIL_LISTEN)".to_owned(),
-        "--set number 1 is no KEY=VALUE".to_owned(),
+        "--set argument 1 is invalid".to_owned(),
         "raft.heartbeat = `1` (--set)".to_owned(),
     ] {
         assert!(text.contains(&part), "{part}: {text}");
@@ -204,9 +207,9 @@ fn what_may_be_a_secret_is_not_repeated() {
     ));
 
     for part in [
-        "--set number 1 is",
-        "--set number 2 is",
-        "credentials.keys_file = `***` (--set): allowed is the path of a file",
+        "--set argument 1 is",
+        "--set argument 2 is",
+        "credentials.keys_file = `***` (--set): expected a file path",
         "egress.proxy_credentials_file = `***` (--set)",
         "credentials.keys is a secret",
         "unknown key proxy_user (PUSHRAIL_PROXY_USER)",
@@ -261,7 +264,7 @@ fn a_node_listens_beyond_loopback_only_when_told_that_this_is_insecure() {
 fn node_id_and_data_dir_have_to_be_given() {
     let text = refusal(load(&Flags::default(), env(&[])));
 
-    assert!(text.contains("node_id is not given"), "{text}");
+    assert!(text.contains("node_id is required"), "{text}");
     assert!(text.contains("--data-dir, PUSHRAIL_DATA_DIR"), "{text}");
 }
 
