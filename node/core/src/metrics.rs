@@ -13,7 +13,7 @@ pub use page::{ALL, Metric, MetricType};
 
 use crate::telemetry;
 
-/// Deliveries that came to an end, by `kind` and `outcome` (`delivered`, `dead`).
+/// Completed deliveries, by `kind` and `outcome` (`delivered`, `dead`).
 pub const DELIVERIES_TOTAL: &str = "pushrail_deliveries_total";
 /// Attempts made, by `kind`, `outcome`, `class` and `cause`.
 pub const ATTEMPTS_TOTAL: &str = "pushrail_attempts_total";
@@ -31,30 +31,30 @@ pub const PUBLISH_ACK_DURATION_SECONDS: &str = "pushrail_publish_ack_duration_se
 pub const PUBLISH_REJECTED_TOTAL: &str = "pushrail_publish_rejected_total";
 /// Events that this node acknowledged, by `outcome` (`accepted`, `duplicate`).
 pub const PUBLISH_ACKNOWLEDGED_TOTAL: &str = "pushrail_publish_acknowledged_total";
-/// From the acceptance of an event to its receiver's yes, where the first attempt got it.
+/// The time from accepting an event to delivering it, if the first attempt succeeded.
 pub const PUBLISH_TO_RECEIVER_SECONDS: &str = "pushrail_publish_to_receiver_seconds";
-/// Calls that were refused for their API key, by `reason`.
+/// Calls that failed authentication or authorization, by `reason`.
 pub const DENIED_TOTAL: &str = "pushrail_denied_total";
 /// Deliveries scheduled in the shards that this node owns.
 pub const PENDING: &str = "pushrail_pending";
 /// How long the oldest due delivery of this node's shards has been due.
 pub const OLDEST_PENDING_AGE_SECONDS: &str = "pushrail_oldest_pending_age_seconds";
-/// Dead letters in the cluster, as this node's state has them.
+/// Dead letters in the cluster, according to this node's state.
 pub const DEAD_LETTERS: &str = "pushrail_dead_letters";
-/// What went because its retention had ended, by `what`; counted by the leader.
+/// Items that the leader deleted because their retention period ended, by `what`.
 pub const RETENTION_DROPPED_TOTAL: &str = "pushrail_retention_dropped_total";
-/// Attempts under way on this node.
+/// Attempts in flight on this node.
 pub const ATTEMPTS_IN_FLIGHT: &str = "pushrail_attempts_in_flight";
-/// Deliveries started here whose attempt is not on record yet.
+/// Deliveries started on this node whose attempt is not recorded yet.
 pub const UNRECORDED: &str = "pushrail_unrecorded";
-/// Shards that this node delivers for.
+/// Shards that this node owns.
 pub const SHARDS_OWNED: &str = "pushrail_shards_owned";
 /// Destinations by the `state` of their credential: `sealed` with this node's first key, `retiring` with another of
 /// its keys, `unsealed`, or `locked`, if this node cannot read it.
 pub const CREDENTIALS: &str = "pushrail_credentials";
-/// Destinations whose credentials this node sealed anew while it led.
+/// Destinations whose credentials this node re-encrypted while it was the leader.
 pub const CREDENTIALS_SEALED_ANEW_TOTAL: &str = "pushrail_credentials_sealed_anew_total";
-/// When the node's certificates end, in seconds since 1970, by `kind`: `client`, `peer`, `peer_ca`.
+/// When the node's certificates expire, as a Unix timestamp, by `kind`: `client`, `peer`, `peer_ca`.
 pub const CERTIFICATE_END_TIMESTAMP_SECONDS: &str = "pushrail_certificate_end_timestamp_seconds";
 /// Bytes in the state's memtables.
 pub const ROCKSDB_MEMTABLE_BYTES: &str = "pushrail_rocksdb_memtable_bytes";
@@ -66,17 +66,17 @@ pub const ROCKSDB_TABLE_BYTES: &str = "pushrail_rocksdb_table_bytes";
 pub const ROCKSDB_BLOB_BYTES: &str = "pushrail_rocksdb_blob_bytes";
 /// Bytes that compaction still has to rewrite.
 pub const ROCKSDB_COMPACTION_PENDING_BYTES: &str = "pushrail_rocksdb_compaction_pending_bytes";
-/// Files of level 0 in the column family that has most.
+/// Level 0 files in the column family that has the most.
 pub const ROCKSDB_LEVEL0_FILES: &str = "pushrail_rocksdb_level0_files";
 /// Files of each level, by `level`.
 pub const ROCKSDB_LEVEL_FILES: &str = "pushrail_rocksdb_level_files";
-/// Flushes and compactions under way.
+/// Running flushes and compactions.
 pub const ROCKSDB_BACKGROUND_JOBS: &str = "pushrail_rocksdb_background_jobs";
 /// Flushes and compactions that failed since the start.
 pub const ROCKSDB_BACKGROUND_ERRORS: &str = "pushrail_rocksdb_background_errors";
-/// Whether writes are held back.
+/// Whether writes are delayed or stopped.
 pub const ROCKSDB_WRITES_STALLED: &str = "pushrail_rocksdb_writes_stalled";
-/// 1, by `version`.
+/// Always 1, with the label `version`.
 pub const BUILD_INFO: &str = "pushrail_build_info";
 
 /// Buckets in seconds, from an idle loopback to a whole attempt.
