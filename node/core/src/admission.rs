@@ -122,7 +122,7 @@ impl Admission {
             head.extensions.insert(caller);
         }
         let response = next.run(Request::from_parts(head, Body::from(body))).await;
-        // A call can wait for events. Those that arrived after its key was revoked are not for its caller.
+        // A call can wait for events. The caller must not see events that arrived after its key was revoked.
         if let Some(head) = recheck.filter(|_| checked.elapsed() >= RECHECK) {
             self.guard.caller(&head).map_err(status::read)?;
         }

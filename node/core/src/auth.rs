@@ -32,25 +32,25 @@ use crate::metrics::DENIED_TOTAL;
 use crate::operations::error::ApiError;
 use crate::operations::status;
 
-/// Letters of the key of the configuration: a shorter one could be guessed, and does not count.
+/// The minimum length of the bootstrap key. A shorter key could be guessed, and is ignored.
 const BOOTSTRAP_LENGTH_MIN: usize = 20;
-/// Who comes with the key of the configuration.
+/// The name of a caller that uses the bootstrap key.
 const BOOTSTRAP: &str = "bootstrap";
 
-/// Who calls, by a key that counts.
+/// A caller with a valid key.
 #[derive(Clone)]
 pub(crate) struct Caller {
-    /// As the change log names it.
+    /// The caller's name in the change log.
     pub(crate) name: String,
     key: Option<ApiKeyId>,
-    /// Signs what the key grants to browsers, so it is never shown.
+    /// The key's hash. It signs console sessions and portal links, so it is never shown.
     key_hash: u128,
     role: Role,
     /// The only tenant that the caller may work with; `None` means all.
     pub(crate) tenant: Option<TenantId>,
 }
 
-/// Lets calls in, or does not. Cheap to clone.
+/// Authenticates and authorizes calls. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Guard(Arc<Inner>);
 
@@ -59,12 +59,13 @@ struct Inner {
     is_on: bool,
     bootstrap_key_file: Option<PathBuf>,
     denied: DeniedRequests,
-    /// They go into the signatures of sessions, so that the hashes on a disk or in a backup do not suffice to make one.
+    /// These are mixed into session signatures, so that the key hashes on a disk or in a backup are not enough to forge
+    /// a session.
     session_secrets: Vec<u128>,
 }
 
 impl Guard {
-    /// Keys are asked for where `is_on`.
+    /// Creates a guard, which requires API keys if `is_on` is true.
     pub(crate) fn new(
         replica: Replica,
         is_on: bool,
@@ -74,7 +75,8 @@ impl Guard {
         let key = bootstrap_key_file.and_then(|file| std::fs::read_to_string(file).ok());
         if key.is_some_and(|key| key.trim().len() < BOOTSTRAP_LENGTH_MIN) {
             tracing::error!(
-                "the key in auth.bootstrap_key_file has fewer than {BOOTSTRAP_LENGTH_MIN} letters, and does not count"
+                "the key in auth.bootstrap_key_file is ignored because it is shorter than {BOOTSTRAP_LENGTH_MIN} \
+                 characters"
             );
         }
         Self(Arc::new(Inner {
@@ -95,12 +97,12 @@ impl Guard {
         self.0.is_on
     }
 
-    /// Puts refused requests on record, now and then, until it is dropped.
+    /// Records denied requests periodically, until the future is dropped.
     pub(crate) async fn record(self) {
         self.0.denied.record(&self.0.replica).await;
     }
 
-    /// Puts on record what was refused and is not there yet.
+    /// Records the denied requests that are not recorded yet.
     pub(crate) async fn flush(&self) {
         self.0.denied.flush(&self.0.replica).await;
     }
@@ -116,7 +118,7 @@ impl Guard {
             .may(Access::Operate)
     }
 
-    /// Counts a refused call, and returns its answer.
+    /// Counts a denied call, and returns its response.
     pub(crate) fn deny(
         &self,
         key: Option<ApiKeyId>,
@@ -133,7 +135,7 @@ impl Guard {
         status
     }
 
-    /// Counts a refused call of a known caller, and returns its response.
+    /// Counts a denied call of a known caller, and returns its response.
     pub(crate) fn deny_caller(
         &self,
         caller: &Caller,
@@ -197,17 +199,17 @@ impl Guard {
             .ok_or(ApiError::KeyInvalid)
     }
 
-    /// Who has the key of this id, if it still counts.
+    /// Returns the owner of the key with this id, if the key is still valid.
     fn stored(&self, id: &ApiKeyId) -> Result<Caller, ApiError> {
-        // Order: the lease comes first. While it is held, this node's state has every revocation that is acknowledged.
+        // Order: check the lease first. While it is held, this node's state includes every acknowledged revocation.
         self.stored_at(id, self.confirmed_now()?)
     }
 
-    /// The same as far as this node knows.
+    /// Like `stored`, but does not require a lease, so it may miss a recent revocation.
     fn stored_at(&self, id: &ApiKeyId, now: Timestamp) -> Result<Caller, ApiError> {
         let view = self.0.replica.view();
         let key = api_keys::find(&view, id)?;
-        // The answer is the same whether there is such an old key or not.
+        // The error is the same whether or not such a key existed before the restore.
         if self.0.replica.awaits_resume()
             && let Some(restored) = query::restored(&view)?
             && key.as_ref().is_none_or(|key| key.created <= restored.data_time)
@@ -235,7 +237,7 @@ impl Guard {
             .ok_or(ApiError::KeysUnconfirmed)
     }
 
-    /// It is looked for in its file at every call: it ends with the file.
+    /// Reads the bootstrap key from its file on every call, so that deleting the file revokes the key.
     fn bootstrap_key(&self) -> Option<String> {
         let text = std::fs::read_to_string(self.0.bootstrap_key_file.as_deref()?).ok()?;
         Some(text.trim().to_owned()).filter(|key| key.len() >= BOOTSTRAP_LENGTH_MIN)
@@ -294,18 +296,20 @@ impl Caller {
                 key: self.name.clone(),
                 why: match self.role {
                     Role::Admin | Role::Operator => {
-                        "may work with all tenants, not with the cluster and its keys"
+                        "can manage all tenants, but not the cluster or its API keys"
                     }
-                    Role::Tenant => "is for one tenant's destinations, routes, events and deliveries",
-                    Role::Publisher => "may publish, and nothing else",
-                    Role::Reader => "may read, and change nothing",
+                    Role::Tenant => {
+                        "can access only one tenant's destinations, routes, events and deliveries"
+                    }
+                    Role::Publisher => "can only publish events",
+                    Role::Reader => "is read-only",
                 },
             }),
         }
     }
 }
 
-/// The key in these headers.
+/// Returns the bearer token in these headers.
 fn bearer(headers: &HeaderMap) -> Result<&str, ApiError> {
     let given = headers.get(AUTHORIZATION).ok_or(ApiError::KeyRequired)?;
     let text = given.to_str().unwrap_or_default();
@@ -316,7 +320,7 @@ fn bearer(headers: &HeaderMap) -> Result<&str, ApiError> {
     Ok(text.trim())
 }
 
-/// The name under which a refused call is recorded. An unknown path is the caller's own text, and is not stored.
+/// The name under which a denied call is recorded. An unknown path is untrusted input, and is not stored.
 fn method_name(path: &str) -> &str {
     match access::method(path) {
         Some(_) => path.trim_start_matches('/'),

@@ -36,7 +36,7 @@ mod reminder;
 pub mod trust;
 mod watch;
 
-/// How often the files are looked at. A change applies once two looks have found the same.
+/// How often the files are checked. A change applies once two consecutive checks find the same contents.
 const INTERVAL: Duration = Duration::from_secs(1);
 
 /// A certificate cannot be used.
@@ -53,20 +53,20 @@ pub enum CertificateError {
         #[source]
         source: std::io::Error,
     },
-    /// A file does not hold what it must.
-    #[error("{key} {path} does not hold what it must, {what} in PEM: {why}")]
+    /// A file has invalid contents.
+    #[error("{key} {path} must contain {what} in PEM format: {why}")]
     Content {
         /// The configuration key that names it.
         key: &'static str,
         /// Its path.
         path: PathBuf,
-        /// What it must hold.
+        /// What it must contain.
         what: &'static str,
         /// The cause.
         why: String,
     },
-    /// Certificate and key do not belong together, or cannot be used for TLS.
-    #[error("{key} {path} cannot be used with its key: {why}")]
+    /// The certificate and key do not match, or cannot be used for TLS.
+    #[error("{key} {path} cannot be used with its private key: {why}")]
     Pair {
         /// The configuration key that names the certificate.
         key: &'static str,
@@ -129,13 +129,13 @@ impl Certificates {
         Ok(certificates)
     }
 
-    /// What the gRPC port for clients demands.
+    /// Returns the TLS settings of the gRPC port.
     pub(crate) fn grpc_port(&self, node: NodeId) -> Option<PortTls> {
         let client = self.client.as_ref()?;
         Some(self.port(&client.current().grpc, node, Port::Grpc))
     }
 
-    /// What the HTTP port demands.
+    /// Returns the TLS settings of the HTTP port.
     pub(crate) fn http_port(&self, node: NodeId) -> Option<PortTls> {
         let client = self.client.as_ref()?;
         Some(self.port(&client.current().http, node, Port::Http))
@@ -148,11 +148,11 @@ impl Certificates {
                 true => PlainCallers::Served(port.kind()),
                 false => PlainCallers::Refused(Arc::new(move |request| refuse(request, node, port))),
             },
-            failed: Arc::new(|caller, error| debug!(%caller, %error, "a connection with TLS failed")),
+            failed: Arc::new(|caller, error| debug!(%caller, %error, "TLS connection failed")),
         }
     }
 
-    /// How this node and others prove themselves to each other.
+    /// Returns the settings for mutual TLS between nodes.
     pub(crate) fn peers(&self) -> Option<PeerTls> {
         let peer = self.peer.as_ref()?.current();
         Some(PeerTls {
@@ -165,7 +165,7 @@ impl Certificates {
         })
     }
 
-    /// Follows the files until it is dropped.
+    /// Reloads the files when they change, until the future is dropped.
     pub(crate) async fn follow(mut self, replica: Replica, clock: Arc<dyn Clock>) {
         while self.client.is_some() || self.peer.is_some() {
             sleep(INTERVAL).await;
@@ -189,16 +189,16 @@ impl Certificates {
         // If callers get the same certificate as peers, they most likely trust the same authority.
         let rejected = self.peer.as_ref().and_then(Watched::unused_certificate);
         let not_rejected = |_: &ClientSide, contents: &[Vec<u8>]| match contents.first() == rejected {
-            true => Err("it is the new certificate for peers, which is not in use".to_owned()),
+            true => Err("it is the same as the new peer certificate, which is not in use".to_owned()),
             false => Ok(()),
         };
         let client = self.client.as_mut().map(|files| files.look(not_rejected));
         for change in [client, peer].into_iter().flatten() {
             match change {
                 Change::None => {}
-                Change::Applied(files) => info!(files, "new certificates are in use"),
+                Change::Applied(files) => info!(files, "certificates reloaded"),
                 Change::Refused(error) => {
-                    warn!(error = %chain(&error), "new certificates cannot be used, the earlier ones stay in use");
+                    warn!(error = %chain(&error), "failed to reload certificates; the previous ones stay in use");
                 }
             }
         }
@@ -221,10 +221,10 @@ impl Certificates {
             match self.reminder.notice(end, now) {
                 None => {}
                 Some(Notice::Soon(days)) => {
-                    warn!(setting, %file, days_left = days, "a certificate ends soon: renew it")
+                    warn!(setting, %file, days_left = days, "certificate expires soon; renew it")
                 }
                 Some(Notice::Ended(days)) => {
-                    error!(setting, %file, days_ago = days, "a certificate has ended: renew it")
+                    error!(setting, %file, days_ago = days, "certificate has expired; renew it")
                 }
             }
         }

@@ -105,7 +105,7 @@ impl Delivery {
         });
         let recorder = attempts
             .handle()
-            .spawn(supervisor.task("recording of attempts", recording));
+            .spawn(supervisor.task("the attempt recorder", recording));
         let context = AttemptContext {
             node,
             replica,
@@ -178,7 +178,7 @@ impl Delivery {
             Ok(Ok(Err(why))) => error!(error = %why, "delivery failed"),
             Ok(Ok(Ok(())) | Err(_)) => {}
             Err(_) => {
-                warn!(limit = ?for_attempts, "attempts in flight are abandoned, they will be made again")
+                warn!(limit = ?for_attempts, "abandoning attempts in flight; they will be retried")
             }
         }
         self.cancel.cancel();
@@ -189,9 +189,9 @@ impl Delivery {
             () = cut_off => false,
         };
         match recorded {
-            true => info!("every attempt that came back is on record"),
+            true => info!("all completed attempts are recorded"),
             false => {
-                warn!("attempts that came back could not be recorded, they will be made again");
+                warn!("failed to record completed attempts; they will be retried");
                 self.recorder.abort();
             }
         }

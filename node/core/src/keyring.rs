@@ -25,7 +25,7 @@ pub mod needed;
 
 /// First byte of a sealed credential; no JSON object begins with it.
 const SEALED: u8 = 1;
-/// Bytes of a nonce: enough for random nonces during a key's whole life.
+/// The length of a nonce, which is enough for random nonces during a key's whole life.
 const NONCE_BYTES: usize = 24;
 /// Domain of the encryption; it is authenticated.
 const DOMAIN: &[u8] = b"pushrail credential 1";
@@ -34,18 +34,18 @@ const DOMAIN: &[u8] = b"pushrail credential 1";
 #[derive(Debug, thiserror::Error)]
 pub enum KeyringError {
     /// The file cannot be read.
-    #[error("read the keys in {path} (credentials.keys_file)")]
+    #[error("read credentials.keys_file {path}")]
     Read {
         /// Its path.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         #[source]
         source: io::Error,
     },
     /// An entry is invalid.
     #[error(
-        "key {place} of {origin}: allowed is ID:KEY with an id of 1 to 32 characters of a-z, 0-9, - and _, and a key \
-         of 32 bytes as standard base64, such as `openssl rand -base64 32` makes"
+        "key {place} in {origin} is invalid: expected ID:KEY, where ID is 1 to 32 characters from a-z, 0-9, - and _, \
+         and KEY is 32 bytes in standard base64; generate one with `openssl rand -base64 32`"
     )]
     Entry {
         /// The source of the keys.
@@ -54,13 +54,13 @@ pub enum KeyringError {
         place: usize,
     },
     /// The file has no key.
-    #[error("{path} (credentials.keys_file) holds no key: write one ID:KEY a line, or name no file")]
+    #[error("credentials.keys_file {path} contains no keys; add one ID:KEY per line, or remove the setting")]
     Empty {
         /// Its path.
         path: PathBuf,
     },
     /// Two keys have the same id.
-    #[error("{origin} has two keys of the id `{id}`: give the new one an id of its own")]
+    #[error("{origin} has two keys with the id `{id}`; give the new key a different id")]
     Twice {
         /// The source of the keys.
         origin: &'static str,
@@ -74,7 +74,7 @@ pub enum KeyringError {
 pub enum Locked {
     /// The node lacks the key.
     #[error(
-        "it is sealed by key `{key}`, which this node has not got; give it that key (credentials.keys_file)"
+        "it is encrypted with key `{key}`, which this node does not have; add that key to credentials.keys_file"
     )]
     KeyMissing {
         /// Its id.
@@ -82,21 +82,21 @@ pub enum Locked {
     },
     /// The node has no key at all, but others have.
     #[error(
-        "this node has no key, and there are credentials that are sealed; give it the keys of the others \
-         (credentials.keys_file), or where these are lost all nodes a new one, under an id of its own"
+        "this node has no encryption key, but the cluster has encrypted credentials; copy the other nodes' keys to \
+         credentials.keys_file, or if the keys are lost, give all nodes a new key with a new id"
     )]
     Keyless,
-    /// The node has another key with that id.
+    /// The node has a different key with that id.
     #[error(
-        "it is sealed by a key `{key}` that is not this node's key `{key}`: all nodes need the same keys \
-         (credentials.keys_file), and a key that differs an id of its own"
+        "it is encrypted with a key `{key}` that differs from this node's key `{key}`; all nodes need the same keys in \
+         credentials.keys_file, and each key needs a unique id"
     )]
     Another {
         /// Its id.
         key: String,
     },
     /// The bytes are damaged, or were sealed for another destination.
-    #[error("key `{key}` of this node does not open it: damaged bytes, or another destination's")]
+    #[error("key `{key}` cannot decrypt it: the data is corrupt, or belongs to another destination")]
     Refused {
         /// Its id.
         key: String,
@@ -135,7 +135,8 @@ impl SealState {
 #[derive(Default)]
 pub struct Keyring {
     keys: Vec<Key>,
-    // Set if credentials use another key with the first key's id: other nodes could not open what this node seals.
+    // Set if credentials use a different key with the first key's id. Other nodes could then not open what this node
+    // seals.
     conflict: AtomicBool,
     locked_destinations: AtomicU64,
 }
@@ -194,7 +195,7 @@ impl Keyring {
         !self.keys.is_empty()
     }
 
-    /// A secret of each key for the console's sessions, that of the first key first.
+    /// Returns a secret derived from each key, in the order of the keys, for signing console sessions.
     pub(crate) fn session_secrets(&self) -> Vec<u128> {
         self.keys.iter().map(|key| key.session_secret).collect()
     }
@@ -207,7 +208,7 @@ impl Keyring {
         })
     }
 
-    /// The destinations whose credentials these keys do not open, as last counted.
+    /// The number of destinations whose credentials these keys cannot open, at the last count.
     pub(crate) fn locked_destinations(&self) -> u64 {
         self.locked_destinations.load(Ordering::Relaxed)
     }
@@ -221,8 +222,8 @@ impl Keyring {
         self.conflict.store(conflict, Ordering::Release);
     }
 
-    /// Seals a credential for its destination; without a key it stays plain. Fails if other nodes have keys and
-    /// this one has none, or another one with the same id.
+    /// Seals a credential for its destination. Without a key it stays unencrypted. Fails if other nodes have keys and
+    /// this node has none, or has a different key with the same id.
     pub(crate) fn seal(
         &self,
         tenant: &TenantId,
@@ -376,7 +377,7 @@ fn bound_to(owner: &[u8], key: &str) -> Vec<u8> {
     [owner, key.as_bytes()].join(&0)
 }
 
-/// Warns if other users can use the keys. The file's group may read it: Kubernetes hands secrets over so.
+/// Warns if other users can access the key file. Its group may read it, because Kubernetes mounts secrets that way.
 fn warn_if_readable(path: &Path) {
     let mode = std::fs::metadata(path).map(|found| found.permissions().mode());
     if let Ok(mode) = mode
@@ -385,7 +386,7 @@ fn warn_if_readable(path: &Path) {
         tracing::warn!(
             path = %path.display(),
             mode = format!("{:03o}", mode & 0o777),
-            "others than its owner may read or write the keys by which credentials are sealed: chmod 600"
+            "other users can access the encryption key file; restrict it with chmod 600"
         );
     }
 }

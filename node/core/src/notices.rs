@@ -74,7 +74,7 @@ pub(crate) async fn run(operations: Operations, operator: Option<TenantId>) -> S
         }
         match look(&operations, operator.as_ref(), &mut present, now).await {
             Ok(()) => {}
-            Err(Interrupted::Refused) => debug!("notices were not accepted, looking again"),
+            Err(Interrupted::Refused) => debug!("notices were not accepted; retrying"),
             Err(Interrupted::Store(error)) => return chain(&error),
         }
         watch = Some(present);
@@ -130,7 +130,11 @@ async fn look(
                 // The second: told before, with other figures.
                 Ok(_) | Err(ApiError::KeyConflict { .. } | ApiError::NotFound { .. }) => {}
                 Err(ApiError::Invalid(why)) => {
-                    warn!(?why, event_type = event.event_type, "a notice is no event")
+                    warn!(
+                        ?why,
+                        event_type = event.event_type,
+                        "skipping a notice that is not a valid event"
+                    )
                 }
                 Err(_) => return Err(Interrupted::Refused),
             }

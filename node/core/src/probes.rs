@@ -46,7 +46,7 @@ async fn ready(State(health): State<Health>) -> impl IntoResponse {
     (code, [(NODE_HEADER, health.readiness.node().to_string())], text)
 }
 
-/// Where callers need an API key, so does whoever reads these.
+/// Serves the metrics. They require an API key if the API does.
 async fn metrics_handle(State(health): State<Health>, headers: HeaderMap) -> Response {
     if let Err(error) = health.guard.allows_metrics(&headers) {
         return Problem::of(&status::read(error)).into_response();

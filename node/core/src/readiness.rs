@@ -48,10 +48,10 @@ impl Readiness {
         why_unavailable(stopping, &self.replica.status()).or_else(|| self.why_drained())
     }
 
-    /// A drained node answers calls, but balancers should use other nodes.
+    /// A drained node still serves calls, but load balancers should use other nodes.
     fn why_drained(&self) -> Option<String> {
         let drained = self.replica.is_drained();
-        drained.then(|| "it is drained; `pushrail node resume` or a restart ends that".to_owned())
+        drained.then(|| "the node is drained; run `pushrail node resume` or restart it".to_owned())
     }
 
     /// Whether the node belongs to no cluster yet and has no state.
@@ -59,8 +59,8 @@ impl Readiness {
         !self.replica.status().initialised
     }
 
-    /// Returns why this node cannot serve calls that need a quorum, if it cannot. A silent leader does not count
-    /// while this node's lease runs: an election takes less time, and calls wait for it.
+    /// Returns why this node cannot serve calls that need a quorum, if it cannot. An unresponsive leader is ignored
+    /// while this node holds a lease, because an election takes less time and calls wait for it.
     pub(crate) fn why_no_quorum(&self) -> Option<String> {
         let stopping = self.stopping.load(Ordering::Acquire);
         why_no_quorum(stopping, &self.replica.status(), &self.replica.lease())
@@ -73,16 +73,16 @@ impl Readiness {
         let apart = why_no_quorum(stopping, &status, &self.replica.lease());
         apart.or_else(|| self.why_drained()).or_else(|| {
             let without = status.leader.is_none();
-            without.then(|| "there is no leader at this moment; the nodes are electing one".to_owned())
+            without.then(|| "there is no leader; an election is in progress".to_owned())
         })
     }
 }
 
 fn why_unavailable(stopping: bool, status: &Status) -> Option<String> {
     if let Some(why) = &status.failed {
-        return Some(format!("the replica has failed: {why}; its log says more"));
+        return Some(format!("the replica has failed: {why}; see the node's log"));
     }
-    stopping.then(|| "it is stopping".to_owned())
+    stopping.then(|| "the node is stopping".to_owned())
 }
 
 fn why_no_quorum(stopping: bool, status: &Status, lease: &LeaseView) -> Option<String> {
@@ -90,29 +90,28 @@ fn why_no_quorum(stopping: bool, status: &Status, lease: &LeaseView) -> Option<S
         return Some(why);
     }
     if !status.initialised {
-        return Some("it belongs to no cluster yet; run `pushrail cluster init` once, or where it replaces a lost node, wait".to_owned());
+        return Some("the node is not in a cluster yet; run `pushrail cluster init` once, or wait if it replaces a lost \
+             node".to_owned());
     }
     let lag = status.committed.0.saturating_sub(status.applied.0);
     if lag > CAUGHT_UP_ENTRIES {
-        return Some(format!(
-            "its state is {lag} entries behind, and it is catching up"
-        ));
+        return Some(format!("the node is {lag} log entries behind and is catching up"));
     }
-    // Only a leader with a majority grants a lease, and it counts only once this node has applied the leader's
-    // state.
+    // Only a leader with a majority grants a lease, and the lease is valid only once this node has caught up.
     if lease.is_held() {
         return None;
     }
     Some(match status.leader {
         None => {
-            "there is no leader; a majority of the members must run and reach each other: `pushrail cluster \
-                 status`"
+            "there is no leader; a majority of the members must be running and able to reach each other; run `pushrail \
+             cluster status`"
                 .to_owned()
         }
         Some(leader) if leader == status.node => {
-            "it leads, and no majority has confirmed it; where the clocks are apart, `pushrail cluster status` says so"
+            "the node is the leader, but no majority has confirmed it; run `pushrail cluster status` to check the \
+             members and their clocks"
                 .to_owned()
         }
-        Some(leader) => format!("node {leader}, which it takes for the leader, has not confirmed it"),
+        Some(leader) => format!("the last known leader, node {leader}, has not granted this node a lease"),
     })
 }

@@ -73,13 +73,13 @@ pub enum ServeError {
     #[error("start the replica")]
     Replica(#[from] StartError),
     /// The outgoing connections could not be set up.
-    #[error("set up the way out")]
+    #[error("set up outbound connections")]
     Net(#[from] NetError),
     /// A file for outgoing connections could not be used.
-    #[error("set up the way out")]
+    #[error("set up outbound connections")]
     Egress(#[from] EgressError),
     /// The keys for credentials could not be loaded.
-    #[error("read the keys by which credentials are sealed")]
+    #[error("load the encryption keys")]
     Keyring(#[from] KeyringError),
     /// The certificates could not be loaded.
     #[error("read the node's certificates")]
@@ -147,8 +147,8 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
     let keyring = Arc::new(Keyring::load(&config.credentials)?);
     if !keyring.seals() {
         warn!(
-            "no key is configured (credentials.keys_file): credentials of destinations lie on disk as they were given; rotate \
-             them once there is one, since the log keeps what was written before"
+            "no encryption key is configured (credentials.keys_file), so destination credentials are stored \
+             unencrypted; after you add a key, rotate them, because the Raft log keeps the unencrypted values"
         );
     }
     let net = Net::new(NetConfig {
@@ -189,7 +189,7 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
     let mut background = background(&supervisor, &replica, &keyring, clock, metrics_handle);
     let verifying = upkeep::verify::run(replica.clone(), config.state.verify_every);
     background.push(tokio::spawn(
-        supervisor.fallible_task("the schedule of comparisons", verifying),
+        supervisor.fallible_task("the state comparison scheduler", verifying),
     ));
     let limits = OperationLimits {
         payload_bytes_max: config.publish.payload_bytes_max,
@@ -227,7 +227,7 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
     };
     // Both ports have the same services.
     let http_api = http::router(in_process, admission, console.is_local);
-    let recording = supervisor.task("the record of refused calls", guard.clone().record());
+    let recording = supervisor.task("the denied request recorder", guard.clone().record());
     background.push(tokio::spawn(recording));
     let api_tls = certificates.grpc_port(config.node_id);
     let api_listener = Listener::start(Port::Grpc, api_listener, api_tls, routes, &supervisor);
@@ -249,7 +249,7 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
         &supervisor,
     );
     let certificates = supervisor.task(
-        "the watch of the certificates",
+        "the certificate watcher",
         certificates.follow(replica.clone(), environment.clock),
     );
     background.push(tokio::spawn(certificates));
@@ -258,7 +258,7 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
         listen = %api_listener.address,
         peer_listen = %config.peer_listen,
         http_listen = %http_listener.address,
-        "node serves"
+        "node started"
     );
     Ok(Running {
         config,
@@ -290,7 +290,7 @@ fn background(
     vec![
         tokio::spawn(supervisor.fallible_task("shard balancing", balancer)),
         tokio::spawn(supervisor.fallible_task("upkeep", upkeep)),
-        tokio::spawn(supervisor.fallible_task("jobs over dead letters", jobs)),
+        tokio::spawn(supervisor.fallible_task("the job runner", jobs)),
         tokio::spawn(supervisor.task("housekeeping", housekeeping)),
     ]
 }
@@ -372,13 +372,13 @@ pub fn main(flags: &Flags, build: Build) -> ! {
     open_files::raise_limit();
     if config.insecure_listen && !config.asks_for_keys() {
         warn!(
-            "insecure_listen = true: callers need no API key, whoever reaches these ports rules the cluster"
+            "insecure_listen = true: no API key is required, so anyone who can reach these ports controls the cluster"
         );
     }
     let runtime = match tokio::runtime::Runtime::new() {
         Ok(runtime) => runtime,
         Err(error) => {
-            error!(%error, "no threads to run on");
+            error!(%error, "failed to start the runtime's threads");
             exit::end(exit::FAILED);
         }
     };
@@ -393,7 +393,7 @@ pub fn main(flags: &Flags, build: Build) -> ! {
 async fn run(config: Config, build: Build) -> u8 {
     let signals = (signal(SignalKind::terminate()), signal(SignalKind::interrupt()));
     let (Ok(mut terminate), Ok(mut interrupt)) = signals else {
-        error!("signals cannot be listened for");
+        error!("failed to install signal handlers");
         return exit::FAILED;
     };
     let mut asked = async || {
@@ -456,7 +456,7 @@ async fn run(config: Config, build: Build) -> u8 {
             exit::code(failure.cause)
         }
         () = asked() => {
-            warn!("asked to stop again, ending at once");
+            warn!("received a second stop signal; exiting immediately");
             exit::FAILED
         }
     }

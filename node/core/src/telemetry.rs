@@ -19,7 +19,7 @@ use crate::telemetry::queue::LogQueue;
 /// The metric that counts log lines which stderr did not accept.
 pub const LOG_LINES_DROPPED_TOTAL: &str = "pushrail_log_lines_dropped_total";
 
-/// How long an ending process waits for a reader that does not read.
+/// How long an exiting process waits for a blocked reader.
 const FLUSH_LIMIT: Duration = Duration::from_secs(1);
 
 static QUEUE: LogQueue = LogQueue::new();
@@ -57,13 +57,13 @@ pub fn start(config: &LogConfig) {
     started.ok();
 }
 
-/// Prints a text that is no log line, such as an error before the log starts.
+/// Prints text that is not a log line, such as an error before the log starts.
 pub fn say(text: &str) {
     start_writer();
     QUEUE.push(text.as_bytes());
 }
 
-/// Waits until everything is written, for a limited time. For the end of the process.
+/// Waits a limited time until everything is written. Call it before the process exits.
 pub(crate) fn flush() {
     QUEUE.flush(FLUSH_LIMIT);
 }

@@ -12,10 +12,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::convert;
 
-/// The one kind whose requests a transform may change.
+/// The only destination type whose requests a transform can change.
 pub(crate) const WEBHOOK: &str = "webhook";
 
-/// What a transform returned beside the body. It is stored as JSON; what is empty stays as the destination has it.
+/// The parts of a transform's result other than the body, stored as JSON. Empty fields keep the destination's values.
 #[derive(Debug, Default, Deserialize, Serialize)]
 #[serde(default)]
 pub(crate) struct Request {
@@ -29,7 +29,7 @@ pub(crate) struct Request {
 }
 
 impl Request {
-    /// That of a transform's result.
+    /// Extracts the request from a transform's result.
     pub(crate) fn of(output: &Output) -> Self {
         Self {
             content_type: output.content_type.clone(),
@@ -39,14 +39,14 @@ impl Request {
         }
     }
 
-    /// What it changes of a request to a destination of this kind.
+    /// Returns the changes to a request for this destination type.
     pub(crate) fn overrides(&self, kind: &str) -> Result<Option<Overrides>, String> {
         if self.url.is_empty() && self.method.is_empty() && self.headers.is_empty() {
             return Ok(None);
         }
         if kind != WEBHOOK {
             return Err(format!(
-                "`url`, `method` and `headers` are for webhooks, not for {kind}"
+                "`url`, `method` and `headers` can be changed only for webhooks, not for {kind}"
             ));
         }
         Overrides::parse(&self.url, &self.method, &self.headers).map(Some)
@@ -65,7 +65,7 @@ pub(crate) async fn run(
         .await;
     let check = |output: Output| match Request::of(&output).overrides(&spec.kind) {
         Err(message) if !output.cancel => Err(ScriptError::Failed {
-            what: "its result cannot be sent".to_owned(),
+            what: "the script's result cannot be sent".to_owned(),
             message,
         }),
         Ok(_) | Err(_) => Ok(output),

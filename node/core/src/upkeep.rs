@@ -76,7 +76,7 @@ async fn run_retention(replica: Replica) -> String {
         }
         match apply_retention(&replica, leadership.term, now, due.daily).await {
             Ok(()) => last_run = LastRun::at(leadership.term, now),
-            Err(Interrupted::Refused) => debug!("upkeep was refused, looking again"),
+            Err(Interrupted::Refused) => debug!("background work was rejected; retrying"),
             Err(Interrupted::Store(error)) => return chain(&error),
         }
         repeat_at = Instant::now() + (began.elapsed() * 4).max(AT_RESERVE_PAUSE_MIN);
@@ -165,7 +165,7 @@ async fn apply_retention(
     if dead_letters + buckets + events + retained + requests > 0 {
         info!(
             letters = dead_letters,
-            buckets, events, retained, requests, "retention has ended for these"
+            buckets, events, retained, requests, "deleted expired data"
         );
     }
     Ok(())
@@ -202,7 +202,7 @@ impl RetentionRun {
             more,
         } = response
         else {
-            warn!(what, ?response, "the state drops nothing");
+            warn!(what, ?response, "unexpected response to a retention command");
             return Err(Interrupted::Refused);
         };
         counter!(RETENTION_DROPPED_TOTAL, "what" => what).increment(dropped);
@@ -219,7 +219,7 @@ impl RetentionRun {
         let proposed = match self.replica.propose_leading(self.term, command).await {
             Ok(proposed) => proposed,
             Err(error) => {
-                debug!(%error, what, "refused, looking again");
+                debug!(%error, what, "command failed; retrying");
                 return Err(Interrupted::Refused);
             }
         };

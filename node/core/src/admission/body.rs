@@ -11,7 +11,7 @@ use crate::operations::error::ApiError;
 
 /// A gRPC message follows a compression flag and its length.
 pub(crate) const GRPC_PREFIX_BYTES: usize = 5;
-/// The error of a request for which the caller's share of the node's memory has no room.
+/// The error for a request that does not fit in the caller's share of the node's memory.
 pub(crate) const BUSY: ApiError = ApiError::Busy {
     with: "requests in flight (at most 128 MiB for one tenant or key)",
 };
@@ -99,7 +99,7 @@ mod tests {
 
     use super::*;
 
-    /// A body of these pieces that ends only if `ends`.
+    /// Returns a body of these chunks, which ends only if `ends` is true.
     fn body(pieces: &[&'static [u8]], ends: bool) -> Body {
         let pieces = stream::iter(pieces.to_vec()).map(Ok::<_, std::io::Error>);
         Body::from_stream(pieces.chain(stream::pending().take(usize::from(!ends))))

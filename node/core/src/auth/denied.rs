@@ -13,15 +13,15 @@ use pushrail_model::limits;
 use pushrail_raft::replica::Replica;
 use tracing::debug;
 
-/// How often they are put on record: a node that dies forgets no more than these seconds.
+/// How often the counts are recorded. A node that crashes loses at most one interval.
 const INTERVAL: Duration = Duration::from_secs(10);
 
-/// What was refused and is not on record yet.
+/// The denied requests that are not recorded yet.
 #[derive(Debug, Default)]
 pub(super) struct DeniedRequests(Mutex<BTreeMap<Option<ApiKeyId>, Denied>>);
 
 impl DeniedRequests {
-    /// Counts one; `None`: it came without a valid key.
+    /// Counts one denied request. `key` is `None` if the request had no valid key.
     pub(super) fn count(&self, key: Option<ApiKeyId>, method: &str, address: &str, why: &str) {
         let mut denied = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if denied.len() >= limits::COMMAND_DENIED_MAX && !denied.contains_key(&key) {
@@ -38,7 +38,7 @@ impl DeniedRequests {
         denied.insert(key, last);
     }
 
-    /// Puts them on record again and again.
+    /// Records the counts periodically.
     pub(super) async fn record(&self, replica: &Replica) {
         loop {
             tokio::time::sleep(INTERVAL).await;
@@ -46,7 +46,7 @@ impl DeniedRequests {
         }
     }
 
-    /// Puts them on record.
+    /// Records the counts now.
     pub(super) async fn flush(&self, replica: &Replica) {
         let denied = std::mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner));
         if denied.is_empty() {
@@ -62,7 +62,7 @@ impl DeniedRequests {
             return;
         }
         if let Err(error) = replica.propose(command).await {
-            debug!(%error, "refused requests are not on record");
+            debug!(%error, "failed to record denied requests");
         }
     }
 }

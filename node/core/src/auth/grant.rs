@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use sha2::Sha256;
 use url::Url;
 
-/// Bytes of an origin: all of a link's must fit into one cookie.
+/// The maximum length of an origin. All origins of a link must fit in one cookie.
 const ORIGIN_BYTES_MAX: usize = 200;
 
 /// What a link or a session allows.
@@ -19,9 +19,10 @@ const ORIGIN_BYTES_MAX: usize = 200;
 pub(crate) struct Grant {
     pub(crate) purpose: Purpose,
     pub(super) signer: Signer,
-    /// `None`: all tenants.
+    /// The tenant, or `None` for all tenants.
     pub(crate) tenant: Option<String>,
-    /// When a link's tenant was created, which tells it from others with its name. Earlier versions did not set it.
+    /// When a link's tenant was created, which distinguishes it from other tenants of the same name. Earlier versions
+    /// did not set it.
     #[serde(default)]
     pub(super) tenant_created_micros: Option<u64>,
     pub(crate) writes: bool,
@@ -34,27 +35,27 @@ pub(crate) struct Grant {
 /// What a grant is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Purpose {
-    /// It can only be exchanged for a portal session.
+    /// A portal link, which can only be exchanged for a portal session.
     Link,
-    /// A session that a link began.
+    /// A session that was started with a portal link.
     Portal,
-    /// A session that a key began.
+    /// A session that was started with an API key.
     Console,
 }
 
-/// Whose key signs a grant.
+/// The key that signs a grant.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Signer {
-    /// The node asked for no key.
+    /// The node did not require a key.
     Nobody,
     Bootstrap,
     Key(String),
 }
 
 impl Grant {
-    /// Writes the grant with its signature.
+    /// Encodes the grant as a signed token.
     pub(super) fn sign(&self, key_hash: u128) -> String {
-        let claims = serde_json::to_vec(self).expect("texts and numbers are JSON");
+        let claims = serde_json::to_vec(self).expect("strings and numbers serialize to JSON");
         let claims = URL_SAFE_NO_PAD.encode(claims);
         let signature = URL_SAFE_NO_PAD.encode(mac(key_hash, &claims).finalize().into_bytes());
         format!("{claims}.{signature}")
@@ -75,7 +76,7 @@ pub(super) fn is_signed(token: &str, key_hash: u128) -> bool {
 }
 
 fn mac(key_hash: u128, claims: &str) -> Hmac<Sha256> {
-    let mac = Hmac::<Sha256>::new_from_slice(&key_hash.to_be_bytes()).expect("HMAC takes any key");
+    let mac = Hmac::<Sha256>::new_from_slice(&key_hash.to_be_bytes()).expect("HMAC accepts any key");
     mac.chain_update("pushrail console 1\n").chain_update(claims)
 }
 

@@ -15,14 +15,14 @@ use crate::operations::error::ApiError;
 
 /// How long a sign-in lasts: a working day.
 const SESSION: Span = Span::from_secs(12 * 3600);
-/// How long a link can be opened. It may stand in a proxy's log, so it is shorter than its session.
+/// How long a link can be opened. It may appear in a proxy's log, so it expires sooner than its session.
 const LINK: Span = Span::from_secs(10 * 60);
 
-/// A session's token on a call of the console. It is an extension of the request, so no other caller can bring one.
+/// The session token of a call from the console. It is a request extension, so no external caller can set it.
 #[derive(Clone)]
 pub(crate) struct SessionToken(pub(crate) String);
 
-/// What a portal link is to allow.
+/// The permissions and lifetime of a portal link.
 pub(crate) struct Portal {
     pub(crate) tenant: TenantId,
     pub(crate) tenant_created: Timestamp,
@@ -50,13 +50,13 @@ impl Guard {
         Ok(self.sign(&grant, caller.key_hash))
     }
 
-    /// Makes a link's token, and says when its sessions end. The caller is absent where no key is asked for.
+    /// Creates a link's token, and returns when its sessions expire. `caller` is `None` if no key is required.
     pub(crate) fn link(
         &self,
         caller: Option<&Caller>,
         portal: Portal,
     ) -> Result<(String, Timestamp), ApiError> {
-        // This node's estimate of the time may lag behind a tenant that was made a moment ago.
+        // This node's estimate of the time may be earlier than the creation time of a new tenant.
         let now = self.confirmed_now()?.max(portal.tenant_created);
         let expires = now.plus(portal.ttl);
         let grant = Grant {
@@ -88,7 +88,7 @@ impl Guard {
         Ok((grant, token))
     }
 
-    /// Checks a session's token, and returns what it allows and who calls by it.
+    /// Checks a session's token, and returns its grant and its caller.
     pub(crate) fn session(&self, token: &str) -> Result<(Grant, Caller), ApiError> {
         let (grant, maker) = self.verify(token)?;
         let tenant = grant.tenant.as_deref().map(str::parse::<TenantId>).transpose();
@@ -123,7 +123,7 @@ impl Guard {
         grant.sign(key_hash ^ self.0.session_secrets[0])
     }
 
-    /// Whether the name belongs to another tenant than when the grant was made.
+    /// Whether the name now belongs to a different tenant than when the grant was created.
     fn is_namesake(&self, tenant: &TenantId, grant: &Grant) -> Result<bool, ApiError> {
         let found = config::tenant(&self.0.replica.view(), tenant)?;
         Ok(found.is_some_and(|found| match grant.tenant_created_micros {
@@ -132,7 +132,7 @@ impl Guard {
         }))
     }
 
-    /// Returns a grant that is signed and has not ended, and its maker.
+    /// Returns a grant that is correctly signed and has not expired, and the caller who created it.
     fn verify(&self, token: &str) -> Result<(Grant, Caller), ApiError> {
         let grant = Grant::claimed(token).ok_or(ApiError::KeyInvalid)?;
         let maker = match &grant.signer {

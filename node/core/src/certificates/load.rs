@@ -78,14 +78,14 @@ impl Side for PeerSide {
     fn read(files: &[NamedFile<'_>], contents: &[Vec<u8>]) -> Result<Self, CertificateError> {
         let identity = Identity::read(files, contents)?;
         let [.., file] = files else {
-            return Err(identity.unusable(&"no authority"));
+            return Err(identity.unusable(&"no CA certificate is configured"));
         };
         let authorities = certificates(file, contents.last().map_or(&[], Vec::as_slice))?;
-        let refused = |why: String| content(file, "certificates of authorities", why);
+        let refused = |why: String| content(file, "CA certificates", why);
         let mut roots = RootCertStore::empty();
         for (at, authority) in authorities.iter().enumerate() {
             let added = roots.add(authority.clone());
-            added.map_err(|error| refused(format!("number {}: {error}", at + 1)))?;
+            added.map_err(|error| refused(format!("certificate {}: {error}", at + 1)))?;
         }
         let roots = Arc::new(roots);
         let nodes = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), provider())
@@ -150,7 +150,7 @@ impl<'a> Identity<'a> {
         })
     }
 
-    /// When the certificate ends; its intermediate ones are others' matter.
+    /// Returns when the certificate expires. Intermediate certificates are not checked.
     fn end(&self, kind: &'static str) -> Option<End> {
         first_end(kind, &self.file, self.chain.get(..1).unwrap_or_default())
     }
@@ -169,7 +169,7 @@ fn certificates(file: &NamedFile<'_>, pem: &[u8]) -> Result<Vec<CertificateDer<'
     let found = CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>();
     let found = found.map_err(|error| refused(error.to_string()))?;
     match found.is_empty() {
-        true => Err(refused("there is none in it".to_owned())),
+        true => Err(refused("no certificate found".to_owned())),
         false => Ok(found),
     }
 }
@@ -191,7 +191,7 @@ fn shared<T>(config: T) -> Arc<ArcSwap<T>> {
     Arc::new(ArcSwap::from_pointee(config))
 }
 
-/// Finds which of these certificates ends first.
+/// Finds which of these certificates expires first.
 fn first_end(kind: &'static str, file: &NamedFile<'_>, all: &[CertificateDer<'_>]) -> Option<End> {
     let ends = all.iter().filter_map(|one| {
         let (_, read) = x509_parser::parse_x509_certificate(one).ok()?;

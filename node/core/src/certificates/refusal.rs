@@ -15,7 +15,7 @@ use tonic_types::{ErrorDetails, StatusExt as _};
 
 use crate::http;
 
-/// A port for callers.
+/// A port for clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Port {
     Grpc,
@@ -32,8 +32,8 @@ impl Port {
     }
 }
 
-/// The answer to each request in plain text. A request that fits the port also learns which node this is: another node
-/// checks the addresses of new members so, and need not trust their certificates.
+/// Returns the response to a plaintext request. If the request uses the port's protocol, the response includes this
+/// node's id. Other nodes use it to check the addresses of new members without having to trust their certificates.
 pub(super) fn refuse(request: &Parts, node: NodeId, port: Port) -> Response<String> {
     let host = request.headers.get(HOST).and_then(|host| host.to_str().ok());
     let host = request.uri.authority().map(|host| host.as_str()).or(host);
@@ -51,7 +51,7 @@ pub(super) fn refuse(request: &Parts, node: NodeId, port: Port) -> Response<Stri
 fn status(host: &str) -> Status {
     let accepted = HashMap::from([(failure::ACCEPTED.to_owned(), Accepted::No.as_str().to_owned())]);
     let details = ErrorDetails::with_error_info(TLS_REQUIRED.name, failure::DOMAIN, accepted);
-    let words = format!("this port takes TLS alone: use https://{host}");
+    let words = format!("this port requires TLS; use https://{host}");
     Status::with_error_details(TLS_REQUIRED.code, words, details)
 }
 

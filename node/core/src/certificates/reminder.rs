@@ -6,10 +6,11 @@ use std::path::PathBuf;
 
 use pushrail_model::time::{Span, Timestamp};
 
-/// How many days before its end a certificate is spoken of: time enough to renew it, and later than most are renewed.
+/// How many days before expiry the warnings start. This leaves time to renew, and is later than most automatic
+/// renewals.
 const DAYS_BEFORE: u64 = 14;
 
-/// The certificate of a file that ends first.
+/// The earliest expiry among the certificates in a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct End {
     /// Its label in the metric.
@@ -18,25 +19,25 @@ pub(super) struct End {
     pub(super) key: &'static str,
     /// Its path.
     pub(super) path: PathBuf,
-    /// When it ends.
+    /// When the certificate expires.
     pub(super) at: Timestamp,
 }
 
-/// What there is to say of a certificate, in whole days.
+/// A reminder about a certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Notice {
-    /// It ends in so many.
+    /// The certificate expires in this many whole days.
     Soon(u64),
-    /// It ended so many ago.
+    /// The certificate expired this many whole days ago.
     Ended(u64),
 }
 
-/// What was said last, by configuration key.
+/// The last reminder for each configuration key.
 #[derive(Debug, Default)]
 pub(super) struct Reminder(BTreeMap<&'static str, (Timestamp, Notice)>);
 
 impl Reminder {
-    /// What is to be said now, if it was not yet: the number of days makes it new each day.
+    /// Returns the reminder to log now, unless it was already logged. The number of days changes, so it repeats daily.
     pub(super) fn notice(&mut self, end: &End, now: Timestamp) -> Option<Notice> {
         let Some(notice) = of(end.at, now) else {
             self.0.remove(end.key);

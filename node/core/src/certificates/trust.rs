@@ -14,7 +14,7 @@ use crate::certificates::load::provider;
 #[derive(Debug, thiserror::Error)]
 pub enum Distrust {
     /// The chain does not lead to a trusted authority.
-    #[error("no authority in tls.peer_ca_file has signed it")]
+    #[error("it is not signed by any CA in tls.peer_ca_file")]
     Unsigned,
     /// A certificate has expired or is not valid yet.
     #[error("{0}")]
@@ -34,7 +34,7 @@ pub fn verify_issued(certificate: &str, authority: &str) -> Result<(), Distrust>
     let parsed = x509_parser::parse_x509_certificate(&authority);
     if parsed.is_ok_and(|(_, parsed)| !parsed.validity().is_valid()) {
         return Err(Distrust::Time(
-            "the authority has expired or is not valid yet".to_owned(),
+            "the CA certificate has expired or is not valid yet".to_owned(),
         ));
     }
     let mut roots = RootCertStore::empty();

@@ -6,25 +6,25 @@ use crate::certificates::CertificateError;
 use crate::certificates::reminder::End;
 use crate::config::tls::NamedFile;
 
-/// What is made of a set of files. Its parts are shared with those who use it.
+/// A TLS configuration that is built from a set of files. Its parts are shared with the ports that use it.
 pub(super) trait Side: Sized {
     /// Reads the contents of the files, in the order of the configuration.
     fn read(files: &[NamedFile<'_>], contents: &[Vec<u8>]) -> Result<Self, CertificateError>;
 
-    /// Takes over what a newer one has.
+    /// Replaces this configuration with a newer one.
     fn replace(&mut self, newer: Self);
 
-    /// When its certificates end.
+    /// Returns when its certificates expire.
     fn ends(&self) -> &[End];
 }
 
-/// The result of a look at the files.
+/// The result of checking the files.
 pub(super) enum Change {
     /// There is nothing new.
     None,
-    /// The new contents are in use; these are their files.
+    /// The new contents are in use. The string lists the configuration keys of the files.
     Applied(String),
-    /// They cannot be used; told once.
+    /// The new contents cannot be used. This is reported only once.
     Refused(CertificateError),
 }
 
@@ -35,7 +35,7 @@ pub(super) struct Watched<T> {
     in_use: Vec<Vec<u8>>,
     // Whether the rejection of `seen` was reported.
     reported: bool,
-    // What the last look found.
+    // The contents at the last check.
     seen: Option<Vec<Vec<u8>>>,
 }
 
@@ -150,7 +150,7 @@ mod tests {
         Watched::start(&[NamedFile { key: "k", path }]).unwrap()
     }
 
-    /// Looks twice, as a change needs.
+    /// Checks the files twice, which a change needs before it applies.
     fn look(watched: &mut Watched<Text>) -> (Change, String) {
         assert!(matches!(watched.look(|_, _| Ok(())), Change::None));
         let change = watched.look(|_, _| Ok(()));

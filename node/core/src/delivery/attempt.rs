@@ -37,7 +37,7 @@ use crate::delivery::verdict::{self, VerdictInput};
 use crate::keyring::Keyring;
 use crate::metrics::{ATTEMPT_DURATION_SECONDS, ATTEMPTS_TOTAL, PUBLISH_TO_RECEIVER_SECONDS};
 
-const WINDOW_OVER: &str = "its retry window was over, and its destination had failed all the time";
+const WINDOW_OVER: &str = "the retry window ended while the destination was still failing";
 
 /// What every attempt of this node needs.
 pub(crate) struct AttemptContext {
@@ -123,7 +123,7 @@ pub(crate) async fn make(
         let expired = verdict::expiry(due).is_some_and(|at| at <= start);
         let failed = |reply| conclude_reply(context, &job, due, start, Span::ZERO, reply);
         let attempt = match (&job.link, outgoing) {
-            _ if expired => failed(Reply::expired("its `expires_at` had passed")).await,
+            _ if expired => failed(Reply::expired("the event's `expires_at` has passed")).await,
             _ if job.window_over => failed(Reply::expired(WINDOW_OVER)).await,
             (Err(invalid), _) => failed(Reply::unopened(invalid)).await,
             (Ok(_), Err(why)) => withheld(context, &job, due, start, &why),

@@ -165,7 +165,7 @@ impl DeliveryLoop {
                 self.owned.note(shard);
             }
             Notice::Missed => {
-                debug!("hints were missed, looking everywhere");
+                debug!("missed hints; rescanning all queues");
                 self.owned.reload_all();
             }
         }
@@ -280,7 +280,7 @@ impl DeliveryLoop {
                     Opened::Invalid(invalid) => Err(invalid),
                     Opened::Locked(locked) => {
                         error!(tenant = %queue.tenant, destination = %due.destination.id, error = %locked,
-                            "credential cannot be read here, its deliveries wait");
+                            "cannot decrypt the credential on this node; its deliveries are waiting");
                         // The destination is held until it changes, or until this node starts with the key.
                         self.queue.hold(queue, row);
                         return Ok(());

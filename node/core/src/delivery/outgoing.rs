@@ -41,11 +41,11 @@ impl Withheld {
         let ((class, cause), why, detail) = match self {
             Self::FilterFailed(detail) => (
                 script,
-                "a route's filter failed; a replay sends the event without asking it",
+                "a route's filter failed; a replay sends the event without running the filter",
                 detail.as_str(),
             ),
             Self::TransformFailed(detail) => (script, "the transform failed", detail.as_str()),
-            Self::Cancelled => (script, "the transform cancelled it", ""),
+            Self::Cancelled => (script, "the transform cancelled the delivery", ""),
             Self::Unavailable(detail) => (
                 (FailureClass::Transient, Cause::Unknown),
                 "this node could not prepare the payload",
@@ -148,5 +148,5 @@ fn fresh<'a>(output: Output, kind: &str, sealing: Sealing<'a>) -> Option<Outgoin
 }
 
 fn unreadable() -> Withheld {
-    Withheld::Unavailable("the payload cannot be unpacked".to_owned())
+    Withheld::Unavailable("the payload cannot be decompressed".to_owned())
 }

@@ -192,7 +192,7 @@ impl OwnedShards {
         let mut read = Vec::new();
         if self.generation != Some(generation) {
             if self.generation.is_some() {
-                info!(generation, "the store was replaced, building all queues anew");
+                info!(generation, "the store was replaced; rebuilding all queues");
             }
             self.generation = Some(generation);
             self.reload = true;
@@ -315,7 +315,7 @@ impl OwnedShards {
                         .await
                         .ok();
                 }
-                Err(error) => warn!(shards = count, %error, "shards could not be released, trying again"),
+                Err(error) => warn!(shards = count, %error, "failed to release shards; retrying"),
             }
             drop(released);
         });

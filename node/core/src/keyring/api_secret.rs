@@ -8,7 +8,7 @@ use sha2::{Digest as _, Sha256};
 
 const PREFIX: &str = "prk_";
 
-/// A secret. It shows itself to nobody.
+/// The secret of an API key. Its `Debug` output is redacted.
 pub(crate) struct Secret {
     id: ApiKeyId,
     text: String,
@@ -21,7 +21,7 @@ impl fmt::Debug for Secret {
 }
 
 impl Secret {
-    /// Makes a new one.
+    /// Generates a new secret.
     pub(crate) fn generate(id: &ApiKeyId) -> Self {
         let (high, low) = (rand::random::<u128>(), rand::random::<u64>());
         Self {
@@ -30,7 +30,7 @@ impl Secret {
         }
     }
 
-    /// Reads one, so far as that it names a key.
+    /// Parses a secret to find its key id, without verifying it.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let (id, _) = text.strip_prefix(PREFIX)?.rsplit_once('_')?;
         Some(Self {
@@ -39,22 +39,22 @@ impl Secret {
         })
     }
 
-    /// The key that it is of.
+    /// The id of its key.
     pub(crate) fn id(&self) -> &ApiKeyId {
         &self.id
     }
 
-    /// For its owner, once.
+    /// Returns the secret, which is shown to its owner once.
     pub(crate) fn expose(&self) -> &str {
         &self.text
     }
 
-    /// What is kept of it. Nobody finds 192 bits of chance by trying, so one round is enough.
+    /// Returns the hash that is stored. A 192-bit random secret cannot be brute-forced, so one round is enough.
     pub(crate) fn hash(&self) -> u128 {
         hash(&self.text)
     }
 
-    /// Whether this is what was kept.
+    /// Whether the secret matches a stored hash.
     pub(crate) fn fits(&self, kept: u128) -> bool {
         self.hash() == kept
     }
@@ -66,7 +66,7 @@ pub(crate) fn hash(text: &str) -> u128 {
     u128::from_be_bytes(digest.first_chunk().copied().unwrap_or_default())
 }
 
-/// Whether two texts are the same and there is one; how long it takes tells nothing of where they differ.
+/// Whether two strings are equal and not empty. The running time does not reveal where they differ.
 pub(crate) fn is_same(expected: &str, given: &str) -> bool {
     !expected.is_empty() && Sha256::digest(expected) == Sha256::digest(given)
 }

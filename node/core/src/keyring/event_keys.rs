@@ -8,7 +8,7 @@ use pushrail_model::shard::Partition;
 use super::{Keyring, Locked};
 
 impl Keyring {
-    /// Seals an event's key. Invariant: unlike a credential it is never stored in plain.
+    /// Seals an event's key. Invariant: unlike a credential, it is never stored unencrypted.
     pub(crate) fn seal_event_key(
         &self,
         tenant: (Partition, TenantNo),
@@ -34,7 +34,7 @@ impl Keyring {
             .map_err(|_| Locked::Refused { key: String::new() })
     }
 
-    /// Whether it has a key beside the one that seals.
+    /// Whether the keyring has other keys besides the one that seals.
     pub(crate) fn is_rotating(&self) -> bool {
         self.keys.len() > 1
     }

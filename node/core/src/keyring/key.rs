@@ -15,7 +15,7 @@ pub(super) const KEY_BYTES: usize = 32;
 /// The input of a key's fingerprint.
 const FINGERPRINT: &[u8] = b"pushrail key fingerprint 1";
 const FINGERPRINT_BYTES: usize = 4;
-/// Between a key's id and its fingerprint; no id holds one.
+/// The separator between a key's id and its fingerprint. No id contains it.
 const MARK: char = '.';
 
 /// A key of a node.

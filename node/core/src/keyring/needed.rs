@@ -43,7 +43,7 @@ pub fn needed_keys(view: &dyn Read) -> Result<BTreeSet<String>, StoreError> {
 }
 
 impl Keyring {
-    /// Returns those of the `needed` names whose keys it lacks.
+    /// Returns the names in `needed` whose keys are not in the keyring.
     pub fn missing(&self, needed: &BTreeSet<String>) -> Vec<String> {
         let lacks = |name: &&String| self.keys.iter().all(|key| key.name != **name);
         needed.iter().filter(lacks).cloned().collect()

@@ -4,16 +4,16 @@ use pushrail_raft::error::{Cause, RECOVERY};
 
 use crate::telemetry;
 
-/// Data on the disk are damaged or outdated: the node will not start again on this directory.
+/// The data on disk is corrupt or outdated. The node will not start again with this directory.
 const DAMAGE: u8 = 65;
-/// A background task ended because of a defect. The node can be started again.
+/// A background task exited because of a bug. The node can be restarted.
 pub const INTERNAL: u8 = 70;
-/// The cluster has removed the node for good: it will not start again on this directory.
+/// The node was permanently removed from the cluster. It will not start again with this directory.
 const REMOVED: u8 = 77;
 /// The disk failed to write, sync or read: it should be checked first.
 const DISK: u8 = 74;
 
-/// The node was told to stop.
+/// The node stopped on request.
 pub const STOPPED: u8 = 0;
 /// Any other failure.
 pub const FAILED: u8 = 1;
@@ -30,8 +30,8 @@ pub(super) fn code(cause: Cause) -> u8 {
     }
 }
 
-/// Ends the process at once after writing the log. A normal exit would run the store's C++ destructors while its
-/// threads are still at work; that aborts the process, and a supervisor would see a signal instead of the code.
+/// Flushes the log and exits immediately. A normal exit would run the store's C++ destructors while its threads are
+/// still running. That aborts the process, and a supervisor would see a signal instead of the code.
 pub fn end(code: u8) -> ! {
     telemetry::flush();
     signal_hook::low_level::exit(code.into())
@@ -41,21 +41,20 @@ pub fn end(code: u8) -> ! {
 pub(super) fn message(cause: Cause) -> String {
     match cause {
         Cause::Disk => {
-            "the disk failed, ending the process: look after the disk before this node is started again"
+            "disk failure, exiting; check the disk before you restart this node"
                 .to_owned()
         }
-        Cause::Damage => format!("data of this node are damaged, ending the process: {RECOVERY}"),
-        Cause::Parted => "this node holds another history than the others, ending the process: find out whose data \
-                          directory was put back to an older copy, and keep a copy of each before you empty any, since \
-                          either may hold events that the others lack"
+        Cause::Damage => format!("this node's data is damaged, exiting; {RECOVERY}"),
+        Cause::Parted => "this node's history differs from the other nodes', exiting; find out which data directory \
+             was replaced with an older copy; back up every directory before you empty any, because each may have \
+             events that the others lack"
             .to_owned(),
-        Cause::Outdated => format!("this node cannot use its data directory again, ending the process: {RECOVERY}"),
+        Cause::Outdated => format!("this node's data directory can no longer be used, exiting; {RECOVERY}"),
         Cause::Internal => {
-            "a part of the node ended that must not, ending the process: this is a defect of Pushrail; the node may be \
-             started again"
+            "an essential task stopped, exiting; this is a bug in Pushrail, and it is safe to restart the node"
                 .to_owned()
         }
-        Cause::Removed => "this node is no member of its cluster any more, and ends".to_owned(),
-        Cause::Other => "node failed, ending the process".to_owned(),
+        Cause::Removed => "this node was removed from its cluster, exiting".to_owned(),
+        Cause::Other => "node failed, exiting".to_owned(),
     }
 }

@@ -31,15 +31,15 @@ impl Listener {
         supervisor: &Supervisor,
     ) -> Self {
         let name = match port {
-            Port::Http => "the listener for HTTP",
-            Port::Grpc | Port::Peer => "the API's listener",
+            Port::Http => "the HTTP listener",
+            Port::Grpc | Port::Peer => "the gRPC listener",
         };
         let stop = CancellationToken::new();
         let task = tokio::spawn(supervisor.task(name, port.serve(listener, tls, routes, stop.clone())));
         Self { address, stop, task }
     }
 
-    /// Stops the server; calls in progress get this long.
+    /// Stops the server, and waits up to `limit` for calls in progress.
     pub(super) async fn stop(mut self, limit: Duration) {
         self.stop.cancel();
         if timeout(limit, &mut self.task).await.is_err() {

@@ -16,7 +16,7 @@ pub fn raise_limit() {
             maximum,
         };
         if let Err(error) = setrlimit(Resource::Nofile, raised) {
-            warn!(%error, "the limit of open files cannot be raised");
+            warn!(%error, "failed to raise the open file limit");
         }
     }
     // `None` means no limit.
@@ -25,8 +25,8 @@ pub fn raise_limit() {
         warn!(
             limit,
             wanted = WANTED,
-            "few files may be open at once (ulimit -n, LimitNOFILE): under load connections fail, and the node ends when its \
-             state cannot open one"
+            "the open file limit is low; raise it with ulimit -n or LimitNOFILE, or connections can fail under load \
+             and the node exits if it cannot open a data file"
         );
     }
 }

@@ -14,53 +14,53 @@ pub(super) fn remedy(error: &ServeError) -> String {
         ServeError::Replica(StartError::Directory { source, .. })
             if source.kind() == ErrorKind::PermissionDenied =>
         {
-            "let the user that runs the node write there, or set data_dir to a directory of its own".to_owned()
+            "give the node's user write access to the directory, or set data_dir to one that it owns".to_owned()
         }
         ServeError::Replica(StartError::Directory { source, .. }) if is_of_the_disk(source) => DISK.to_owned(),
         ServeError::Replica(StartError::Directory { .. } | StartError::Refused { .. }) => {
-            "set data_dir to this node's own directory: an empty one for a new node, what it had for an old one"
+            "set data_dir to an empty directory for a new node, or to the node's previous directory for an existing one"
                 .to_owned()
         }
         ServeError::Replica(StartError::Damaged { .. }) => {
-            "do what the error says; the other nodes go on meanwhile, and nothing of data_dir is changed".to_owned()
+            "follow the steps in the error; data_dir was not changed, and the other nodes are not affected".to_owned()
         }
         ServeError::Replica(StartError::Removed { .. }) => {
-            "take a new node_id and an empty data_dir; nothing of this one is needed any more".to_owned()
+            "start with a new node_id and an empty data_dir; the old directory is no longer needed".to_owned()
         }
         ServeError::Replica(StartError::Version { .. }) => {
-            "start the version of pushrail that the error speaks of; data_dir is whole, and nothing of it is changed".to_owned()
+            "run the version of Pushrail that the error asks for; data_dir is intact and was not changed".to_owned()
         }
         ServeError::Replica(StartError::State(_) | StartError::Log(_)) => DISK.to_owned(),
         ServeError::Replica(StartError::Setting(_)) => {
-            "correct it, and ask `pushrail config check` with the same flags".to_owned()
+            "fix the setting, then run `pushrail config check` with the same flags".to_owned()
         }
         ServeError::Replica(StartError::Core(_)) => {
-            "the lines of the log before this one say what it met".to_owned()
+            "see the preceding log lines for the cause".to_owned()
         }
         ServeError::Keyring(_) => {
-            "let credentials.keys_file name a file with one ID:KEY a line, readable for the user that runs the node"
+            "set credentials.keys_file to a file with one ID:KEY per line that the node's user can read"
                 .to_owned()
         }
         ServeError::Certificates(_) => {
-            "let the files of section [tls] hold what they must, readable for the user that runs the node; `pushrail certs` \
-             makes some for a start"
+            "check that the files in the [tls] section are valid and that the node's user can read them; `pushrail \
+             certs` can generate certificates"
                 .to_owned()
         }
         ServeError::Egress(_) => {
-            "let the file hold what it must, readable for the user that runs the node, or name another".to_owned()
+            "check that the file is valid and that the node's user can read it".to_owned()
         }
         ServeError::Net(_) => {
-            "correct delivery.allowed_networks, delivery.refused_networks, or what egress.ca_file holds: `pushrail config \
-             print` shows them"
+            "check delivery.allowed_networks, delivery.refused_networks and egress.ca_file; `pushrail config print` \
+             shows their values"
                 .to_owned()
         }
         ServeError::Delivery(_) => {
-            "look whether this machine has memory, threads and open files left (`ulimit -a`)".to_owned()
+            "check that this machine has enough memory, threads and open files (`ulimit -a`)".to_owned()
         }
     }
 }
 
-const DISK: &str = "look whether the disk is full or failing; remove nothing from data_dir";
+const DISK: &str = "check whether the disk is full or failing; do not delete anything from data_dir";
 
 /// Whether the disk is at fault, so that another directory would not help.
 fn is_of_the_disk(error: &io::Error) -> bool {
@@ -73,11 +73,13 @@ fn is_of_the_disk(error: &io::Error) -> bool {
 fn listen(key: &str, source: &io::Error) -> String {
     let kind = source.kind();
     if kind == ErrorKind::AddrInUse {
-        format!("another process listens there, perhaps this node already: end it, or set another {key}")
+        format!(
+            "another process is using this address, possibly this node; stop that process, or change {key}"
+        )
     } else if kind == ErrorKind::AddrNotAvailable {
-        format!("this machine has no such address: set {key} to one of its own")
+        format!("this address does not belong to this machine; set {key} to a local address")
     } else if kind == ErrorKind::PermissionDenied {
-        format!("set {key} to a port above 1023, or allow the process to take lower ones")
+        format!("set {key} to a port above 1023, or allow the process to bind privileged ports")
     } else {
         format!("set {key} to an address of this machine and a free port")
     }
@@ -97,8 +99,8 @@ mod tests {
             })
         };
 
-        assert!(of(ErrorKind::AddrInUse).contains("another http_listen"));
-        assert!(of(ErrorKind::AddrNotAvailable).contains("set http_listen to one of its own"));
+        assert!(of(ErrorKind::AddrInUse).contains("change http_listen"));
+        assert!(of(ErrorKind::AddrNotAvailable).contains("set http_listen to a local address"));
         assert!(of(ErrorKind::PermissionDenied).contains("1023"));
     }
 
@@ -112,7 +114,7 @@ mod tests {
         };
 
         assert_eq!(of(ErrorKind::StorageFull), DISK);
-        assert!(of(ErrorKind::PermissionDenied).contains("let the user"));
+        assert!(of(ErrorKind::PermissionDenied).contains("write access"));
         assert!(of(ErrorKind::NotADirectory).contains("set data_dir"));
     }
 }

@@ -11,20 +11,19 @@ use tracing::info;
 use crate::delivery::OtherMembers;
 use crate::serve::Running;
 
-/// Time for calls in progress when the node stops: longer than any answer takes.
+/// The time for calls in progress when the node stops. It is longer than any response takes.
 const CALLS_LIMIT: Duration = Duration::from_secs(6);
-/// After this time without a lease nothing can be recorded any more: an election, and as much again.
+/// After this long without a lease, the node gives up on recording attempts. It is twice the time of an election.
 const QUORUM_LOST_TIME: Duration = Duration::from_secs(3);
 /// How often this is checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 impl Running {
-    /// Stops in order: refuses new calls, hands over shards, ends attempts, records them, and flushes the state to
-    /// disk.
+    /// Stops in order: rejects new calls, hands over shards, finishes and records attempts, and flushes the state.
     pub async fn stop(self) {
         let (limit, began) = (self.config.shutdown.limit, Instant::now());
-        info!(node = %self.config.node_id, ?limit, "node stops");
-        // Order: this comes first, so that no ending task counts as a failure.
+        info!(node = %self.config.node_id, ?limit, "node stopping");
+        // Order: this comes first, so that a task that exits is not treated as a failure.
         self.supervisor.stop();
         self.readiness.stop();
         self.health_follower.abort();
@@ -44,7 +43,7 @@ impl Running {
         if other_members == OtherMembers::Some {
             await_other_nodes(&self.replica, limit.saturating_sub(began.elapsed())).await;
         }
-        // Order: its calls need the replica, too. Until here it answers health checks.
+        // Order: HTTP calls need the replica too. The port serves health checks until this point.
         self.http_listener.stop(CALLS_LIMIT.min(limit)).await;
         self.guard.flush().await;
         for task in &self.background {
@@ -76,7 +75,7 @@ async fn await_other_nodes(replica: &Replica, limit: Duration) {
             sleep(POLL_INTERVAL).await;
         }
     };
-    // The time limit ends this; the other nodes have their own.
+    // The wait has a time limit, and the other nodes have their own.
     timeout(limit, others_record).await.ok();
 }
 

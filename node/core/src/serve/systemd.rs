@@ -7,14 +7,14 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::time::Duration;
 
-/// A supervisor that reads nothing must not hold the node up.
+/// A supervisor that does not read its socket must not block the node.
 const SEND_WITHIN: Duration = Duration::from_secs(5);
 
 /// Sends `state` to the socket that `NOTIFY_SOCKET` names, if it names one.
 pub(super) fn notify(state: &str) {
     let socket = std::env::var_os("NOTIFY_SOCKET").filter(|socket| !socket.is_empty());
     if let Some(Err(error)) = socket.map(|socket| send(&socket, state)) {
-        tracing::warn!(%error, state, "systemd could not be notified (NOTIFY_SOCKET)");
+        tracing::warn!(%error, state, "failed to notify systemd (NOTIFY_SOCKET)");
     }
 }
 

@@ -38,7 +38,7 @@ use super::*;
 
 const SOON: Duration = Duration::from_secs(20);
 
-/// Polls until `look` finds something; the only way to wait.
+/// Polls until `look` returns a value. Tests wait only through this function.
 async fn eventually<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     let until = Instant::now() + SOON;
     loop {
@@ -50,7 +50,7 @@ async fn eventually<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     }
 }
 
-/// Takes requests, and answers them by a script of statuses; 200 where that has ended.
+/// A receiver that responds with a list of statuses in order, and then with 200.
 #[derive(Clone, Default)]
 struct Receiver {
     inner: Arc<Mutex<Inner>>,
@@ -94,7 +94,7 @@ async fn take(State(receiver): State<Receiver>, headers: HeaderMap, body: Bytes)
     StatusCode::from_u16(status).unwrap()
 }
 
-/// A node, its clock, and what it delivers to.
+/// A node, its clock and its receiver.
 struct World {
     running: Running,
     clock: Arc<TestClock>,
@@ -137,7 +137,7 @@ impl World {
         let running = node(dir, &clock).await;
         let (receiver, address) = Receiver::start().await;
         let replica = running.replica();
-        // Alone, it is never dialled.
+        // A single node has no peers that would connect to this address.
         let nowhere = || "127.0.0.1:9".to_owned();
         let addresses = NodeAddresses {
             peer: nowhere(),

@@ -45,7 +45,7 @@ impl LogQueue {
         }
     }
 
-    /// Adds a line. If the queue is full, the oldest lines are dropped: the last ones say why a process ends.
+    /// Adds a line. If the queue is full, the oldest lines are dropped, because the newest explain why a process exits.
     pub(super) fn push(&self, line: &[u8]) {
         let mut waiting = self.lock();
         let mut dropped = 0;
@@ -79,7 +79,7 @@ impl LogQueue {
             if dropped > told && self.lock().lines.is_empty() {
                 tracing::warn!(
                     lines = dropped - told,
-                    "log lines were dropped: stderr did not take them"
+                    "log lines were dropped because stderr did not accept them"
                 );
                 told = dropped;
             }
@@ -127,7 +127,7 @@ impl LogQueue {
     }
 }
 
-/// Writes a complete line; `torn` says that the previous one was cut off.
+/// Writes a complete line. `torn` is true if the previous line was cut off.
 fn write_line(out: &mut impl Write, line: &[u8], torn: &mut bool) -> io::Result<()> {
     if *torn {
         write_all(out, b"\n", &mut false)?;

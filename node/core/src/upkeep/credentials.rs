@@ -111,13 +111,13 @@ impl Credentials {
                     if let Response::Advanced { rows, .. } = proposed.response
                         && why == Some(Why::Key)
                     {
-                        info!(count = rows, index = %proposed.index, "credentials sealed anew");
+                        info!(count = rows, index = %proposed.index, "credentials re-encrypted");
                         counter!(CREDENTIALS_SEALED_ANEW_TOTAL).increment(rows.into());
                     }
                     replica.await_applied(proposed.index, APPLIED_WITHIN).await.ok();
                 }
                 Err(error) => {
-                    debug!(%error, "credentials not sealed anew, looking again");
+                    debug!(%error, "failed to re-encrypt credentials; retrying");
                     return Ok(());
                 }
             }

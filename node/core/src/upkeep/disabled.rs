@@ -27,7 +27,7 @@ pub(super) async fn disable(retention: &RetentionRun) -> Result<(), Interrupted>
             tenant: failing.tenant,
             destination: failing.destination,
             failing_since: failing.since,
-            why: format!("nothing arrived for {after}: {last}"),
+            why: format!("no successful delivery for {after}: {last}"),
             actor: Some(Actor {
                 name: ACTOR.to_owned(),
                 address: String::new(),
@@ -66,7 +66,7 @@ pub(super) async fn give_up_held(retention: &RetentionRun) -> Result<(), Interru
         }
         info!(
             deliveries = given_up,
-            "disabled destinations have held these for too long"
+            "deliveries became dead letters because their destinations were disabled for too long"
         );
     }
 }

@@ -42,7 +42,7 @@ pub(super) async fn advance(
             .propose_leading(term, Command::RewrapKeys(RewrapKeys { keys }))
             .await
     {
-        debug!(%error, "keys of private events not sealed anew, looking again");
+        debug!(%error, "failed to re-encrypt the keys of private events; retrying");
     }
     Ok(())
 }

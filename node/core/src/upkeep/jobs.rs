@@ -72,12 +72,12 @@ pub(crate) async fn run(replica: Replica) -> String {
                     if let Response::Job { number, state } = proposed.response
                         && state != JobState::Running
                     {
-                        info!(job = %JobId(number), ?state, "a job has ended");
+                        info!(job = %JobId(number), ?state, "job ended");
                     }
                     replica.await_applied(proposed.index, APPLIED_WITHIN).await.ok();
                 }
                 Err(error) => {
-                    debug!(%error, "a step was not taken, looking again");
+                    debug!(%error, "job step failed; retrying");
                     break;
                 }
             }

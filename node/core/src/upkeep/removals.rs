@@ -31,12 +31,12 @@ pub(crate) async fn advance(replica: &Replica, term: u64) -> Result<(), String> 
             let proposed = match replica.propose_leading(term, command).await {
                 Ok(proposed) => proposed,
                 Err(error) => {
-                    debug!(%error, "a removal could not go on, trying again");
+                    debug!(%error, "deletion step failed; retrying");
                     return Ok(());
                 }
             };
             let Response::Advanced { done, .. } = proposed.response else {
-                warn!(destination = %step.destination, answer = ?proposed.response, "a removal cannot go on");
+                warn!(destination = %step.destination, answer = ?proposed.response, "deletion cannot continue");
                 break;
             };
             if !done {
@@ -46,7 +46,7 @@ pub(crate) async fn advance(replica: &Replica, term: u64) -> Result<(), String> 
                 destination = %step.destination,
                 tenant = %step.tenant,
                 index = %proposed.index,
-                "removal is through"
+                "deletion completed"
             );
             // The next round must not find it again.
             replica.await_applied(proposed.index, APPLIED_WITHIN).await.ok();

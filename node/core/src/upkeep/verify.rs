@@ -33,7 +33,7 @@ pub(crate) async fn run(replica: Replica, every: Duration) -> String {
                     .propose_leading(leadership.term, Command::VerifyState(VerifyState))
                     .await
                 {
-                    debug!(%error, "no comparison was begun, looking again");
+                    debug!(%error, "failed to start a state comparison; retrying");
                 }
             }
             Err(error) => return chain(&error),

@@ -57,7 +57,7 @@ async fn weeks_go_by_and_the_leader_lets_go_what_is_over() {
     .await;
     assert!(world.event(delivered).is_some());
 
-    // Events for thirty; what expired stays on record, without its payload.
+    // Events are kept for thirty days. The expired delivery stays recorded, without its payload.
     world.clock.advance(DAY * 16);
     eventually("the event goes", || {
         world.event(delivered).is_none().then_some(())
@@ -67,12 +67,12 @@ async fn weeks_go_by_and_the_leader_lets_go_what_is_over() {
     assert_eq!(world.event(dead).unwrap().new.payload.bytes.len(), 0);
     assert_eq!(world.attempts(), 2);
 
-    // Attempts for ninety, and so the record of what expired.
+    // Attempts are kept for ninety days, and so is the record of the expired delivery.
     world.clock.advance(DAY * 76);
     eventually("the attempts go", || (world.attempts() == 0).then_some(())).await;
     eventually("the record goes", || world.event(dead).is_none().then_some(())).await;
 
-    // What comes then is accepted and delivered as ever.
+    // New events are still accepted and delivered.
     let event = world.publish(b"later").await;
     let (state, _) = world.ends(event).await;
     assert!(matches!(state, DeliveryState::Delivered { .. }));
@@ -90,7 +90,7 @@ async fn what_waits_for_a_paused_destination_outlives_its_retention_and_arrives_
     eventually("it is carried forward", || {
         let view = world.running.replica().view();
         let keeper = world.keepers()[0];
-        // Past the cursor there is nothing to drop, and it is still there.
+        // The sweep has passed the event and retained it, so there is nothing left to delete.
         let over = upkeep::events::over(&view, &keeper, query::clock(&view).unwrap()).unwrap();
         let retained = upkeep::retained::count(&view, &keeper).unwrap();
         (over.is_none() && retained == 1).then_some(())
@@ -98,7 +98,7 @@ async fn what_waits_for_a_paused_destination_outlives_its_retention_and_arrives_
     .await;
     world.set(WantedState::Active, "r").await;
 
-    // Not its story: that ends with the delivery, since its retention was over long ago.
+    // Check the receiver. The stored delivery is deleted as soon as it ends, because its retention has expired.
     let taken = || world.receiver.with(|inner| inner.taken.first().cloned());
     let (id, body, _) = eventually("it arrives", taken).await;
     assert_eq!((id, &body[..]), (event.to_string(), &b"kept for a long time"[..]));
