@@ -20,7 +20,7 @@ use super::messages::{Reply, Request, frame};
 /// This first argument makes the binary a child that runs scripts.
 pub const WORKER_ARGUMENT: &str = "run-scripts";
 
-/// A start or a second try gets this long, because a slow answer then means a busy machine.
+/// The timeout for a start or a retry, when a slow reply probably means that the machine is busy.
 const LONG_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Owns a confined child, and kills it when dropped.
@@ -74,10 +74,14 @@ impl Child {
         .await
         {
             Ok(Ok(reply)) if (1..=request.runs.len()).contains(&reply.answers.len()) => Ok(reply),
-            Ok(_) if self.was_killed().await => Err(ScriptError::Unavailable("the child was killed".into())),
-            Ok(_) => Err(Failure::new("it crashed the JavaScript engine").into()),
+            Ok(_) if self.was_killed().await => {
+                Err(ScriptError::Unavailable("the script process was killed".into()))
+            }
+            Ok(_) => Err(Failure::new("the script crashed the JavaScript engine").into()),
             // The child's watchdog reports a script that computes too long, so silence is not the script's fault.
-            Err(_) => Err(ScriptError::Unavailable("the child did not answer".into())),
+            Err(_) => Err(ScriptError::Unavailable(
+                "the script process did not respond".into(),
+            )),
         }
     }
 
@@ -91,7 +95,7 @@ impl Child {
         Reply::decode(bytes.as_slice()).map_err(io::Error::other)
     }
 
-    /// Tells a signal from outside, such as a service manager's, from a crash.
+    /// Distinguishes an external signal, such as a service manager's, from a crash.
     async fn was_killed(&mut self) -> bool {
         let Ok(Ok(status)) = timeout(REPLY_TIMEOUT, self.process.wait()).await else {
             return false;

@@ -34,9 +34,10 @@ const ALLOWED: &[libc::c_long] = &[
     libc::SYS_exit_group,
 ];
 
-/// Confines all threads of this process for good. They may read only standard input and write only to `replies`.
+/// Permanently confines all threads of this process. They can read only standard input and write only to `replies`.
 pub(crate) fn confine(replies: RawFd) -> Result<(), Box<dyn Error>> {
-    // When memory runs out the kernel should kill the child and not the node. Some containers refuse this wish.
+    // When memory runs out, the kernel should kill the child and not the node. Some containers do not allow this
+    // setting.
     drop(fs::write("/proc/self/oom_score_adj", "1000"));
     set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
     for (resource, limit) in [
@@ -81,7 +82,7 @@ fn allow_list(replies: RawFd) -> Result<BpfProgram, seccompiler::BackendError> {
     ] {
         rules.insert(call, vec![SeccompRule::new(conditions)?]);
     }
-    // Other calls fail and do not kill: the C library looks for time zone files, and takes UTC without them.
+    // Other calls fail instead of killing the process. The C library looks for time zone files, and falls back to UTC.
     let refuse = SeccompAction::Errno(libc::EPERM.cast_unsigned());
     SeccompFilter::new(
         rules,

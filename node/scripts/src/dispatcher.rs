@@ -16,7 +16,7 @@ use super::failure::{Failure, ScriptError};
 use super::limits::{BATCH_BYTES, BATCH_RUNS_MAX, LIMITS_IN_A_ROW_MAX, SOURCE_BYTES_MAX};
 use super::messages::{Answer, Request, Run, ScriptEvent, ScriptKind, Target};
 
-/// Asks for one script to run on one event, or without an event to be checked.
+/// A request to run one script on one event, or to check the script if there is no event.
 pub(crate) struct Job {
     pub kind: ScriptKind,
     pub source: Arc<str>,
@@ -55,7 +55,7 @@ impl Dispatcher {
             };
             if pending.job.source.len() > SOURCE_BYTES_MAX {
                 pending.finish(Err(Failure::new(format!(
-                    "it is longer than {SOURCE_BYTES_MAX} bytes"
+                    "the script is longer than {SOURCE_BYTES_MAX} bytes"
                 ))
                 .into()));
             } else {
@@ -68,7 +68,7 @@ impl Dispatcher {
                 tokio::spawn(dispatch(self.program.clone(), receiver));
                 sender
             });
-            // A refused call drops its senders, which the receivers report.
+            // If the task has exited, the call drops its senders, which the receivers report.
             drop(calls.send(call));
         }
         let mut results = Vec::with_capacity(receivers.len());
@@ -86,7 +86,7 @@ async fn dispatch(program: PathBuf, mut calls: mpsc::UnboundedReceiver<Queue>) {
     loop {
         if turns.is_empty() {
             let Some(call) = calls.recv().await else { return };
-            // It leaves at once: waiting for more calls costs publishers more than the larger batch saves.
+            // Send immediately, because waiting for more calls costs publishers more than a larger batch saves.
             turns.push_back(call);
         }
         while let Ok(mut call) = calls.try_recv() {
@@ -108,7 +108,7 @@ async fn dispatch(program: PathBuf, mut calls: mpsc::UnboundedReceiver<Queue>) {
         match started {
             Ok(running) => child = queue.take_turn(running).await,
             Err(error) => {
-                let error = ScriptError::Unavailable(format!("start the child: {error}"));
+                let error = ScriptError::Unavailable(format!("failed to start the script process: {error}"));
                 queue
                     .waiting
                     .drain(..)
@@ -237,7 +237,7 @@ impl Queue {
         } else {
             self.limits_in_a_row.remove(&source);
             let error = ScriptError::from(Failure::new(format!(
-                "{} on {count} events in a row",
+                "{} on {count} consecutive events",
                 failure.what
             )));
             same.into_iter()

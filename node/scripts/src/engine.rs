@@ -21,7 +21,7 @@ use super::watchdog::within;
 
 type KeptFunction = Persistent<Function<'static>>;
 
-/// Holds what a child keeps for a tenant. After a limit it must be dropped.
+/// A child's state for one tenant. It must be dropped after a script hits a limit.
 #[derive(Default)]
 pub(crate) struct Engine {
     // Order: values are dropped before their runtime.
@@ -39,7 +39,7 @@ enum Compiled {
 }
 
 impl Engine {
-    /// Answers one run. `is_shared` says that the next run is a filter on the same event.
+    /// Executes one run. `is_shared` is true if the next run is a filter on the same event.
     pub(crate) fn run(&mut self, request: &Request, run: &Run, is_shared: bool) -> Result<Answer, Failure> {
         let source = &request.sources[run.source as usize];
         let event = run.event.map(|index| &request.events[index as usize]);
@@ -221,7 +221,7 @@ fn input<'js>(ctx: &Ctx<'js>, kind: ScriptKind, event: &ScriptEvent) -> Result<O
 fn truthiness(value: Value<'_>) -> Result<bool, Stop> {
     if value.is_function() || value.is_promise() {
         return Err(Stop::Refused(
-            "it gave a function or a promise instead of true or false",
+            "the filter returned a function or a promise instead of true or false",
         ));
     }
     Ok(Coerced::<bool>::from_js(&value.ctx().clone(), value)?.0)

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::limits::MESSAGE_BYTES_MAX;
 
-/// Says why a script gave no result.
+/// The reason why a script returned no result.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub enum ScriptError {
     /// The script is at fault.
@@ -50,11 +50,11 @@ impl Failure {
     }
 
     pub(crate) fn out_of_time(budget: Duration) -> Self {
-        Self::limit(format!("it took longer than {} ms", budget.as_millis()))
+        Self::limit(format!("the script took longer than {} ms", budget.as_millis()))
     }
 
     pub(crate) fn out_of_memory() -> Self {
-        Self::limit("it used too much memory")
+        Self::limit("the script used too much memory")
     }
 
     pub(crate) fn with_message(self, message: &str) -> Self {

@@ -30,7 +30,7 @@ pub(crate) fn transform(source: &str, target: &Target, event: &ScriptEvent) -> R
         let call = || {
             let webhook = webhook(&ctx, target, event, json)?;
             let returned = resolve(load(&ctx, source)?.call((webhook,))?)?.into_object();
-            let returned = returned.ok_or(Stop::Refused("its handler did not return the webhook object"))?;
+            let returned = returned.ok_or(Stop::Refused("the handler did not return the webhook object"))?;
             if returned.get::<_, Coerced<bool>>("cancel")?.0 {
                 return Ok(Output {
                     cancel: true,
@@ -44,7 +44,8 @@ pub(crate) fn transform(source: &str, target: &Target, event: &ScriptEvent) -> R
 }
 
 fn load<'js>(ctx: &Ctx<'js>, source: &str) -> Result<Function<'js>, Stop> {
-    const MISSING: &str = "it is neither one expression nor a program with a function `handler`";
+    const MISSING: &str =
+        "the script must be a single expression, or a program that defines a function `handler`";
     if !source.contains("handler") {
         return Err(Stop::Refused(MISSING));
     }
@@ -85,7 +86,7 @@ fn read_body(returned: &Object<'_>, event: &ScriptEvent, is_json: bool) -> Resul
         return json_output(payload);
     }
     let mut output = text_output(payload, &event.content_type)?;
-    // An untouched binary payload keeps the bytes that its text has lost.
+    // An unchanged binary payload keeps its original bytes, because the conversion to a string is lossy.
     if output.body == String::from_utf8_lossy(&event.payload).as_bytes() {
         output.body = event.payload.clone();
     }

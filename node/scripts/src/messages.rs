@@ -9,10 +9,10 @@ use prost::Message;
 use super::failure::Failure;
 use super::limits::{BODY_BYTES_MAX, HEAD_BYTES_MAX, MIB};
 
-/// Says what a script is for.
+/// The purpose of a script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, prost::Enumeration)]
 pub enum ScriptKind {
-    /// The script decides whether a route takes an event.
+    /// The script decides whether a route matches an event.
     Filter = 0,
     /// The script decides what a destination receives.
     Transform = 1,
@@ -41,7 +41,7 @@ pub struct ScriptEvent {
     pub time: String,
 }
 
-/// Says where a destination sends to. It is empty for kinds other than webhooks.
+/// The URL and method of a destination. They are empty for types other than webhooks.
 #[derive(Clone, PartialEq, Message)]
 pub struct Target {
     /// Holds the destination's URL.
@@ -76,7 +76,7 @@ pub struct Output {
 }
 
 impl Output {
-    /// Refuses an output that is too large or that HTTP cannot carry.
+    /// Rejects an output that is too large or is not valid in HTTP.
     pub(crate) fn validate(self) -> Result<Self, Failure> {
         let is_token =
             |c: u8| c.is_ascii_lowercase() || c.is_ascii_digit() || b"!#$%&'*+-.^_`|~".contains(&c);
@@ -87,26 +87,29 @@ impl Output {
             .sum();
         let has_control = |text: &String| text.contains(char::is_control);
         Err(if self.body.len() > BODY_BYTES_MAX {
-            Failure::new(format!("its result is larger than {} MiB", BODY_BYTES_MAX / MIB))
+            Failure::new(format!(
+                "the script's result is larger than {} MiB",
+                BODY_BYTES_MAX / MIB
+            ))
         } else if header_bytes + self.url.len() + self.content_type.len() > HEAD_BYTES_MAX {
             Failure::new(format!(
-                "its URL and headers are longer than {HEAD_BYTES_MAX} bytes"
+                "the returned URL and headers are longer than {HEAD_BYTES_MAX} bytes in total"
             ))
         } else if !["", "POST", "PUT", "PATCH"].contains(&self.method.as_str()) {
-            Failure::new("its method is not POST, PUT or PATCH").with_message(&self.method)
+            Failure::new("the returned method must be POST, PUT or PATCH").with_message(&self.method)
         } else if let Some(name) = self
             .headers
             .keys()
             .find(|name| name.is_empty() || !name.bytes().all(is_token))
         {
-            Failure::new("it gave an invalid header name").with_message(name)
+            Failure::new("the script returned an invalid header name").with_message(name)
         } else if self
             .headers
             .values()
             .chain([&self.url, &self.content_type])
             .any(has_control)
         {
-            Failure::new("its URL or a header has a control character")
+            Failure::new("the returned URL or a header contains a control character")
         } else {
             return Ok(self);
         })
@@ -142,7 +145,7 @@ pub(crate) struct Run {
     pub target: Target,
 }
 
-/// Answers the first runs of a request, at least one. A new child sends an empty reply once it is confined.
+/// The results of the first runs of a request, at least one. A new child sends an empty reply once it is confined.
 #[derive(Message)]
 pub(crate) struct Reply {
     #[prost(message, repeated, tag = "1")]

@@ -9,7 +9,7 @@ use super::limits::{STACK_BYTES_MAX, memory_bytes_max};
 use super::messages::{Output, ScriptKind};
 use super::watchdog;
 
-/// Stack traces name the customer's text so.
+/// The name of the customer's script in stack traces.
 const FILE_NAME: &str = "<script>";
 
 /// Drops the console's output, writes a `BigInt` as a JSON number, and removes precise clocks and finalizers.
@@ -19,11 +19,11 @@ const PRELUDE: &str = "
     for (const name of ['Atomics', 'FinalizationRegistry', 'SharedArrayBuffer', 'WeakRef', 'performance'])
         delete globalThis[name];";
 
-/// Parses JSON, and gives a `BigInt` for each integer that a number might round.
+/// Parses JSON, and returns a `BigInt` for each integer that a number might round.
 const PARSE_EXACTLY: &str = r"text => JSON.parse(text, (key, value, { source }) =>
     typeof value === 'number' && !Number.isSafeInteger(value) && /^-?\d+$/.test(source) ? BigInt(source) : value)";
 
-/// Says why a step in the engine stopped. An exception is still pending in its context.
+/// The reason why a step in the engine stopped. An exception is still pending in its context.
 pub(crate) enum Stop {
     Engine(rquickjs::Error),
     Refused(&'static str),
@@ -69,7 +69,9 @@ pub(crate) fn attempt<T>(
         Stop::Refused(what) => Failure::new(what),
         Stop::Engine(rquickjs::Error::Exception) => describe(&ctx.catch(), source),
         Stop::Engine(rquickjs::Error::Allocation) => Failure::out_of_memory(),
-        Stop::Engine(error) => Failure::new("its result cannot be used").with_message(&error.to_string()),
+        Stop::Engine(error) => {
+            Failure::new("the script's result is invalid").with_message(&error.to_string())
+        }
     });
     run_jobs(ctx);
     drop(ctx.catch());
@@ -84,7 +86,7 @@ pub(crate) fn resolve(value: Value<'_>) -> Result<Value<'_>, Stop> {
     run_jobs(value.ctx());
     Ok(promise
         .result()
-        .ok_or(Stop::Refused("its promise never settles"))??)
+        .ok_or(Stop::Refused("the script's promise never settles"))??)
 }
 
 /// Jobs remain only once the time is up, and then the runtime is dropped.
@@ -100,10 +102,10 @@ pub(crate) fn describe(thrown: &Value<'_>, source: &str) -> Failure {
         return Failure::out_of_memory();
     }
     if message.starts_with("RangeError: Maximum call stack size") {
-        return Failure::limit("it recursed too deeply");
+        return Failure::limit("the script recursed too deeply");
     }
     let what = position(thrown, source).map(|(line, column)| format!("line {line}, column {column}"));
-    Failure::new(what.as_deref().unwrap_or("it threw an exception")).with_message(&message)
+    Failure::new(what.as_deref().unwrap_or("the script threw an exception")).with_message(&message)
 }
 
 /// Returns an error's line and column within `source`. The engine counts bytes; people count characters.
@@ -181,7 +183,7 @@ pub(crate) fn to_text(value: Value<'_>) -> rquickjs::Result<String> {
 pub(crate) fn json_output(value: Value<'_>) -> Result<Output, Stop> {
     let json = value.ctx().clone().json_stringify(value)?;
     let json = json.ok_or(Stop::Refused(
-        "it gave undefined or a function instead of a payload",
+        "the script returned undefined or a function instead of a payload",
     ))?;
     text_output(json.into_value(), "application/json")
 }

@@ -10,7 +10,7 @@ use super::messages::ScriptKind;
 use super::runtime::{describe, evaluate, new_context, position};
 use super::watchdog;
 
-/// Says what a source is.
+/// The form of a script.
 pub(crate) enum Form<'a> {
     /// Holds the expression without its trailing semicolon.
     Expression(&'a str),
@@ -21,7 +21,7 @@ pub(crate) enum Form<'a> {
 pub(crate) fn classify(kind: ScriptKind, source: &str) -> Result<Form<'_>, Failure> {
     let code = skip_filler(source);
     if code.is_empty() {
-        return Err(Failure::new("it is empty"));
+        return Err(Failure::new("the script is empty"));
     }
     // Parsing declares a program's globals, so it gets a context that is thrown away.
     new_context(0)?.with(|ctx| {
@@ -30,7 +30,7 @@ pub(crate) fn classify(kind: ScriptKind, source: &str) -> Result<Form<'_>, Failu
         let is_function = matches!(first_word, Some("function" | "async" | "handler"));
         let expression_error = match (kind, is_function) {
             (ScriptKind::Filter, true) => {
-                return Err(Failure::new("a filter is an expression, not a function"));
+                return Err(Failure::new("a filter must be an expression, not a function"));
             }
             (ScriptKind::Transform, true) => None,
             (_, false) => match find_expression(&ctx, source) {

@@ -9,7 +9,7 @@ use rustix::time::{ClockId, clock_gettime};
 
 use super::failure::Failure;
 
-/// The thread looks this often, and gives the engine this long to stop by itself.
+/// The thread checks this often, and gives the engine this long to stop by itself.
 const INTERVAL: Duration = Duration::from_millis(40);
 /// Reading the CPU time takes a system call, which costs more than most filters.
 const PRECISION: Duration = Duration::from_millis(1);
@@ -35,7 +35,7 @@ pub(crate) fn within<T>(budget: Duration, work: impl FnOnce() -> Result<T, Failu
     }
 }
 
-/// Says whether the running script has used up its time.
+/// Whether the running script has used up its time.
 pub(crate) fn is_expired() -> bool {
     timer().is_some_and(|timer| cpu_time() > timer.deadline)
 }

@@ -36,7 +36,7 @@ fn serve() -> io::Result<()> {
     });
     start_watchdog(Arc::clone(&outbox))?;
     if let Err(error) = confine(outbox.pipe.as_raw_fd()) {
-        return outbox.send(Some(format!("it cannot be confined: {error}")));
+        return outbox.send(Some(format!("failed to confine the process: {error}")));
     }
     let mut input = io::stdin().lock();
     // The most recently used engine comes first.
@@ -65,7 +65,7 @@ fn start_watchdog(outbox: Arc<Outbox>) -> io::Result<()> {
             drop(outbox.send(Some("a script could not be interrupted".into())));
         })
     })?;
-    // Order: a starting thread makes system calls that the confinement refuses.
+    // Order: a starting thread makes system calls that the confinement blocks.
     STARTED.wait();
     Ok(())
 }
@@ -78,7 +78,7 @@ fn read(input: &mut impl Read) -> io::Result<Request> {
     Request::decode(Bytes::from(bytes)).map_err(io::Error::other)
 }
 
-/// Answers runs until the tenant's turn is over, and returns the engine if it may be kept.
+/// Executes runs until the tenant's turn is over, and returns the engine if it may be kept.
 fn run_batch(mut engine: Engine, request: &Request, outbox: &Outbox) -> Option<Engine> {
     let started = watchdog::cpu_time();
     let mut bytes = 0;
@@ -101,7 +101,7 @@ fn run_batch(mut engine: Engine, request: &Request, outbox: &Outbox) -> Option<E
     engine.end_turn(watchdog::cpu_time().saturating_sub(started))
 }
 
-/// Collects a batch's answers where the watchdog can send them too.
+/// Collects a batch's results, so that the watchdog can send them too.
 struct Outbox {
     pipe: File,
     answers: Mutex<Vec<Answer>>,
