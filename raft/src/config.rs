@@ -224,7 +224,7 @@ pub(crate) fn core_config(timings: &Timings) -> Result<openraft::Config, StartEr
         ..openraft::Config::default()
     }
     .validate()
-    .map_err(|error| StartError::Setting(format!("raft timings: {error}")))
+    .map_err(|error| StartError::Setting(format!("invalid Raft timing settings: {error}")))
 }
 
 #[cfg(test)]

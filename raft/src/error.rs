@@ -7,14 +7,13 @@ use pushrail_machine::store::StoreError;
 use pushrail_model::ids::{LogIndex, NodeId};
 
 /// The recovery advice for a data directory that has lost data.
-pub const RECOVERY: &str = "the other nodes hold what is missing: put this directory aside, start the node on an empty \
-                            one, and where `pushrail cluster status` does not show it live within a minute, restart \
-                            the leader: the next one fills it";
+pub const RECOVERY: &str = "to recover the data from the other nodes, move this directory aside and start the node \
+     with an empty one; if `pushrail cluster status` does not show the node as live within a minute, restart the \
+     leader so that the next leader sends it the data";
 
 /// The advice for a node that was removed from its cluster.
-pub const REMOVED: &str = "the cluster has removed this node for good, and its number is never used again: to add this \
-                           machine anew, start a node with a new number on an empty directory, and run `pushrail cluster \
-                           add`";
+pub const REMOVED: &str = "this node was permanently removed from the cluster, and its id cannot be reused; to add \
+     this machine again, start a node with a new id and an empty directory, then run `pushrail cluster add`";
 
 /// A replica could not be started.
 #[derive(Debug, thiserror::Error)]
@@ -182,8 +181,8 @@ fn is_misplaced(error: &io::Error) -> bool {
 pub(crate) fn fitting(found: u8, known: u8) -> String {
     let version = if found > known { "a later" } else { "an earlier" };
     format!(
-        "was written by {version} version of this program, which must go on with it: it has format {found}, and this \
-         version reads {known}"
+        "was written by {version} version of Pushrail, which is required to open it: it has format {found}, but this \
+         version reads format {known}"
     )
 }
 
@@ -197,16 +196,16 @@ pub(crate) fn in_full(error: &dyn std::error::Error) -> String {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InitError {
     /// This node already belongs to a cluster with different members.
-    #[error("this node belongs to a cluster already")]
+    #[error("this node already belongs to a cluster")]
     AlreadyInitialised,
     /// The list of members is invalid.
     #[error("{0}")]
     Members(String),
     /// Some members are unreachable or unsuitable, so no cluster was formed.
-    #[error("nothing was formed: {}", in_words(.0))]
+    #[error("the cluster was not created: {}", in_words(.0))]
     Unfit(Vec<Unfit>),
     /// The cluster was formed, but its first command has no response yet. Retry the request.
-    #[error("the cluster is formed, but its first command has no answer yet: {0}")]
+    #[error("the cluster was created, but its first command is not confirmed yet: {0}")]
     Unfinished(String),
     /// The node has stopped.
     #[error("the node has stopped: {0}")]
@@ -240,7 +239,7 @@ pub enum ProposeError {
         why: String,
     },
     /// The command may have been accepted, or may still be accepted later.
-    #[error("it is unknown whether it was accepted: {why}")]
+    #[error("it is unknown whether the command was accepted: {why}")]
     Unknown {
         /// The reason.
         why: String,
@@ -267,7 +266,7 @@ pub enum ReadError {
         why: String,
     },
     /// This node has not yet applied the requested index.
-    #[error("the state has applied {applied}, asked for was {wanted}")]
+    #[error("this node has applied the log up to index {applied}, but the read requires index {wanted}")]
     Behind {
         /// The applied index.
         applied: LogIndex,
@@ -275,7 +274,7 @@ pub enum ReadError {
         wanted: LogIndex,
     },
     /// The owner of the shard did not report in time.
-    #[error("node {owner} has not reported a fence at {wanted}")]
+    #[error("node {owner} has not confirmed that it applied the change at index {wanted}")]
     Fence {
         /// The shard's owner.
         owner: NodeId,
@@ -283,13 +282,13 @@ pub enum ReadError {
         wanted: LogIndex,
     },
     /// The token was issued by another Raft group.
-    #[error("the token belongs to another group")]
+    #[error("the token belongs to another Raft group")]
     ForeignToken,
     /// The state could not be read.
     #[error("read the state: {0}")]
     State(String),
     /// The cluster has removed this node.
-    #[error("the cluster has removed this node")]
+    #[error("this node was removed from the cluster")]
     Removed,
     /// The node has stopped.
     #[error("the node has stopped")]

@@ -205,7 +205,7 @@ impl LeaseKeeper {
         }
         if stood_still {
             tracing::warn!(
-                "the clocks of this machine stood still for longer than a lease; it catches up first"
+                "this machine's clocks were paused for longer than a lease; catching up before delivering again"
             );
             held.valid_until = None;
             held.catching_up = CatchUp::default();

@@ -70,18 +70,18 @@ pub(crate) async fn last_known(
 /// Checks that there is at least one member and that each has a unique peer address.
 pub(crate) fn check(members: &BTreeMap<NodeId, NodeAddresses>) -> Result<(), InitError> {
     if members.is_empty() {
-        return Err(InitError::Members("a cluster needs a member".to_owned()));
+        return Err(InitError::Members(
+            "a cluster needs at least one member".to_owned(),
+        ));
     }
     let mut seen = BTreeMap::new();
     for (node, addresses) in members {
         if addresses.peer.is_empty() {
-            return Err(InitError::Members(format!(
-                "node {node} has no address for peers"
-            )));
+            return Err(InitError::Members(format!("node {node} has no peer address")));
         }
         if let Some(other) = seen.insert(addresses.peer.as_str(), node) {
             return Err(InitError::Members(format!(
-                "nodes {other} and {node} have the same address for peers, {}",
+                "nodes {other} and {node} have the same peer address, {}",
                 addresses.peer
             )));
         }

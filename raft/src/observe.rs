@@ -64,20 +64,24 @@ impl Watcher {
             self.peers.locate(places.collect());
             let leader = leader_of(&present);
             seen.send_if_modified(|before| {
-            let moved = *before != leader;
-            if moved {
-                if leader.is_some() {
-                    ::metrics::counter!(metrics::RAFT_LEADER_CHANGES_TOTAL).increment(1);
+                let moved = *before != leader;
+                if moved {
+                    if leader.is_some() {
+                        ::metrics::counter!(metrics::RAFT_LEADER_CHANGES_TOTAL).increment(1);
+                    }
+                    tracing::info!(
+                        leader = ?leader.as_ref().map(|leader| leader.node.0),
+                        term = present.vote.leader_id.term,
+                        "leader changed"
+                    );
+                    before.clone_from(&leader);
                 }
-                tracing::info!(leader = ?leader.as_ref().map(|leader| leader.node.0), term = present.vote.leader_id.term, "the leader has changed");
-                before.clone_from(&leader);
-            }
-            moved
-        });
+                moved
+            });
             if server.changed().await.is_err() {
                 self.lease_table.resign();
                 self.time.resign();
-                self.fail(Failure::internal("the consensus core has ended"));
+                self.fail(Failure::internal("the consensus core has stopped"));
                 return;
             }
         }
@@ -171,8 +175,9 @@ impl Watcher {
         let theirs = self.peers.stranger_to(&others)?;
         let ours = self.peers.cluster().unwrap_or_default();
         Some(format!(
-            "the data directory is of cluster {ours:032x}, and at the addresses of all its other nodes runs cluster \
-             {theirs:032x}: start this node on its own directory, or with the addresses of its own cluster"
+            "the data directory belongs to cluster {ours:032x}, but the nodes at all its peer addresses belong to \
+             cluster {theirs:032x}; start this node with the correct directory, or with the addresses of its own \
+             cluster"
         ))
     }
 
@@ -195,7 +200,7 @@ impl Watcher {
         if !dir.votes() && lease.valid_until.is_some() {
             dir.allow_voting().map_err(text)?;
             self.peers.allow_voting();
-            tracing::info!("this node has caught up, and votes from now on");
+            tracing::info!("this node has caught up and can now vote");
         }
         Ok(true)
     }

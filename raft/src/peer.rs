@@ -174,7 +174,7 @@ impl Peer {
         if self.peers.may_campaign() {
             return Ok(());
         }
-        let why = "this node's data directory is new: it asks for no vote before it has caught up";
+        let why = "this node's data directory is new, so it does not request votes until it has caught up";
         Err(unreachable(&Status::failed_precondition(why)))
     }
 

@@ -205,12 +205,12 @@ impl BatcherHandle {
         let weight = commands.iter().map(Command::weight).sum();
         let command = encode_commands(commands);
         if command.len() + BATCH_HEAD_BYTES > limits::ENTRY_BYTES_MAX {
-            return Err(not_accepted("the command is larger than an entry may be"));
+            return Err(not_accepted("the command exceeds the size limit of a log entry"));
         }
         let kib = u32::try_from(command.len() / 1024 + 1).unwrap_or(u32::MAX);
         let room = timeout_at(deadline, Arc::clone(&queue.room).acquire_many_owned(kib))
             .await
-            .map_err(|_| not_accepted("too many commands wait at this node"))?
+            .map_err(|_| not_accepted("too many commands are queued on this node"))?
             .map_err(|_| not_accepted("the node is stopping"))?;
         let (reply, answer) = oneshot::channel();
         let waiter = Waiter {
@@ -226,14 +226,14 @@ impl BatcherHandle {
         match timeout_at(deadline, queue.waiters.send(waiter)).await {
             Ok(Ok(())) => {}
             Ok(Err(_)) => return Err(not_accepted("the node is stopping")),
-            Err(_) => return Err(not_accepted("too many commands wait at this node")),
+            Err(_) => return Err(not_accepted("too many commands are queued on this node")),
         }
         // The batcher normally responds by the deadline. This timeout covers the case that it is stuck.
         let unknown = |why: &str| ProposeError::Unknown { why: why.to_owned() };
         match timeout_at(deadline + GRACE, answer).await {
             Ok(Ok(answer)) => answer,
-            Ok(Err(_)) => Err(unknown("the node stopped before the answer came")),
-            Err(_) => Err(unknown("no answer came in time")),
+            Ok(Err(_)) => Err(unknown("the node stopped before the response arrived")),
+            Err(_) => Err(unknown("timed out waiting for the response")),
         }
     }
 }

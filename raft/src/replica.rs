@@ -105,7 +105,7 @@ impl Replica {
             Response::Done | Response::Rejected(Rejection::AlreadyInitialised)
         ) {
             return Err(InitError::Unfinished(format!(
-                "it was answered {:?}",
+                "unexpected response {:?}",
                 proposed.response
             )));
         }

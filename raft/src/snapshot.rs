@@ -79,7 +79,10 @@ impl Snapshots {
             let meta = describe(&arrived)?;
             if meta.last_log_id > snapshots.shared.state.progress().borrow().applied {
                 let index = meta.last_log_id.map(|id| id.index);
-                tracing::info!(index, "a snapshot had arrived, and becomes the state");
+                tracing::info!(
+                    index,
+                    "installing a snapshot that was received before the restart"
+                );
                 snapshots.install(&meta, &SnapshotFiles::Arrived(arrived))?;
             } else {
                 fs::remove_dir_all(arrived).map_err(failed)?;
@@ -157,7 +160,7 @@ impl Snapshots {
             fs::rename(&arriving, &arrived)?;
             sync_dir(&self.shared.dir)
         };
-        name().map_err(|error| io_error(format!("keep the snapshot {}", arriving.display()), error))?;
+        name().map_err(|error| io_error(format!("store the snapshot {}", arriving.display()), error))?;
         Ok(Snapshot {
             meta,
             snapshot: SnapshotFiles::Arrived(arrived),
@@ -177,7 +180,7 @@ impl Snapshots {
         };
         let found = describe(&path)?;
         if found != *meta {
-            let text = format!("it shows {found}, and should show {meta}");
+            let text = format!("it contains {found}, but {meta} was expected");
             return Err(io_error(
                 format!("install the snapshot {}", path.display()),
                 io::Error::new(io::ErrorKind::InvalidData, text),
@@ -265,7 +268,7 @@ impl Drop for Files {
     fn drop(&mut self) {
         if let Err(error) = remove(&self.path) {
             // The files only waste space, and the next start tries again.
-            tracing::warn!(path = %self.path.display(), %error, "a snapshot that was sent could not be removed");
+            tracing::warn!(path = %self.path.display(), %error, "failed to delete a snapshot after sending it");
         }
     }
 }

@@ -230,7 +230,7 @@ impl Parts {
         };
         let tls = config.tls.as_ref().map(PeerTls::port);
         let serving = service::serve(service, listener, tls);
-        tasks.spawn_on(supervisor.task("the listener for peers", serving), &core);
+        tasks.spawn_on(supervisor.task("the peer listener", serving), &core);
         // Order: check for another process with this node ID before sending any Raft message.
         if let Err(error) = alone(&bootstrapper, &members, &config, &dir).await {
             stop.cancel();
@@ -257,10 +257,7 @@ impl Parts {
             };
             tasks.spawn_on(supervisor.task("the eraser", eraser.run()), &core);
         }
-        tasks.spawn_on(
-            supervisor.task("the care for the log's length", trimmer.run()),
-            &core,
-        );
+        tasks.spawn_on(supervisor.task("the log purger", trimmer.run()), &core);
         let reclaimer = Reclaimer {
             state: opened.state.clone(),
             snapshots: snapshots.clone(),
@@ -281,8 +278,11 @@ impl Parts {
             stop: stop.clone(),
         };
         let leadership = watcher.clone().leadership(leader);
-        tasks.spawn_on(supervisor.task("the watch of the leadership", leadership), &core);
-        tasks.spawn_on(supervisor.task("the watch of the core", watcher.pulse()), &core);
+        tasks.spawn_on(supervisor.task("the leadership watcher", leadership), &core);
+        tasks.spawn_on(
+            supervisor.task("the consensus core watcher", watcher.pulse()),
+            &core,
+        );
         let leadership_transfer = LeadershipTransfer::new(
             state.clone(),
             Arc::clone(&lease_table),
@@ -298,11 +298,11 @@ impl Parts {
             clock: Arc::clone(&clock),
             stop: stop.clone(),
         };
-        tasks.spawn_on(supervisor.task("the watch of the members", steward.run()), &core);
+        tasks.spawn_on(supervisor.task("the membership watcher", steward.run()), &core);
         let clocks = ClockWatch::new(time, leadership_transfer, stop.clone());
-        tasks.spawn_on(supervisor.task("the watch of the clocks", clocks.run()), &core);
+        tasks.spawn_on(supervisor.task("the clock watcher", clocks.run()), &core);
         let drain = drain::keep_out(state.clone(), Arc::clone(&lease), stop.clone());
-        tasks.spawn_on(supervisor.task("the watch of the drain", drain), &core);
+        tasks.spawn_on(supervisor.task("the drain watcher", drain), &core);
         let verifying = Arc::clone(&verifier).run(stop.clone());
         tasks.spawn_on(supervisor.task("the verifier", verifying), &core);
         let disk = disk::watch(
@@ -311,7 +311,7 @@ impl Parts {
             Arc::clone(&lease),
             stop.clone(),
         );
-        tasks.spawn_on(supervisor.task("the watch of the disk", disk), &core);
+        tasks.spawn_on(supervisor.task("the disk watcher", disk), &core);
         let asking = lease::keep_asking(
             Arc::clone(&questions),
             Arc::clone(&lease),
@@ -394,7 +394,7 @@ async fn alone(
     };
     let path = config.data_dir.clone();
     if !is_member {
-        let why = format!("{why}: stop that process before you start this one");
+        let why = format!("{why}; stop that process before you start this one");
         return Err(StartError::Refused { path, why });
     }
     let why = format!("{}; {RECOVERY}", mark_outdated(dir, &why));

@@ -321,7 +321,7 @@ impl State {
             }
             Ok(())
         };
-        remove().map_err(|error| io_error(format!("tidy {}", self.shared.dir.display()), error))
+        remove().map_err(|error| io_error(format!("clean up {}", self.shared.dir.display()), error))
     }
 }
 
@@ -378,7 +378,7 @@ fn decode_id(bytes: bytes::Bytes) -> Result<LogId, StoreError> {
 
 fn damaged_meta(error: wire::WireError) -> StoreError {
     io_error(
-        "read how far the state has come".into(),
+        "read the state's progress".into(),
         io::Error::new(io::ErrorKind::InvalidData, error),
     )
 }
@@ -428,7 +428,7 @@ fn read_current(dir: &Path) -> Result<Option<u64>, StoreError> {
         None => {
             let damaged = io::Error::new(
                 io::ErrorKind::InvalidData,
-                format!("its bytes 0 to {} are damaged", bytes.len()),
+                format!("bytes 0 to {} are damaged", bytes.len()),
             );
             Err(io_error(format!("read {}", path.display()), damaged))
         }

@@ -132,10 +132,7 @@ pub(crate) fn tell_first(failure: &watch::Sender<Option<Failure>>, new: Failure)
 fn panicked(name: &str, panic: &(dyn Any + Send)) -> Failure {
     let text = panic.downcast_ref::<&str>().copied();
     let text = text.or_else(|| panic.downcast_ref::<String>().map(String::as_str));
-    Failure::internal(format!(
-        "{name} panicked: {}",
-        text.unwrap_or("it did not say why")
-    ))
+    Failure::internal(format!("{name} panicked: {}", text.unwrap_or("no panic message")))
 }
 
 #[cfg(test)]

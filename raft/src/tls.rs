@@ -58,7 +58,7 @@ impl PeerTls {
             failed: Arc::new(move |caller, error| {
                 // Limit the log rate, because an unknown client may retry continuously.
                 if log_limit.allows(&caller.to_string()) {
-                    tracing::warn!(%caller, %error, "a connection to the port for other nodes was refused");
+                    tracing::warn!(%caller, %error, "rejected a connection to the peer port");
                 }
             }),
         }

@@ -73,7 +73,8 @@ impl StoppedNode {
             return Err(StartError::Damaged {
                 path: PathBuf::from(self.dir.root()),
                 why: format!(
-                    "its state is of cluster {:032x}, and all else of cluster {ours:032x}; {RECOVERY}",
+                    "its state belongs to cluster {:032x}, but its other files belong to cluster {ours:032x}; \
+                     {RECOVERY}",
                     row.cluster
                 ),
             });

@@ -89,10 +89,10 @@ impl DataDir {
             Some(_) if root.join(IDENTITY).exists() => Ok(()),
             // Only a Pushrail data directory has all these entries.
             Some(_) if OURS.iter().all(|name| root.join(name).exists()) => {
-                Err(damaged(format!("its file `{IDENTITY}` is gone; {RECOVERY}")))
+                Err(damaged(format!("its file `{IDENTITY}` is missing; {RECOVERY}")))
             }
             Some(foreign) => Err(refuse(format!(
-                "it holds `{foreign}` but no file `{IDENTITY}`, so it is not known whose data it is; name an empty directory"
+                "it contains `{foreign}` but no file `{IDENTITY}`, so its owner is unknown; use an empty directory"
             ))),
             None => Ok(()),
         };
@@ -112,7 +112,9 @@ impl DataDir {
         match lock.try_lock() {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) => {
-                return Err(refuse("another process uses it; stop that one first".into()));
+                return Err(refuse(
+                    "another process is using it; stop that process first".into(),
+                ));
             }
             Err(TryLockError::Error(source)) => return Err(io(source)),
         }
@@ -132,7 +134,7 @@ impl DataDir {
         };
         if found.node != node.0 {
             return Err(refuse(format!(
-                "its file `{IDENTITY}` says that it belongs to node {}, and this is node {node}",
+                "according to its file `{IDENTITY}`, it belongs to node {}, but this is node {node}",
                 found.node
             )));
         }
@@ -146,7 +148,7 @@ impl DataDir {
         }
         if !found.complete {
             return Err(refuse(
-                "its making was interrupted, so it holds nothing yet; remove it and start again".into(),
+                "its creation was interrupted, so it contains no data; delete it and start again".into(),
             ));
         }
         let dir = Self {
@@ -170,7 +172,7 @@ impl DataDir {
         ];
         if let Some(missing) = parts.iter().find(|part| !part.exists()) {
             return Err(damaged(format!(
-                "{} is missing; put it back, or: {RECOVERY}",
+                "{} is missing; put it back if you can; otherwise, {RECOVERY}",
                 missing.display()
             )));
         }
@@ -260,7 +262,9 @@ impl DataDir {
             Some(known) if known == cluster => Ok(()),
             Some(known) => Err(StartError::Refused {
                 path: self.root.clone(),
-                why: format!("it belongs to cluster {known:032x}, and its state to cluster {cluster:032x}"),
+                why: format!(
+                    "it belongs to cluster {known:032x}, but its state belongs to cluster {cluster:032x}"
+                ),
             }),
             None => {
                 self.identity.cluster = Some(cluster);
@@ -368,8 +372,9 @@ impl DataDir {
 /// Records that the directory is an outdated copy, and returns the reason as recorded. Each start raises the start
 /// count, so without the record the cluster would accept the copy after enough restarts.
 pub(crate) fn mark_outdated(dir: &Mutex<Option<DataDir>>, evidence: &str) -> String {
-    let why =
-        format!("the directory is an outdated copy, and lacks what this node has acknowledged ({evidence})");
+    let why = format!(
+        "the directory is an outdated copy, and lacks data that this node has acknowledged ({evidence})"
+    );
     let dir = dir.lock().unwrap_or_else(PoisonError::into_inner);
     if let Some(Err(error)) = dir.as_ref().map(|dir| dir.mark_diverged(&why)) {
         tracing::error!(
@@ -443,7 +448,7 @@ const fn version_for(format: u32) -> u8 {
 /// Parses an identity file into its version and record.
 fn parse(bytes: &[u8]) -> Result<(u8, Identity), Unreadable> {
     // One checksum covers the whole small file, so the error reports the whole byte range.
-    let damaged = || Unreadable::Damaged(format!("is damaged in its bytes 0 to {}", bytes.len()));
+    let damaged = || Unreadable::Damaged(format!("is damaged in bytes 0 to {}", bytes.len()));
     let (checked, sum) = bytes.split_last_chunk::<4>().ok_or_else(damaged)?;
     if crc32c::crc32c(checked) != u32::from_le_bytes(*sum) || checked.len() > RECORD_BYTES_MAX {
         return Err(damaged());

@@ -91,8 +91,8 @@ fn same_cluster(dir: &DataDir, state: &State) -> Result<(), StartError> {
         (Some(ours), Some(row)) if row.cluster != ours => Err(StartError::Damaged {
             path: dir.root().to_path_buf(),
             why: format!(
-                "the state in {} is of cluster {:032x}, and all else there of cluster {ours:032x}: put back what belongs \
-                 here, if it is there still; {RECOVERY}",
+                "the state in {} belongs to cluster {:032x}, but the other files belong to cluster {ours:032x}; put \
+                 the original files back if you still have them; {RECOVERY}",
                 dir.state().display(),
                 row.cluster
             ),
@@ -113,7 +113,7 @@ fn fit(root: &Path, log: &LogStore, state: &State) -> Result<(), StartError> {
         return Err(StartError::Damaged {
             path: root.to_path_buf(),
             why: format!(
-                "the state in {} ends at {}, and the log begins only after {}; {RECOVERY}",
+                "the state in {} ends at {}, but the log begins only after {}; {RECOVERY}",
                 state.current().store.path().display(),
                 words(applied),
                 words(purged),
@@ -128,14 +128,14 @@ fn fit(root: &Path, log: &LogStore, state: &State) -> Result<(), StartError> {
         tracing::warn!(
             applied,
             last_log = last,
-            "the state was flushed ahead of the log, and is made again from it"
+            "the state was flushed ahead of the log; rebuilding it from the log"
         );
         return state.begin_anew().map_err(|error| unusable(root, error));
     }
     tracing::warn!(
         applied,
         last_log = last,
-        "the state was flushed ahead of the log, which begins anew after it"
+        "the state was flushed ahead of the log; restarting the log after it"
     );
     log.begin_after(ahead).map_err(StartError::Log)
 }

@@ -32,7 +32,9 @@ pub(crate) async fn keep_out(state: OwnState, lease: Arc<LeaseKeeper>, stop: Can
         let may_stand = stands_for_election(drained, lease.unanswered());
         if may_stand != stands {
             if drained && may_stand {
-                tracing::warn!("no leader answers, and this drained node stands for election again");
+                tracing::warn!(
+                    "no leader is responding; this drained node is taking part in elections again"
+                );
             }
             state.raft().runtime_config().elect(may_stand);
             stands = may_stand;

@@ -86,7 +86,7 @@ impl LeadershipTransfer {
                 others.retain(|candidate| {
                     is_nearer(candidate, left) && !sight.off.contains_key(&candidate.node)
                 });
-                format!("its state has {left} entries to apply before it can say the time")
+                format!("it must apply {left} more entries before it can assign timestamps")
             }
             (_, None) if self.lease.reported().drained => {
                 others.retain(|candidate| candidate.is_level() && !sight.off.contains_key(&candidate.node));
@@ -100,14 +100,14 @@ impl LeadershipTransfer {
                 if (others.len() + 1) * 2 <= voters {
                     return;
                 }
-                "a node has lost what it had acknowledged, and another leader fills it again".to_owned()
+                "a node has lost acknowledged entries, and only a new leader can resend them".to_owned()
             }
         };
         let Some(TransferCandidate { node: candidate, .. }) = candidates::best(&others) else {
             return;
         };
         if begun.is_none() {
-            tracing::warn!(node = %raft.node_id(), %candidate, why, "this leader steps aside");
+            tracing::warn!(node = %raft.node_id(), %candidate, why, "handing over leadership");
         }
         self.begun = Some((sight.term, Instant::now()));
         // This fails only if the Raft core has stopped, which other tasks detect.

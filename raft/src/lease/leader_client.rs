@@ -193,7 +193,7 @@ impl LeaderClient {
                     .await
                     .unwrap_or_else(|_| {
                         Err(ReadError::NoLeader {
-                            why: "the leader did not answer in time".to_owned(),
+                            why: "the leader did not respond in time".to_owned(),
                         })
                     }),
                 None => Err(no_leader()),
@@ -234,7 +234,7 @@ async fn within<T>(
         Ok(Ok(response)) => Ok(response.into_inner()),
         Ok(Err(status)) => Err(unanswered(&status)),
         Err(_) => Err(ReadError::NoLeader {
-            why: "the leader did not answer in time".to_owned(),
+            why: "the leader did not respond in time".to_owned(),
         }),
     }
 }

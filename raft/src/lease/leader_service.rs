@@ -159,7 +159,7 @@ impl LeaderService {
         {
             return Err(LeaderError::NotLeading {
                 why: format!(
-                    "the leadership of term {term} has just begun or ended, or the node's shards are being given away"
+                    "the leadership of term {term} has just begun or ended, or the node's shards are being reassigned"
                 ),
             });
         }

@@ -17,11 +17,11 @@ use crate::log::watermark::{Mark, WatermarkError};
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LogDamage {
     /// The file is missing.
-    #[error("the log file {path} is missing: what was acknowledged is gone")]
+    #[error("the log file {path} is missing: acknowledged data is lost")]
     Missing { path: PathBuf },
     /// The file is truncated.
     #[error(
-        "the log file {path} ends at byte {length}, and had {wanted} on disk: what was acknowledged is gone"
+        "the log file {path} ends at byte {length}, but {wanted} bytes were flushed: acknowledged data is lost"
     )]
     Short { path: PathBuf, length: u64, wanted: u64 },
     /// The file's contents are corrupt.
@@ -58,7 +58,7 @@ pub(crate) enum LogError {
     #[error(transparent)]
     Damage(#[from] LogDamage),
     /// The log has lost data that was synced.
-    #[error("the log in {dir} {lost}: what was acknowledged is gone")]
+    #[error("the log in {dir} {lost}: acknowledged data is lost")]
     Lost { dir: PathBuf, lost: String },
 }
 
@@ -84,7 +84,7 @@ pub(crate) fn check(
             return Err(LogDamage::Damaged {
                 path,
                 offset: seal.upto - seal.chunk,
-                what: format!("it goes on to byte {length} where it should end"),
+                what: format!("the file should end there, but continues to byte {length}"),
             });
         }
         hold(config, &path, seal)?;
@@ -119,7 +119,7 @@ fn hold(config: &Arc<raft_log::Config>, path: &Path, seal: &Sealed) -> Result<()
 fn first_damage(config: &Arc<raft_log::Config>, path: &Path, seal: &Sealed) -> LogDamage {
     let (offset, what) = match unreadable(config, Some(seal.chunk)) {
         Some((_, offset, what)) if offset < seal.upto - seal.chunk => (offset, what),
-        Some(_) | None => (0, "it holds other records than were written".to_owned()),
+        Some(_) | None => (0, "its records differ from those that were written".to_owned()),
     };
     LogDamage::Damaged {
         path: path.to_path_buf(),
@@ -168,7 +168,7 @@ pub(crate) fn lost(log: &RaftLog<LogTypes>, mark: &Mark) -> io::Result<Option<St
     if vote < mark.vote {
         let (present, wanted) = (words(vote), words(mark.vote));
         return Ok(Some(format!(
-            "has the vote {present}, and once had {wanted} on disk"
+            "has the vote {present}, but the vote {wanted} was flushed earlier"
         )));
     }
     if let Some(why) = begins_late(log)? {
@@ -192,7 +192,7 @@ pub(crate) fn lost(log: &RaftLog<LogTypes>, mark: &Mark) -> io::Result<Option<St
         return Ok(None);
     }
     let last = words(state.last().map(|id| id.0));
-    Ok(Some(format!("ends at {last}, and once had {marked} on disk")))
+    Ok(Some(format!("ends at {last}, but was flushed up to {marked}")))
 }
 
 /// Describes any gap at the start of the log. Old entries may be missing only if the log records them as purged.
@@ -209,8 +209,8 @@ fn begins_late(log: &RaftLog<LogTypes>) -> io::Result<Option<String>> {
     let first = log.read(wanted, last + 1).next().transpose()?;
     Ok(match first {
         Some((id, _)) if id.0.index == wanted => None,
-        Some((id, _)) => Some(format!("begins at {}, and should at index {wanted}", id.0)),
-        None => Some(format!("holds nothing from index {wanted} to {last}")),
+        Some((id, _)) => Some(format!("begins at {}, but should begin at index {wanted}", id.0)),
+        None => Some(format!("has no entries from index {wanted} to {last}")),
     })
 }
 

@@ -253,7 +253,7 @@ impl Group {
     }
 
     fn fail(&self, error: &io::Error, mut waiters: Vec<Waiter>) {
-        let why = format!("the log could not be brought to disk: {}", in_full(error));
+        let why = format!("failed to flush the log to disk: {}", in_full(error));
         // An invalid request to `raft-log` is not a disk failure.
         let cause = if error.kind() == io::ErrorKind::InvalidInput {
             Cause::Other

@@ -77,8 +77,8 @@ pub(crate) fn failure(index: u64) -> Failure {
     Failure {
         cause: Cause::Parted,
         why: format!(
-            "entry {index} of its log is another one than the leader's: the data directory of this node, or those of \
-             other nodes, were put back to older copies"
+            "entry {index} of its log differs from the leader's: the data directory of this node or of other nodes was \
+             replaced with an older copy"
         ),
     }
 }

@@ -20,15 +20,17 @@ pub(crate) struct Origin {
 pub(crate) enum Stranger {
     /// The file belongs to another directory.
     #[error(
-        "belongs to another data directory than the file `identity` beside it: put back what belongs here, if it is there still"
+        "belongs to a different data directory than the file `identity` next to it; put the original files back if you \
+         still have them"
     )]
     Foreign,
     /// The file is an outdated copy.
-    #[error("is an older copy, from before the last start: what was acknowledged since is gone")]
+    #[error("is an older copy from before the last start: data acknowledged since then is lost")]
     Older,
     /// The file is newer than the directory's identity record.
     #[error(
-        "is newer than the file `identity` beside it, which is an older copy: put back the newest, if it is there still"
+        "is newer than the file `identity` next to it, which is an older copy; put the latest file back if you still \
+         have it"
     )]
     Newer,
 }

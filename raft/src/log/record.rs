@@ -232,7 +232,7 @@ fn unframe<R: Read>(mut from: R) -> io::Result<(u8, Bytes)> {
 fn damaged(what: String) -> io::Error {
     io::Error::new(
         io::ErrorKind::InvalidData,
-        format!("{what} is damaged, or written by a later version"),
+        format!("{what} is damaged, or was written by a later version"),
     )
 }
 

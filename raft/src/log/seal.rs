@@ -37,7 +37,7 @@ pub(crate) struct Sealed {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SealsError {
     /// An I/O operation failed.
-    #[error("{what} the log's seals {path}")]
+    #[error("{what} the log's checksum file {path}")]
     Io {
         what: &'static str,
         path: PathBuf,
@@ -45,11 +45,12 @@ pub(crate) enum SealsError {
         source: io::Error,
     },
     /// The file is corrupt.
-    #[error("the log's seals {path} are damaged at byte {offset}")]
+    #[error("the log's checksum file {path} is damaged at byte {offset}")]
     Damaged { path: PathBuf, offset: u64 },
     /// The file belongs to another data directory.
     #[error(
-        "the log's seals {path} belong to another data directory than the file `identity` beside them: put back what belongs here, if it is there still"
+        "the log's checksum file {path} belongs to a different data directory than the file `identity` next to it; put \
+         the original files back if you still have them"
     )]
     Foreign { path: PathBuf },
 }
@@ -131,7 +132,7 @@ impl Seals {
                 .and_then(|()| self.file.sync_data()),
             _ => self.forget(gone),
         };
-        added.map_err(|error| named("seal the log in", &self.path, &error))
+        added.map_err(|error| named("record the checksums of the log in", &self.path, &error))
     }
 
     /// Atomically rewrites the file without the first `gone` seals.
@@ -190,14 +191,14 @@ impl Sealer {
             let path = PathBuf::from(self.wal.chunk_path(ChunkId(self.at.chunk)));
             let file = match self.file.take() {
                 Some(file) => file,
-                None => File::open(&path).map_err(|error| named("sum up", &path, &error))?,
+                None => File::open(&path).map_err(|error| named("compute the checksum of", &path, &error))?,
             };
             let wanted = usize::try_from(end - self.at.upto)
                 .unwrap_or(usize::MAX)
                 .min(BUFFER);
             let read = file
                 .read_at(&mut self.buffer[..wanted], self.at.upto - self.at.chunk)
-                .map_err(|error| named("sum up", &path, &error))?;
+                .map_err(|error| named("compute the checksum of", &path, &error))?;
             if read > 0 {
                 self.at.sum = crc32c::crc32c_append(self.at.sum, &self.buffer[..read]);
                 self.at.upto += read as u64;
@@ -212,7 +213,7 @@ impl Sealer {
                 };
             } else {
                 let gone = io::Error::from(io::ErrorKind::UnexpectedEof);
-                return Err(named("sum up", &path, &gone));
+                return Err(named("compute the checksum of", &path, &gone));
             }
         }
         Ok(self.at)

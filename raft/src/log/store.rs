@@ -239,7 +239,8 @@ impl LogStore {
             self.group().tell_failure(Failure {
                 cause: Cause::of_io(error),
                 why: format!(
-                    "the log in {} could not be read from index {start}: {error}; the next start names file and byte",
+                    "the log in {} could not be read from index {start}: {error}; the next start reports the file and \
+                     byte offset",
                     self.read().config().wal.dir
                 ),
             });

@@ -83,7 +83,7 @@ impl Trimmer {
             Step::Rest => Ok(()),
             Step::Snapshot => trigger.snapshot().await,
             Step::Purge(upto) => {
-                tracing::debug!(upto, "the log's beginning is purged");
+                tracing::debug!(upto, "purged the oldest log entries");
                 trigger.purge_log(upto).await
             }
         };

@@ -367,7 +367,7 @@ mod tests {
         let refused = Watermark::open(&path, &Origin::fixed(1 << 40)).unwrap_err();
 
         assert!(
-            refused.to_string().contains("another data directory"),
+            refused.to_string().contains("a different data directory"),
             "{refused}"
         );
     }

@@ -119,7 +119,7 @@ impl Bootstrapper {
             && now < *since + PROMISE
         {
             return Err(format!(
-                "is being made one of {} just now; try again in {} s",
+                "is currently joining a new cluster of {}; try again in {} s",
                 names(others.keys()),
                 PROMISE.as_secs()
             ));
@@ -185,7 +185,7 @@ impl Bootstrapper {
             let ours = self.peers.cluster().map(|cluster| format!("{cluster:032x}"));
             if found.node != node.0 {
                 return Err(format!(
-                    "is node {}: correct the number or the address",
+                    "is node {}; correct the id or the address",
                     found.node
                 ));
             }
@@ -198,7 +198,8 @@ impl Bootstrapper {
             }
             if found.format.max(format::FIRST) < format {
                 return Err(format!(
-                    "reads formats of the data up to {}, and they have {format}: start it on the version of the others",
+                    "supports data formats up to {}, but the cluster uses format {format}; run the same version as the \
+                     other nodes",
                     found.format.max(format::FIRST)
                 ));
             }
@@ -219,25 +220,21 @@ impl Bootstrapper {
                 tracing::warn!(
                     address,
                     found = other.node,
-                    "another node answers at this node's address for peers"
+                    "another node responds at this node's peer address"
                 );
                 Ok(())
             }
             Ok(other) if other.run != run(self.peers.start().run) => Err(Duplicate {
                 is_member: other.cluster.is_some(),
                 why: format!(
-                    "node {me} runs already at {address}, in start {} of its own directory",
+                    "node {me} is already running at {address} (start {} of its data directory)",
                     other.boot
                 ),
             }),
             Ok(_) => Ok(()),
             Err(status) => {
                 let error = status.message();
-                tracing::warn!(
-                    address,
-                    error,
-                    "this node was not reached at its own address for peers"
-                );
+                tracing::warn!(address, error, "cannot reach this node at its own peer address");
                 Ok(())
             }
         }
@@ -290,14 +287,12 @@ impl Bootstrapper {
             match self.introduce(node, address).await {
                 Ok(introduction) => return Ok(introduction),
                 Err(status) if status.code() == Code::Unimplemented => {
-                    return Err(
-                        "answers, but not as a node answers its peers: give its address for peers".to_owned(),
-                    );
+                    return Err("responds, but not on a peer port; use the node's peer address".to_owned());
                 }
                 Err(_) if Instant::now() + PAUSE < until => sleep(PAUSE).await,
                 Err(status) => {
                     return Err(format!(
-                        "does not answer ({}): start it, or correct its address for peers",
+                        "does not respond ({}); start it, or correct its peer address",
                         status.message()
                     ));
                 }
@@ -340,14 +335,12 @@ impl Bootstrapper {
         members: &Members,
     ) -> Result<Standing, String> {
         if found.node != wanted.0 {
-            return Err(format!(
-                "is node {}: correct the number or the address",
-                found.node
-            ));
+            return Err(format!("is node {}; correct the id or the address", found.node));
         }
         if wanted == self.peers.me() && found.run != run(self.peers.start().run) {
             return Err(format!(
-                "is another process of this id (start {}): one of them runs on a copy of a data directory, stop it",
+                "is another process with the same node id (start {}); stop the one that runs on a copy of the data \
+                 directory",
                 found.boot
             ));
         }
@@ -378,7 +371,7 @@ impl Bootstrapper {
         };
         timeout_at(until, heard).await.map_err(|_| {
             InitError::Unfinished(
-                "the other members have formed it, but this node has not heard from it".to_owned(),
+                "the other members have created it, but have not contacted this node yet".to_owned(),
             )
         })
     }
@@ -388,7 +381,7 @@ async fn in_time<T>(call: impl Future<Output = Result<tonic::Response<T>, Status
     match timeout(ANSWER, call).await {
         Ok(answer) => answer.map(tonic::Response::into_inner),
         Err(_) => Err(Status::deadline_exceeded(format!(
-            "no answer within {} ms",
+            "no response within {} ms",
             ANSWER.as_millis()
         ))),
     }
@@ -399,10 +392,10 @@ fn run(run: u128) -> Bytes {
 }
 
 fn belongs(cluster: Option<String>, members: &[(NodeId, NodeAddresses)]) -> String {
-    let cluster = cluster.unwrap_or_else(|| "without a name yet".to_owned());
+    let cluster = cluster.unwrap_or_else(|| "(no id yet)".to_owned());
     format!(
-        "belongs to cluster {cluster} of {} already: list a node that belongs to none, or start it on an empty \
-         directory if that cluster is not wanted",
+        "already belongs to cluster {cluster} of {}; use a node that is not in a cluster, or restart it with an empty \
+         directory if you no longer need that cluster",
         names(members.iter().map(|(node, _)| node))
     )
 }

@@ -67,7 +67,7 @@ impl Steward {
                 Ok(members) => members,
                 // If the error is permanent, another reader of the state stops the node.
                 Err(error) => {
-                    tracing::warn!(%error, "the members cannot be read");
+                    tracing::warn!(%error, "failed to read the members");
                     continue;
                 }
             };
@@ -127,7 +127,7 @@ impl Steward {
         let mut others = candidates::others(raft, &self.lease_table, self.clock.monotonic());
         others.retain(|candidate| voters.contains(&candidate.node) && candidate.is_level());
         if let Some(candidate) = candidates::best(&others) {
-            tracing::info!(candidate = %candidate.node, "this leader leaves the cluster, and hands over");
+            tracing::info!(candidate = %candidate.node, "this leader is leaving the cluster; handing over leadership");
             // This fails only if the Raft core has stopped, which other tasks detect.
             raft.trigger().transfer_leader(candidate.node.0).await.ok();
         }
@@ -148,12 +148,12 @@ impl Steward {
         let unchanged = Precondition::<TypeConfig>::LastMembershipLogId {
             last_membership_log_id: seen,
         };
-        tracing::info!(%step, "the members change");
+        tracing::info!(%step, "changing the membership");
         let changing = self.state.raft().change_membership_if(change, false, [unchanged]);
         match timeout(STEP, changing).await {
             Ok(Ok(_)) => {}
-            Ok(Err(error)) => tracing::warn!(%error, %step, "the members were not changed, looking again"),
-            Err(_) => tracing::warn!(%step, "changing the members takes long, looking again"),
+            Ok(Err(error)) => tracing::warn!(%error, %step, "failed to change the membership; retrying"),
+            Err(_) => tracing::warn!(%step, "the membership change is taking a long time; retrying"),
         }
     }
 }

@@ -55,7 +55,7 @@ pub(crate) fn to_entries(
 /// Returns the error for a peer that has lost acknowledged entries. Such a peer has also lost its votes. If it were
 /// counted, it could confirm a deposed leader or complete a quorum that does not guarantee durability.
 fn lost_log() -> Status {
-    Status::data_loss("the node has lost what it had acknowledged")
+    Status::data_loss("the node has lost acknowledged entries")
 }
 
 /// Converts a failed call to an error that makes the Raft core back off before it retries.

@@ -263,7 +263,7 @@ impl Peers {
 
     fn connect(&self, address: &str) -> Result<Channel, Status> {
         let endpoint = Endpoint::from_shared(format!("http://{address}"))
-            .map_err(|_| Status::invalid_argument(format!("`{address}` is not an address")))?
+            .map_err(|_| Status::invalid_argument(format!("`{address}` is not a valid address")))?
             .http2_keep_alive_interval(PING_EVERY)
             .keep_alive_timeout(PING_WITHIN)
             .keep_alive_while_idle(true)
@@ -303,7 +303,7 @@ impl Peers {
             && ours != theirs
         {
             // Only log at debug level, because the caller retries continuously and logs the error once itself.
-            tracing::debug!(node = %source, cluster = %format!("{theirs:032x}"), "a node of another cluster was refused");
+            tracing::debug!(node = %source, cluster = %format!("{theirs:032x}"), "rejected a node of another cluster");
             return Err(reachability::refusal(ours, theirs));
         }
         self.admit_further(&headers)?;
@@ -327,7 +327,7 @@ impl Peers {
         let headers = self.admit(metadata)?;
         if !self.votes() && headers.cluster.is_some() {
             return Err(Status::failed_precondition(format!(
-                "node {} has a new data directory and gives no vote before it has caught up",
+                "node {} has a new data directory and does not vote until it has caught up",
                 self.me
             )));
         }

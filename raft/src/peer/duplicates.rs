@@ -59,12 +59,11 @@ impl Duplicates {
             return Ok(());
         }
         let why = format!(
-            "another process speaks as node {node}, in start {} of its data directory, or did so before; \
-             this is start {}",
+            "another process is or was running as node {node} (start {} of its data directory); this is start {}",
             known.latest.boot, start.boot
         );
         if known.refused.replace(start) != Some(start) {
-            tracing::error!(%node, why, "a second process under a node's id was refused");
+            tracing::error!(%node, why, "rejected a second process with the same node id");
         }
         Err(why)
     }
@@ -105,7 +104,7 @@ mod tests {
 
         let refused = duplicates.admit(NodeId(2), start(5, 51)).unwrap_err();
 
-        assert!(refused.contains("another process speaks as node 2"), "{refused}");
+        assert!(refused.contains("running as node 2"), "{refused}");
         assert!(duplicates.admit(NodeId(2), start(5, 50)).is_ok());
     }
 

@@ -50,7 +50,7 @@ impl Peer {
                     drop(append_responses::to_heartbeat(&self.peers, self.target, response));
                 }
                 Ok(Some(response)) => break Ok(response),
-                Ok(None) => break Err(Status::unavailable("the peer ended the heartbeats")),
+                Ok(None) => break Err(Status::unavailable("the peer closed the heartbeat stream")),
                 Err(status) => break Err(status),
             }
         };

@@ -47,7 +47,7 @@ impl Reachability {
             .note(node, Last::Answered)
             .is_some_and(|before| before != Last::Answered)
         {
-            tracing::info!(%node, "a node answers again");
+            tracing::info!(%node, "node is reachable again");
         }
     }
 
@@ -67,13 +67,14 @@ impl Reachability {
         match last {
             Last::Foreign(cluster) if before != Some(last) => {
                 let cluster = format!("{cluster:032x}");
-                tracing::error!(%node, cluster, "at its address answers a node of another cluster");
+                tracing::error!(%node, cluster, "a node of another cluster responds at a member's address");
             }
             Last::LostLog if before != Some(last) => {
-                tracing::error!(%node, "a node has lost what it acknowledged, and is not counted; the next leader fills it again");
+                tracing::error!(%node, "a node has lost acknowledged entries; it does not count towards the majority \
+                     until the next leader resends them");
             }
             Last::Lost if matches!(before, None | Some(Last::Answered)) => {
-                tracing::warn!(%node, error = status.message(), "a node does not answer");
+                tracing::warn!(%node, error = status.message(), "node is unreachable");
             }
             Last::WrongNode if before != Some(last) => {
                 tracing::warn!(%node, error = status.message(), "another node responds at a member's address");
@@ -122,7 +123,7 @@ impl Reachability {
 /// Returns the rejection of a message from another cluster.
 pub(crate) fn refusal(ours: u128, theirs: u128) -> Status {
     let mut status = Status::failed_precondition(format!(
-        "this node belongs to cluster {ours:032x}, the caller to {theirs:032x}"
+        "this node belongs to cluster {ours:032x}, but the caller belongs to {theirs:032x}"
     ));
     let ours: Result<MetadataValue<Ascii>, _> = format!("{ours:032x}").parse();
     if let Ok(ours) = ours {
@@ -133,7 +134,8 @@ pub(crate) fn refusal(ours: u128, theirs: u128) -> Status {
 
 /// Returns the rejection of a message that was addressed to another node.
 pub(crate) fn wrong_node(me: NodeId, target: NodeId) -> Status {
-    let mut status = Status::failed_precondition(format!("this is node {me}, node {target} was meant"));
+    let mut status =
+        Status::failed_precondition(format!("this is node {me}, but the request is for node {target}"));
     status.metadata_mut().insert(NODE, me.0.into());
     status
 }
@@ -141,7 +143,7 @@ pub(crate) fn wrong_node(me: NodeId, target: NodeId) -> Status {
 /// Returns the rejection of a plaintext call to a peer port that requires TLS.
 pub(crate) fn tls_required() -> Status {
     let mut status = Status::unavailable(
-        "this port takes other nodes alone, with TLS and a certificate of their authority",
+        "this is the peer port, which accepts only other nodes, with TLS and a certificate from the cluster's CA",
     );
     status.metadata_mut().insert(TLS_REQUIRED, 1.into());
     status

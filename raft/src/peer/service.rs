@@ -240,7 +240,7 @@ impl Peer for Service {
                 let weight = match forward::weigh(headers.source, &batch) {
                     Ok(weight) => weight,
                     Err(why) => {
-                        tracing::warn!(node = %headers.source, batch = %number, why, "a batch was refused");
+                        tracing::warn!(node = %headers.source, batch = %number, why, "rejected a batch");
                         reply.send(number, Outcome::Refused { leader: None, why });
                         continue;
                     }
@@ -277,7 +277,7 @@ impl Peer for Service {
         let source = self.peers.admit(request.metadata())?.source;
         let question = request.into_inner();
         if question.node != source.0 {
-            return Err(Status::invalid_argument("a node asks for its own lease"));
+            return Err(Status::invalid_argument("a node can request only its own lease"));
         }
         let grant = self
             .leader_service
@@ -368,7 +368,7 @@ fn unanswered(error: LeaderError) -> Status {
     match error {
         LeaderError::NotLeading { why } => Status::unavailable(why),
         LeaderError::Failed(error @ ReadError::State(_)) => Status::internal(error.to_string()),
-        LeaderError::Removed => Status::unavailable("the node that asks was removed"),
+        LeaderError::Removed => Status::unavailable("the requesting node was removed from the cluster"),
         LeaderError::Failed(error) => Status::unavailable(error.to_string()),
     }
 }

@@ -222,7 +222,7 @@ impl Batcher {
         // Commands that are about to expire would time out in flight. Reject them now, while the outcome is certain.
         self.turn_away(
             Instant::now() + LOOK,
-            "no time was left for the way to the leader",
+            "timed out before the command could be sent to the leader",
         );
         let open = Open::gather(&mut self.waiting)?;
         self.waiting_bytes -= open.command_bytes();
@@ -246,7 +246,7 @@ impl Batcher {
             return false;
         };
         if open.pinned.is_some() && (to.leader.node != self.node || open.sent_before) {
-            let why = "this node no longer leads in the term".to_owned();
+            let why = "this node is no longer the leader of that term".to_owned();
             self.give_up(number, why);
             return true;
         }
@@ -266,7 +266,7 @@ impl Batcher {
         }
         open.sent_before = true;
         open.copies.push(session);
-        open.last_why = format!("node {} has not answered", to.leader.node);
+        open.last_why = format!("node {} has not responded", to.leader.node);
         true
     }
 
@@ -280,11 +280,14 @@ impl Batcher {
             // A resent copy would be retired too, as would every other batch of this process.
             Outcome::Retired => {
                 self.transport.superseded();
-                self.give_up(reply.number, "its session has ended".to_owned());
+                self.give_up(
+                    reply.number,
+                    "this node's session with the cluster has ended".to_owned(),
+                );
             }
             Outcome::Refused { leader, why } => {
                 open.last_why = match leader {
-                    Some(leader) => format!("{why}; node {leader} may"),
+                    Some(leader) => format!("{why}; node {leader} may be the leader"),
                     None => why,
                 };
                 self.pause();
@@ -371,7 +374,7 @@ impl Batcher {
         }
         let why = match self.leader.borrow().as_ref() {
             None => "no leader is known",
-            Some(_) => "too many batches wait for the leader",
+            Some(_) => "too many batches are waiting for the leader",
         };
         self.turn_away(now, why);
     }

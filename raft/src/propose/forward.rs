@@ -40,8 +40,8 @@ impl Transport for LeaderTransport {
     fn superseded(&self) {
         let (node, boot) = (self.peers.me(), self.peers.start().boot);
         self.peers.mark_superseded(format!(
-            "the cluster knows a later start of node {node} than start {boot}; if the directory is new, it was created \
-             while the clock was behind, so correct the clock before you empty it, or use a new node id"
+            "the cluster has seen a later start of node {node} than start {boot}; if the directory is new, it was \
+             created while the clock was behind, so correct the clock before you empty it, or use a new node id"
         ));
     }
 
@@ -141,7 +141,7 @@ impl Call {
             Ok(()) => "the call to the leader ended".to_owned(),
             Err(status) => format!("node {}: {}", self.leader.node, status.message()),
         };
-        tracing::debug!(node = %self.leader.node, why, "a link to the leader has ended");
+        tracing::debug!(node = %self.leader.node, why, "the connection to the leader ended");
         let left = self.left.close();
         // The batcher may have stopped.
         lost.sender
@@ -166,7 +166,7 @@ impl Call {
         let opening = client.forward(self.peers.request(leader, outbound));
         let mut answers = timeout(OPEN, opening)
             .await
-            .map_err(|_| Status::unavailable("it did not take the call in time"))??
+            .map_err(|_| Status::unavailable("the leader did not accept the call in time"))??
             .into_inner();
         loop {
             let received = timeout(LOOK, answers.message()).await;
@@ -196,13 +196,15 @@ impl Call {
 pub(crate) fn weigh(sender: NodeId, message: &proto::ForwardBatch) -> Result<usize, String> {
     let bytes = message.batch.len();
     if bytes > limits::ENTRY_BYTES_MAX {
-        return Err(format!("it has {bytes} bytes, more than an entry may have"));
+        return Err(format!(
+            "it has {bytes} bytes, which exceeds the size limit of a log entry"
+        ));
     }
     let batch = codec::decode_batch(message.batch.clone())
         .map_err(|error| format!("it cannot be read: {}", in_full(&error)))?;
     if batch.node != sender || batch.number.0 != message.number {
         return Err(format!(
-            "it is batch {} of node {}, and came as batch {} of node {sender}",
+            "it is batch {} of node {}, but was sent as batch {} of node {sender}",
             batch.number, batch.node, message.number
         ));
     }
@@ -236,7 +238,7 @@ fn outcome_from(outcome: Option<proto::forward_answer::Outcome>) -> Outcome {
                 term: message.term,
             },
             Err(error) => Outcome::Unknown {
-                why: format!("the leader's answer cannot be read: {error}"),
+                why: format!("the leader's response cannot be decoded: {error}"),
             },
         },
         Some(Message::Retired(proto::Retired {})) => Outcome::Retired,
@@ -246,7 +248,7 @@ fn outcome_from(outcome: Option<proto::forward_answer::Outcome>) -> Outcome {
         },
         Some(Message::Unknown(message)) => Outcome::Unknown { why: message.why },
         None => Outcome::Unknown {
-            why: "the leader's answer is of a kind unknown here".to_owned(),
+            why: "the leader's response has a type that this version does not know".to_owned(),
         },
     }
 }

@@ -140,7 +140,7 @@ impl ProposerHandle {
                 arrival.copy.number,
                 Outcome::Refused {
                     leader: None,
-                    why: "too many batches wait at the leader".to_owned(),
+                    why: "too many batches are queued on the leader".to_owned(),
                 },
             ),
         }
@@ -292,7 +292,7 @@ fn in_time(arrival: Arrival) -> Option<Arrival> {
     if arrival.at.elapsed() < PROPOSE_DEADLINE {
         return Some(arrival);
     }
-    let why = "it waited too long at the leader".to_owned();
+    let why = "timed out in the leader's queue".to_owned();
     arrival
         .reply
         .send(arrival.copy.number, Outcome::Refused { leader: None, why });
@@ -318,7 +318,7 @@ fn answer_all(gathered: Vec<Arrival>, result: Result<ClientWriteResult<TypeConfi
                 return;
             }
             Outcome::Unknown {
-                why: format!("{} batches had {} answers", gathered.len(), batches.len()),
+                why: format!("{} batches received {} responses", gathered.len(), batches.len()),
             }
         }
         Ok(Err(error)) => not_answered(error),
@@ -342,8 +342,10 @@ fn not_answered(error: ClientWriteError<TypeConfig>) -> Outcome {
         ClientWriteError::ForwardToLeader(forward) => Outcome::Refused {
             leader: forward.leader_id.map(NodeId),
             why: match forward.reason {
-                openraft::errors::ForwardReason::NotLeader => "the node does not lead".to_owned(),
-                openraft::errors::ForwardReason::LeadershipTransfer => "the leadership moves".to_owned(),
+                openraft::errors::ForwardReason::NotLeader => "the node is not the leader".to_owned(),
+                openraft::errors::ForwardReason::LeadershipTransfer => {
+                    "a leadership transfer is in progress".to_owned()
+                }
                 openraft::errors::ForwardReason::LeaseExpired => {
                     "the leader has lost its majority".to_owned()
                 }

@@ -21,11 +21,11 @@ impl Parts {
         self.hand_over().await;
         self.stop.cancel();
         if let Err(error) = self.state.raft().shutdown().await {
-            tracing::warn!(%error, "the consensus core did not end in order");
+            tracing::warn!(%error, "the consensus core did not shut down cleanly");
         }
         self.tasks.close();
         if timeout(LET_GO, self.tasks.wait()).await.is_err() {
-            tracing::warn!("some calls between peers did not end in time");
+            tracing::warn!("some calls between peers did not finish in time");
         }
         let runtime = self.runtime.lock().unwrap_or_else(PoisonError::into_inner).take();
         let log = self.log.lock().unwrap_or_else(PoisonError::into_inner).take();
@@ -70,7 +70,7 @@ impl Parts {
             }
         };
         if timeout(HAND_OVER, given).await.is_err() {
-            tracing::info!(node = %candidate, "the leadership was not taken over in time");
+            tracing::info!(node = %candidate, "the leadership transfer timed out");
         }
     }
 }

@@ -65,7 +65,7 @@ impl Applier {
     /// responses have been sent.
     pub(crate) async fn apply(&self, group: Group) -> std::io::Result<()> {
         let (done, applied) = oneshot::channel();
-        let gone = || std::io::Error::other("the thread that applies entries has ended");
+        let gone = || std::io::Error::other("the thread that applies entries has exited");
         // Only one group is in progress at a time, so the channel has room and this does not block.
         self.jobs
             .as_ref()
@@ -142,7 +142,10 @@ fn apply_next(
     for (entry, responder) in entries {
         // Order: entries must arrive in ascending order, or one would be applied twice.
         if last >= Some(entry.log_id) {
-            let text = format!("entry {} comes after {last:?} was applied", entry.log_id);
+            let text = format!(
+                "entry {} is out of order: the last applied entry is {last:?}",
+                entry.log_id
+            );
             return Err(state::io_error(
                 "apply an entry".into(),
                 std::io::Error::other(text),

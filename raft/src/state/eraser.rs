@@ -84,7 +84,7 @@ impl Eraser {
                     clean: pass.upto,
                     pass: None,
                 };
-                tracing::info!(what = ?self.what, index = pass.upto.index, "erased data has left the disk");
+                tracing::info!(what = ?self.what, index = pass.upto.index, "erased data was removed from the disk");
             } else if record.is_due(now, self.within) {
                 record.pass = Some(self.begin(last).await?);
             }
@@ -164,7 +164,7 @@ impl Eraser {
         // All nodes rewrite at about the same time, so a full disk would stop them all.
         let (needed_bytes, free_bytes) = (store.rewrite_bytes(tables)?, free_bytes(&store));
         if free_bytes < needed_bytes {
-            tracing::error!(what = ?self.what, needed_bytes, free_bytes, "erasure waits for free disk space");
+            tracing::error!(what = ?self.what, needed_bytes, free_bytes, "erasure is waiting for free disk space");
             sleep(retry).await;
             return Ok(false);
         }
@@ -178,7 +178,7 @@ impl Eraser {
             if Instant::now() > deadline {
                 tracing::warn!(
                     files = replaced.len(),
-                    "old files outlived an erasure, which is repeated"
+                    "old files remain after an erasure; repeating it"
                 );
                 return Ok(false);
             }

@@ -102,7 +102,7 @@ struct Unreadable {
 impl Unreadable {
     fn error(&self) -> StoreError {
         StoreError::Io {
-            what: "look at the state".to_owned(),
+            what: "read the state".to_owned(),
             source: std::io::Error::other(self.why.clone()),
         }
     }

@@ -186,7 +186,8 @@ impl Verifier {
         }
         match comparison.digest(self.peers.me()).zip(comparison.majority()) {
             Some((own, agreed)) if comparison.differs(self.peers.me()) => self.stop_serving(format!(
-                "its state differs from that of a majority: at index {index} its digest is {own}, and theirs is {agreed}"
+                "its state differs from that of a majority: at index {index} its digest is {own}, but theirs is \
+                 {agreed}"
             )),
             Some(_) => gauge!(STATE_VERIFIED_TIMESTAMP_SECONDS).set(Duration::from_micros(self.clock.wall().0)),
             None => {}

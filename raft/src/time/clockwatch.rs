@@ -87,7 +87,7 @@ impl ClockWatch {
     fn warn(&mut self, sight: &Sight) {
         for (node, ahead) in &sight.off {
             if self.off.insert(*node) {
-                tracing::warn!(%node, ahead = signed(*ahead), "a clock differs from those of a majority; set it right");
+                tracing::warn!(%node, ahead = signed(*ahead), "clock differs from the majority's; synchronize it");
             }
         }
         let right: Vec<NodeId> = self
@@ -98,12 +98,12 @@ impl ClockWatch {
             .collect();
         for node in right {
             self.off.remove(&node);
-            tracing::info!(%node, "a clock agrees with those of a majority again");
+            tracing::info!(%node, "clock agrees with the majority's again");
         }
         let stuck = matches!(&sight.agreement, Agreement::Apart { transfer_candidates, .. } if transfer_candidates.is_empty());
         if stuck && !self.stuck {
             let why = sight.apart.as_deref().unwrap_or_default();
-            tracing::error!(why, "nothing is accepted until the clocks are set right");
+            tracing::error!(why, "writes are rejected until the clocks are synchronized");
         }
         self.stuck = stuck;
     }

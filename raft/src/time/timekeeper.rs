@@ -69,7 +69,7 @@ pub(crate) enum NoTime {
 impl std::fmt::Display for NoTime {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::NotLeading => f.write_str("the node does not lead"),
+            Self::NotLeading => f.write_str("the node is not the leader"),
             Self::NotYet { why } | Self::Apart { why } => f.write_str(why),
         }
     }
@@ -177,7 +177,9 @@ impl Timekeeper {
             Agreement::Agreed { median } => median,
             Agreement::Unheard { heard, needed } => {
                 return Err(NoTime::NotYet {
-                    why: format!("a new leader has heard {heard} of {needed} clocks that it needs"),
+                    why: format!(
+                        "the new leader has received {heard} of the {needed} clock readings that it needs"
+                    ),
                 });
             }
             Agreement::Apart { .. } => {
@@ -190,7 +192,7 @@ impl Timekeeper {
             (None, Some(found)) => self.begin_state_clock(found, said, now),
             (None, None) => {
                 return Err(NoTime::NotYet {
-                    why: "a new leader has not applied what was before it".to_owned(),
+                    why: "the new leader has not yet applied the entries of earlier terms".to_owned(),
                 });
             }
         };
@@ -210,7 +212,7 @@ impl Timekeeper {
             tracing::warn!(
                 %apart,
                 state_is_ahead = time > said,
-                "the state's time and the clocks of a majority differ; it goes on without a jump"
+                "the state's clock differs from the majority's clocks; continuing without a jump"
             );
         }
         StateClock::begin(time, now)
@@ -319,7 +321,7 @@ fn apart(clocks: &Clocks) -> String {
         .map(|(node, offset)| format!("node {node} {}", signed(offset.saturating_sub(median))))
         .collect();
     format!(
-        "the clocks of the nodes differ by more than {:?}, measured from their median: {}; set them right",
+        "the nodes' clocks differ by more than {:?} (offsets from the median: {}); synchronize them",
         Duration::from_micros(clocks.bound),
         told.join(", ")
     )

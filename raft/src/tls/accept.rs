@@ -61,7 +61,7 @@ pub(crate) async fn admit(stream: TcpStream, tls: Option<&PortTls>) -> Option<Co
                 Some(Connection::Plain(stream))
             }
             PlainCallers::Refused(refusal) => {
-                (tls.failed)(caller, &io::Error::other("it speaks plain text"));
+                (tls.failed)(caller, &io::Error::other("the caller does not use TLS"));
                 // The timeout is needed because the client may keep the connection open.
                 timeout(HANDSHAKE_TIME, refuse::answer(stream, &**refusal))
                     .await

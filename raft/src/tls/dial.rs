@@ -55,7 +55,7 @@ impl Dialer {
                 let address = uri.authority().map_or("", |authority| authority.as_str());
                 // Limit the log rate, because connections are retried continuously.
                 if self.log_limit.allows(address) {
-                    tracing::warn!(address, %error, "no connection with TLS to another node");
+                    tracing::warn!(address, %error, "TLS connection to a peer failed");
                 }
                 Err(error.into())
             }
@@ -67,7 +67,10 @@ async fn secure(tls: &PeerTls, name: ServerName<'static>, stream: TcpStream) -> 
     let handshake = TlsConnector::from(tls.client.load_full()).connect(name, stream);
     match timeout(HANDSHAKE_TIME, handshake).await {
         Ok(stream) => Ok(Connection::Tls(Box::new(stream?.into()))),
-        Err(_) => Err(io::Error::new(io::ErrorKind::TimedOut, "no handshake in time")),
+        Err(_) => Err(io::Error::new(
+            io::ErrorKind::TimedOut,
+            "the TLS handshake timed out",
+        )),
     }
 }
 

@@ -30,6 +30,6 @@ pub(super) async fn answer(stream: TcpStream, refusal: &Refusal) {
         .serve_connection(TokioIo::new(stream), service)
         .await;
     if let Err(error) = answered {
-        tracing::debug!(error, "a caller in plain text did not get its answer");
+        tracing::debug!(error, "failed to respond to a plaintext request");
     }
 }

@@ -17,7 +17,7 @@ impl DataDir {
             Ok(found) => Self::open(root, NodeId(found.map_or(0, |(_, identity)| identity.node))),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Err(StartError::Refused {
                 path,
-                why: format!("it has no file `{IDENTITY}`, which the directory of every node has"),
+                why: format!("it has no file `{IDENTITY}`, so it is not a node's data directory"),
             }),
             Err(source) => Err(StartError::Directory { path, source }),
         }
@@ -28,7 +28,7 @@ impl DataDir {
         let path = root.to_path_buf();
         let refused = |name: &str| StartError::Refused {
             path: path.clone(),
-            why: format!("it holds `{name}`; name an empty directory"),
+            why: format!("it contains `{name}`; use an empty directory"),
         };
         match first_foreign(root) {
             Ok(Some(name)) => Err(refused(&name)),

@@ -76,7 +76,10 @@ fn a_directory_without_one_of_its_parts_is_refused() {
 
         let why = refusal(root.path(), 1);
 
-        assert!(why.contains("missing") || why.contains("whose data"), "{why}");
+        assert!(
+            why.contains("missing") || why.contains("owner is unknown"),
+            "{why}"
+        );
         fs::rename(aside.path().join(part), root.path().join(part)).unwrap();
         assert!(DataDir::open(root.path(), NodeId(1)).is_ok());
     }

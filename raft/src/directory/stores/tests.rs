@@ -183,10 +183,10 @@ async fn a_damaged_log_is_refused_with_advice() {
     let why = refusal(root.path());
 
     assert!(
-        why.contains("what was acknowledged is gone") && why.contains(".wal"),
+        why.contains("acknowledged data is lost") && why.contains(".wal"),
         "{why}"
     );
-    assert!(why.contains("start the node on an empty one"), "{why}");
+    assert!(why.contains("start the node with an empty one"), "{why}");
 }
 
 #[test]

@@ -91,7 +91,7 @@ impl LogStore {
             tracing::warn!(
                 dir = %options.dir.display(),
                 bytes = cut,
-                "the end of the log was torn before it was flushed, and is cut off; nobody was told that it is there"
+                "truncated an incomplete write at the end of the log; it was never acknowledged"
             );
         }
         if let Some(lost) = check::lost(&log, &watermark.mark()).map_err(failed)? {

@@ -46,8 +46,8 @@ impl fmt::Display for Step {
         match self {
             Self::Finish => f.write_str("finish a change of the voters"),
             Self::Place(places) => write!(f, "send the log to {}", named(places.keys().collect())),
-            Self::Vote(voters) => write!(f, "{} vote", named(voters.iter().collect())),
-            Self::Forget(gone) => write!(f, "let go of {}", named(gone.iter().collect())),
+            Self::Vote(voters) => write!(f, "set the voters to {}", named(voters.iter().collect())),
+            Self::Forget(gone) => write!(f, "remove {}", named(gone.iter().collect())),
         }
     }
 }

@@ -75,7 +75,7 @@ impl Open {
             copies: Vec::new(),
             unknown: false,
             sent_before: false,
-            last_why: "it was not sent yet".to_owned(),
+            last_why: "the batch has not been sent yet".to_owned(),
             waiters,
         })
     }
@@ -143,8 +143,8 @@ impl Open {
     pub(super) fn settle(self, number: BatchNumber, answers: Answers, token: Token) {
         let commands: usize = self.commands.iter().sum();
         if answers.responses.len() != commands {
-            let why = format!("{} commands had {} answers", commands, answers.responses.len());
-            tracing::error!(batch = %number, why, "a batch was not answered as it was sent");
+            let why = format!("{commands} commands received {} responses", answers.responses.len());
+            tracing::error!(batch = %number, why, "the responses do not match the batch");
             self.refuse(&ProposeError::Unknown { why });
             return;
         }

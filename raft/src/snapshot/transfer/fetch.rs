@@ -44,7 +44,7 @@ impl<S: Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send> Fetch
         let names: BTreeSet<String> = files.iter().map(|file| file.name.clone()).collect();
         if let Some(name) = names.iter().find(|name| !is_plain(name)) {
             return Err(Status::invalid_argument(format!(
-                "`{name}` is no file of a snapshot"
+                "`{name}` is not a valid snapshot file name"
             )));
         }
         let dir = self.dir.clone();
@@ -103,7 +103,7 @@ impl<S: Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send> Fetch
             self.wish(Wish::Sum(proto::SnapshotBeginning { file: number, length }))
                 .await?;
             let Part::Sum(theirs) = next(&mut self.parts).await? else {
-                return Err(Status::invalid_argument("a checksum was wished for"));
+                return Err(Status::invalid_argument("expected a checksum"));
             };
             if theirs == opened.sum {
                 asked = held;
@@ -126,7 +126,7 @@ impl<S: Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send> Fetch
             }
             let Some(range) = under_way.pop_front() else { break };
             let Part::Piece(piece) = next(&mut self.parts).await? else {
-                return Err(Status::invalid_argument("a piece was wished for"));
+                return Err(Status::invalid_argument("expected a chunk"));
             };
             let (target, path) = (Arc::clone(&target), path.clone());
             let whole = blocking(move || {
@@ -144,10 +144,10 @@ impl<S: Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send> Fetch
                 tracing::warn!(
                     file = file.name,
                     offset = range.offset,
-                    "a piece of a snapshot came damaged"
+                    "received a corrupt snapshot chunk"
                 );
                 if damaged > DAMAGED_MAX {
-                    return Err(Status::data_loss("too many pieces came damaged"));
+                    return Err(Status::data_loss("received too many corrupt chunks"));
                 }
                 self.wish(Wish::Piece(range)).await?;
                 under_way.push_back(range);
@@ -161,7 +161,7 @@ impl<S: Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send> Fetch
     }
 
     async fn wish(&self, what: Wish) -> Result<(), Status> {
-        let gone = |_| Status::unavailable("the sender has gone");
+        let gone = |_| Status::unavailable("the sender disconnected");
         self.wishes.send(Ok(wish(what))).await.map_err(gone)
     }
 }
@@ -173,10 +173,10 @@ pub(super) fn wish(wish: Wish) -> proto::SnapshotWish {
 pub(super) async fn next(
     parts: &mut (impl Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send),
 ) -> Result<Part, Status> {
-    let gone = || Status::unavailable("the sender has gone");
+    let gone = || Status::unavailable("the sender disconnected");
     let part = parts.next().await.ok_or_else(gone)??;
     part.part
-        .ok_or_else(|| Status::invalid_argument("a part holds nothing"))
+        .ok_or_else(|| Status::invalid_argument("received an empty message"))
 }
 
 /// An open file, with the length and checksum of the data from an earlier transfer.

@@ -90,7 +90,7 @@ impl Receiver {
                 Err(status)
             }
             Err(status) => {
-                tracing::warn!(error = status.message(), "a snapshot was not taken to its end");
+                tracing::warn!(error = status.message(), "a snapshot transfer did not complete");
                 self.forget_unless_resumed();
                 Err(status)
             }
@@ -114,7 +114,7 @@ impl Receiver {
             {
                 tracing::warn!(
                     error = status.message(),
-                    "what is left of a snapshot could not be removed"
+                    "failed to delete an incomplete snapshot"
                 );
             }
         });
@@ -126,11 +126,13 @@ impl Receiver {
         wishes: &Wishes,
     ) -> Result<Vote, Status> {
         let Part::Offer(offer) = next(&mut parts).await? else {
-            return Err(Status::invalid_argument("a snapshot begins with its offer"));
+            return Err(Status::invalid_argument(
+                "a snapshot transfer must begin with an offer",
+            ));
         };
         let vote = offer
             .vote
-            .ok_or_else(|| Status::invalid_argument("an offer bears a vote"))?;
+            .ok_or_else(|| Status::invalid_argument("a snapshot offer must include a vote"))?;
         let vote = wire::vote_from(vote);
         let last = offer.last.map(wire::log_id_from);
         let (mine, committed) = self.standing().await?;
@@ -192,7 +194,7 @@ impl Receiver {
         let snapshots = self.snapshots.clone();
         blocking(move || snapshots.forget_arrived()).await?;
         metrics::counter!(SNAPSHOTS_INSTALLED_TOTAL).increment(1);
-        tracing::info!(index = last.map(|id| id.index), "a snapshot is the state now");
+        tracing::info!(index = last.map(|id| id.index), "snapshot installed");
         Ok(response.vote)
     }
 }

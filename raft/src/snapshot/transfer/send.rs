@@ -36,7 +36,7 @@ pub(crate) async fn send(
     // The Raft core resumes replication from the snapshot that it knows, which is older than the state being sent.
     let after = LogIndex(snapshot.meta.last_log_id.map_or(0, |id| id.index));
     let SnapshotFiles::Own(snapshots) = snapshot.snapshot else {
-        return Err(Status::internal("a snapshot that has arrived is not sent on"));
+        return Err(Status::internal("a received snapshot cannot be forwarded"));
     };
     let (parts, outbound) = mpsc::channel(WINDOW);
     let request = peers.request(target, ReceiverStream::new(outbound));
@@ -47,7 +47,7 @@ pub(crate) async fn send(
     let offer = offered.offer(vote).map_err(|error| broken(&error))?;
     let under_way = peers.transfers().begin(target, after, offered.bytes());
     tracing::info!(node = %target, files = offer.files.len(), bytes = offered.bytes(), "sending a snapshot");
-    let gone = || Status::unavailable("the node takes no more of the snapshot");
+    let gone = || Status::unavailable("the node stopped receiving the snapshot");
     let say = |part| proto::SnapshotPart { part: Some(part) };
     parts.send(say(Part::Offer(offer))).await.map_err(|_| gone())?;
     let offered = Arc::new(offered);
@@ -73,7 +73,7 @@ pub(crate) async fn send(
                 tracing::info!(node = %target, "the snapshot is installed");
                 return Ok(wire::vote_from(vote));
             }
-            None => return Err(Status::invalid_argument("the node wishes for nothing")),
+            None => return Err(Status::invalid_argument("the node sent an empty request")),
         };
         let part = part.map_err(|error| broken(&error))?;
         parts.send(say(part)).await.map_err(|_| gone())?;
