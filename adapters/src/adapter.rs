@@ -186,7 +186,7 @@ impl Reply {
     pub fn panicked() -> Self {
         Self::failed(
             Fault::Panicked,
-            "the adapter failed inside; this is a defect of Pushrail",
+            "the adapter failed with an internal error; this is a bug in Pushrail",
         )
     }
 

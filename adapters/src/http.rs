@@ -91,7 +91,7 @@ impl<K: HttpKind> Link for HttpLink<K> {
         let began = batch.first().map(|dispatch| dispatch.now);
         match self.kind.request(batch) {
             Ok(request) => self.exchange(request, began, batch.len()).await,
-            Err(fault) => Reply::failed(fault, "the event does not fit into an HTTP request"),
+            Err(fault) => Reply::failed(fault, "the event cannot be encoded as an HTTP request"),
         }
     }
 
@@ -186,8 +186,8 @@ fn read(answer: Answer, code: Option<String>, now: Option<Timestamp>) -> Reply {
     let delivered = answer.status.is_success() && code.is_none();
     let detail = match (&code, delivered) {
         (_, true) => String::new(),
-        (Some(code), false) => detail_of(&format!("the receiver answered {}: {code}", answer.status)),
-        (None, false) => format!("the receiver answered {}", answer.status),
+        (Some(code), false) => detail_of(&format!("the receiver responded with {}: {code}", answer.status)),
+        (None, false) => format!("the receiver responded with {}", answer.status),
     };
     Reply {
         observed: Observed {

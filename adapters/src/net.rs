@@ -241,7 +241,7 @@ impl Connections {
             Ok(Err(error)) => Err(failed(&target, &error)),
             Err(_) => Err(Failed {
                 fault: Fault::Timeout,
-                detail: format!("no answer from {target} within {:?}", self.total_timeout),
+                detail: format!("no response from {target} within {:?}", self.total_timeout),
             }),
         }
     }

@@ -224,7 +224,7 @@ pub fn check_separated(kind: &str, settings: &str) -> Result<(), Vec<Invalid>> {
     let why = if options.any(|(name, value)| is_password(&name) && !value.is_empty()) {
         "must not have a password among its options; give the password once, in the credential"
     } else if !has_path && query.contains('@') {
-        "has an `@` after the host: write `/`, `?`, `#` and `@` of a password as %2F, %3F, %23 and %40"
+        "has an `@` after the host; in a password, encode `/`, `?`, `#` and `@` as %2F, %3F, %23 and %40"
     } else {
         return Ok(());
     };
@@ -310,7 +310,7 @@ fn known(kind: &str) -> Result<&'static dyn Adapter, Vec<Invalid>> {
         let kinds: Vec<&str> = ALL.iter().map(|adapter| adapter.spec().kind).collect();
         vec![Invalid {
             field: "kind".to_owned(),
-            why: format!("unknown kind; known: {}", kinds.join(", ")),
+            why: format!("unknown destination type; valid types: {}", kinds.join(", ")),
         }]
     })
 }

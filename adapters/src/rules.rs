@@ -347,7 +347,7 @@ impl fmt::Display for On {
             Self::Connect => f.write_str("connection failed"),
             Self::ConnectTimeout => f.write_str("connection timed out"),
             Self::Tls => f.write_str("TLS failed"),
-            Self::Timeout => f.write_str("answer timed out"),
+            Self::Timeout => f.write_str("response timed out"),
             Self::Broken => f.write_str("connection broken"),
             Self::Expired => f.write_str("event expired"),
             Self::Unopened => f.write_str("settings not accepted"),
@@ -383,7 +383,7 @@ impl Effects {
         match self {
             Self::None => "",
             Self::Disables => "disables the destination",
-            Self::Floors => "waits at least the policy's floor, unless the receiver names a wait",
+            Self::Floors => "waits at least the minimum delay, unless the response specifies a delay",
         }
     }
 }

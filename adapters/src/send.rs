@@ -27,8 +27,8 @@ pub async fn send(link: &dyn Link, batch: &[Dispatch<'_>], within: Duration) -> 
             Reply::panicked()
         }
         Err(_) => {
-            error!(%event, ?within, "adapter overran its time limits");
-            Reply::failed(Fault::Timeout, "the attempt took longer than it may")
+            error!(%event, ?within, "adapter exceeded its time limit");
+            Reply::failed(Fault::Timeout, "the attempt exceeded its time limit")
         }
     }
 }

@@ -161,9 +161,9 @@ fn parse(section: &'static str, json: &[u8]) -> Result<Map<String, Value>, Inval
     };
     match pushrail_model::json::parse(json) {
         Ok(Value::Object(map)) => Ok(map),
-        Ok(_) => Err(wrong("not a JSON object")),
+        Ok(_) => Err(wrong("must be a JSON object")),
         Err(error) => Err(wrong(&format!(
-            "not JSON: line {}, column {}",
+            "invalid JSON at line {}, column {}",
             error.line(),
             error.column()
         ))),

@@ -28,18 +28,18 @@ pub(crate) fn parse(text: &str) -> Result<Url, String> {
     let why = if !matches!(url.scheme(), "http" | "https") {
         "must begin with http:// or https://"
     } else if url.port() == Some(0) {
-        "must not name port 0"
+        "must not use port 0"
     } else if !url.username().is_empty() || url.password().is_some() {
-        "must not hold a user name or password; it is shown to everybody who may see the destination"
+        "must not contain a user name or password, because anyone who can view the destination can see the URL"
     } else if url.fragment().is_some() {
-        "must not have a fragment (#…): it is never sent"
+        "must not have a fragment (#…), because fragments are never sent"
     } else if is_path_for_host(text, &url) {
         "has no host between // and the path"
     } else if matches!(url.host_str(), Some("http" | "https")) && url.path().starts_with("//") {
         "must not begin with http:// or https:// twice"
     } else {
         let host = url.host_str().unwrap_or_default();
-        uri(&url).map_err(|why| format!("`{host}` is not a host that can be reached: {why}"))?;
+        uri(&url).map_err(|why| format!("`{host}` is not a valid host: {why}"))?;
         return Ok(url);
     };
     Err(why.to_owned())
@@ -68,7 +68,7 @@ pub(crate) fn server(text: &str, schemes: &[&str], port: u16) -> Result<Url, Str
     let path = place.split('?').next().and_then(|place| place.split_once('/'));
     if path.is_some_and(|(_, path)| path.contains('@')) {
         let why =
-            "has an `@` after the host: write `/`, `?`, `#` and `@` of a password as %2F, %3F, %23 and %40";
+            "has an `@` after the host; in a password, encode `/`, `?`, `#` and `@` as %2F, %3F, %23 and %40";
         return Err(why.to_owned());
     }
     let url = Url::parse(text).map_err(|_| form())?;
@@ -76,7 +76,11 @@ pub(crate) fn server(text: &str, schemes: &[&str], port: u16) -> Result<Url, Str
         return Err(form());
     }
     if !url.username().is_empty() || url.password().is_some() {
-        return Err("must not hold a user name or password here; they stand in the credential, which `destinations rotate` changes".to_owned());
+        return Err(
+            "must not contain a user name or password; they belong in the credential, which `destinations \
+             rotate` changes"
+                .to_owned(),
+        );
     }
     check_options(url.query().unwrap_or_default())?;
     let host = url.host_str().filter(|host| !host.is_empty()).ok_or_else(form)?;
@@ -96,12 +100,12 @@ pub(crate) fn servers(text: &str, schemes: &[&str], port: u16) -> Result<Vec<Url
     let (hosts, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
     if hosts.ends_with(':') && path.starts_with("//") {
         return Err(format!(
-            "must have {scheme}:// before every server, or before the first alone"
+            "must have {scheme}:// before every server, or only before the first"
         ));
     }
     let hosts: Vec<&str> = hosts.split(',').map(str::trim).collect();
     if hosts.len() > SERVERS_MAX {
-        return Err(format!("must name at most {SERVERS_MAX} servers"));
+        return Err(format!("must list at most {SERVERS_MAX} servers"));
     }
     let urls = hosts.into_iter().map(|host| format!("{scheme}://{host}{path}"));
     urls.map(|url| server(&url, schemes, port)).collect()
@@ -125,12 +129,12 @@ pub(crate) fn check_options(query: &str) -> Result<(), String> {
         let lower = name.to_ascii_lowercase();
         if AUTHORITIES.contains(&lower.as_str()) && value != "system" {
             return Err(format!(
-                "`{name}` names a file, which Pushrail cannot read: give its content as `ca_certificate`"
+                "`{name}` refers to a file, which Pushrail cannot read; put the file's contents in `ca_certificate`"
             ));
         }
         if OWN.contains(&lower.as_str()) {
             return Err(format!(
-                "`{name}` names a file, and Pushrail proves itself by user and password alone"
+                "`{name}` refers to a file, but Pushrail authenticates only with a user name and password"
             ));
         }
     }
@@ -143,7 +147,7 @@ pub(crate) fn uri(url: &Url) -> Result<Uri, String> {
         check_name(name)?;
         // TLS has stricter rules for names than DNS.
         if url.scheme() == "https" && ServerName::try_from(name).is_err() {
-            return Err("over https no part of a host name begins or ends with a hyphen".to_owned());
+            return Err("with https, no part of a host name may begin or end with a hyphen".to_owned());
         }
     }
     url.as_str().parse().map_err(|error| format!("{error}"))
@@ -159,8 +163,8 @@ pub(crate) fn check_name(name: &str) -> Result<(), String> {
         return Ok(());
     }
     Err(format!(
-        "a host name has letters, digits, hyphens and underscores, 1 to {LABEL_BYTES_MAX} between two dots and \
-         {NAME_BYTES_MAX} in all"
+        "a host name may contain only letters, digits, hyphens and underscores, with 1 to {LABEL_BYTES_MAX} characters \
+         between dots and at most {NAME_BYTES_MAX} in total"
     ))
 }
 
@@ -230,7 +234,7 @@ mod tests {
             ("a,b", "such as tls://host:4222"),
             ("nats://a,tls://b", "nats:// before every server"),
             ("nats://a,", "such as tls://host:4222"),
-            ("nats://a,b..c", "between two dots"),
+            ("nats://a,b..c", "between dots"),
             ("nats://a,ann:hunter2@b", "user name"),
             (&format!("nats://a{}", ",a".repeat(20)), "at most 20"),
         ] {
@@ -244,14 +248,14 @@ mod tests {
         let label = "x".repeat(64);
         let name = "x.".repeat(127);
         for (wrong, why) in [
-            ("http://${HOOK_HOST}/hook", "`${hook_host}` is not a host"),
-            ("http://$HOOK_HOST/@me", "`$hook_host` is not a host"),
-            ("http://{{host}}:8080/", "`{{host}}` is not a host"),
+            ("http://${HOOK_HOST}/hook", "`${hook_host}` is not a valid host"),
+            ("http://$HOOK_HOST/@me", "`$hook_host` is not a valid host"),
+            ("http://{{host}}:8080/", "`{{host}}` is not a valid host"),
             ("http://%HOOK_HOST%/", "not a URL"),
             ("http://<host>/", "not a URL"),
-            ("http://\"example.com\"/", "is not a host"),
-            ("http://example.com,other.example/", "is not a host"),
-            ("http://*.example.com/", "is not a host"),
+            ("http://\"example.com\"/", "is not a valid host"),
+            ("http://example.com,other.example/", "is not a valid host"),
+            ("http://*.example.com/", "is not a valid host"),
             ("http://exa mple.com/", "not a URL"),
             ("http://[example.com]/", "not a URL"),
             ("http://[fe80::1%25eth0]/", "not a URL"),
@@ -261,12 +265,12 @@ mod tests {
             ("http:///hook", "no host"),
             ("http://http://example.com/", "twice"),
             ("https://https://example.com/", "twice"),
-            ("http://example..com/", "between two dots"),
-            ("http://.example.com/", "between two dots"),
-            ("http://example.com../", "between two dots"),
-            ("http://./", "between two dots"),
-            (&format!("http://{label}.example/"), "between two dots"),
-            (&format!("http://{name}example/"), "253 in all"),
+            ("http://example..com/", "between dots"),
+            ("http://.example.com/", "between dots"),
+            ("http://example.com../", "between dots"),
+            ("http://./", "between dots"),
+            (&format!("http://{label}.example/"), "between dots"),
+            (&format!("http://{name}example/"), "253 in total"),
             ("https://name-.example/", "hyphen"),
             ("http://exam\u{0}ple.com/", "not a URL"),
             ("http://user:hunter2/x@example.com/", "not a URL"),

@@ -48,7 +48,7 @@ pub(crate) enum DialError {
     #[error(transparent)]
     NoTunnel(#[from] TunnelError),
     /// Name resolution, connecting and the TLS handshake together exceeded the time limit.
-    #[error("no connection within {0:?}")]
+    #[error("could not connect within {0:?}")]
     TimedOut(Duration),
 }
 

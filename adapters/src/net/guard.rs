@@ -21,7 +21,7 @@ pub enum Refused {
     #[error("{0} is in refused_networks")]
     Listed(IpAddr),
     /// The address is not public, and the configuration does not allow its network.
-    #[error("{address} is not a public address ({what}) and not in allowed_networks")]
+    #[error("{address} is not a public address ({what}) and is not in allowed_networks")]
     NotPublic {
         /// The address.
         address: IpAddr,
@@ -50,8 +50,7 @@ impl fmt::Display for What {
 /// An IPv4-mapped network whose prefix is shorter than 96 bits, which is almost certainly a mistake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "network {0}: its prefix reaches beyond the IPv4 addresses inside IPv6, so it would hold others and not these; write it as \
-     IPv4"
+    "network {0} is an IPv4-mapped address with a prefix that extends beyond the IPv4 range; write it in IPv4 notation"
 )]
 pub struct Unclear(pub IpNet);
 
@@ -146,9 +145,9 @@ const MAPPED_PREFIX: u8 = 96;
 const NOT_PUBLIC_V4: &[(Ipv4Net, &str)] = &[
     (v4(0, 0, 0, 0, 8), "this network"),
     (v4(10, 0, 0, 0, 8), "private"),
-    (v4(100, 64, 0, 0, 10), "shared by a carrier"),
+    (v4(100, 64, 0, 0, 10), "carrier-grade NAT"),
     (v4(127, 0, 0, 0, 8), "loopback"),
-    (v4(168, 63, 129, 16, 32), "a cloud's own services"),
+    (v4(168, 63, 129, 16, 32), "cloud platform services"),
     (v4(169, 254, 0, 0, 16), "link-local, cloud metadata"),
     (v4(172, 16, 0, 0, 12), "private"),
     (v4(192, 0, 0, 0, 24), "protocol assignments"),
@@ -171,7 +170,7 @@ const NOT_PUBLIC_V6: &[(Ipv6Net, &str)] = &[
 ];
 /// Names for some networks outside global unicast, for error messages. Unlisted ones are blocked too.
 const NAMED_V6: &[(Ipv6Net, &str)] = &[
-    (v6([0x0064, 0xff9b, 1], 48), "a translator's own prefix"),
+    (v6([0x0064, 0xff9b, 1], 48), "local-use NAT64"),
     (v6([0x0100, 0, 0], 64), "discard"),
     (v6([0xfc00, 0, 0], 7), "private, cloud metadata"),
     (v6([0xfe80, 0, 0], 10), "link-local"),
@@ -247,10 +246,10 @@ mod tests {
         for (address, what) in [
             ("0.0.0.0", "this network"),
             ("10.1.2.3", "private"),
-            ("100.100.100.200", "shared by a carrier"),
+            ("100.100.100.200", "carrier-grade NAT"),
             ("127.0.0.1", "loopback"),
             ("127.255.255.255", "loopback"),
-            ("168.63.129.16", "a cloud's own services"),
+            ("168.63.129.16", "cloud platform services"),
             ("169.254.169.254", "link-local, cloud metadata"),
             ("172.31.255.255", "private"),
             ("192.0.0.192", "protocol assignments"),
@@ -271,8 +270,8 @@ mod tests {
             ("::8.8.8.8", "not global unicast"),
             ("64:ff9b::127.0.0.1", "it leads to 127.0.0.1: loopback"),
             ("64:ff9b:1::10.0.0.1", "it leads to 10.0.0.1: private"),
-            ("64:ff9b:1:808:8:800::", "a translator's own prefix"),
-            ("64:ff9b:1:1::8.8.8.8", "a translator's own prefix"),
+            ("64:ff9b:1:808:8:800::", "local-use NAT64"),
+            ("64:ff9b:1:1::8.8.8.8", "local-use NAT64"),
             ("64:ff9b:2::8.8.8.8", "not global unicast"),
             ("100::1", "discard"),
             ("2001::1", "protocol assignments, Teredo"),
@@ -291,7 +290,7 @@ mod tests {
             ("ff02::1", "multicast"),
         ] {
             let refused = guard.check(address.parse().unwrap()).unwrap_err().to_string();
-            let said = format!("is not a public address ({what}) and not in allowed_networks");
+            let said = format!("is not a public address ({what}) and is not in allowed_networks");
             assert!(refused.ends_with(&said), "{refused}");
         }
     }

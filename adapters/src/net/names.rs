@@ -93,7 +93,7 @@ impl Resolver {
             Names::System => lookups.find(host).await,
             Names::Only(known) => match known.get(host) {
                 Some(addresses) => Ok(addresses.as_slice().into()),
-                None => Err("no such name".into()),
+                None => Err("host name not found".into()),
             },
             Names::Asked(Answers(answers)) => Ok(answers(host).into()),
         }
@@ -113,7 +113,7 @@ fn admitted(guard: &Guard, found: &[IpAddr]) -> Result<Vec<IpAddr>, NoAddress> {
     match (addresses.is_empty(), refused) {
         (false, _) => Ok(addresses),
         (true, Some(refused)) => Err(NoAddress::Refused(refused)),
-        (true, None) => Err(NoAddress::Unresolved("the name has no address".into())),
+        (true, None) => Err(NoAddress::Unresolved("the host name has no address".into())),
     }
 }
 

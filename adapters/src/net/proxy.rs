@@ -37,9 +37,10 @@ impl fmt::Display for Proxy {
 }
 
 /// The required format of a proxy's URL, for error messages.
-pub const PROXY_FORM: &str = "http://host:port, without user name, password, path and query (credentials stand in a file of their own)";
+pub const PROXY_FORM: &str = "http://host:port without a user name, password, path or query (credentials belong in \
+     egress.proxy_credentials_file)";
 /// The required format of a proxy's credentials, for error messages.
-pub const CREDENTIALS_FORM: &str = "one line, user:password, at most 1024 bytes";
+pub const CREDENTIALS_FORM: &str = "one line of the form user:password, up to 1,024 bytes";
 
 impl Proxy {
     /// Parses `http://host:port`. Returns `None` if the text does not match [`PROXY_FORM`].
@@ -106,16 +107,16 @@ impl Proxy {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TunnelError {
     /// The connection to the proxy broke.
-    #[error("the connection to the proxy broke: {0}")]
+    #[error("the connection to the proxy failed: {0}")]
     Broken(#[from] std::io::Error),
     /// The proxy rejected the request.
-    #[error("the proxy answered {status} to CONNECT {to}")]
+    #[error("the proxy responded with {status} to CONNECT {to}")]
     Refused { status: u16, to: SocketAddr },
     /// The proxy did not respond in time.
-    #[error("no tunnel to {to} from the proxy in the time for one address")]
+    #[error("timed out waiting for the proxy to open a tunnel to {to}")]
     Silent { to: SocketAddr },
     /// The proxy's response is not HTTP.
-    #[error("what answered at the proxy's address does not speak HTTP")]
+    #[error("the server at the proxy's address did not respond with HTTP")]
     NotHttp,
 }
 

@@ -114,7 +114,7 @@ impl Streams {
         match timeout_at(until, connecting).await {
             Ok(Ok(stream)) => Ok(Box::new(stream)),
             Ok(Err(error)) => Err(failed(error.to_string())),
-            Err(_) => Err(failed("no secure connection in time".to_owned())),
+            Err(_) => Err(failed("the TLS handshake timed out".to_owned())),
         }
     }
 }

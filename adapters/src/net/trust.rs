@@ -20,7 +20,7 @@ use crate::spec::{Field, Presence};
 pub(crate) const CA_CERTIFICATE: Field = Field {
     name: "ca_certificate",
     form: Form::Text(Text {
-        words: "certificates in PEM",
+        words: "certificates in PEM format",
         check: |text| certificates(text).map(drop),
     }),
     presence: Presence::Default(""),
@@ -37,7 +37,7 @@ pub(crate) fn certificates(pem: &str) -> Result<Vec<Vec<u8>>, String> {
     let fits = found.iter().all(|one| roots.add(one.as_slice().into()).is_ok());
     match fits && found.is_empty() == pem.is_empty() {
         true => Ok(found),
-        false => Err("must be certificates in PEM, each with its BEGIN and END line".to_owned()),
+        false => Err("must be certificates in PEM format, each with its BEGIN and END lines".to_owned()),
     }
 }
 

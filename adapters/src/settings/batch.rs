@@ -29,14 +29,14 @@ const MEMBERS: &[Field] = &[
             max: EVENTS_MAX,
         },
         presence: Presence::Default(""),
-        docs: "Events in a request.",
+        docs: "The maximum number of events in a request.",
         example: "500",
     },
     Field {
         name: "bytes",
         form: Form::Size { max: BYTES_MAX },
         presence: Presence::Default(""),
-        docs: "Total bytes of their payloads. A larger event is sent alone.",
+        docs: "The maximum total size of their payloads. A larger event is sent alone.",
         example: "1MiB",
     },
     Field {
@@ -54,7 +54,8 @@ pub(crate) const fn field(default: &'static str) -> Field {
         name: "batch",
         form: Form::Group(MEMBERS),
         presence: Presence::Default(default),
-        docs: "The most events and payload bytes in one request. An event waits up to `wait` for its batch to fill.",
+        docs: "The limits on events and payload bytes in one request. An event waits up to `wait` for its batch to \
+             fill.",
         example: r#"{"events":"500","bytes":"1MiB","wait":"2s"}"#,
     }
 }

@@ -72,21 +72,22 @@ pub(crate) fn read(members: &Map<String, Value>) -> Result<Columns, Vec<Invalid>
     let mut wrong = Vec::new();
     for (column, value) in members {
         match (Form::NAME.check)(column) {
-            Err(why) => wrong.push(Invalid::new("", format!("a column {why}"))),
+            Err(why) => wrong.push(Invalid::new("", format!("each key {why}"))),
             Ok(()) => match value.as_str().and_then(part) {
                 Some(part) => {
                     columns.insert(column.clone(), part);
                 }
                 None => {
                     let names = PARTS.map(|(name, _)| name).join(", ");
-                    let why = format!("must be one of {names}, or {ATTRIBUTE} and the name of an attribute");
+                    let why =
+                        format!("must be one of {names}, or {ATTRIBUTE} followed by an attribute's name");
                     wrong.push(Invalid::new(format!(".{column}"), why));
                 }
             },
         }
     }
     if members.is_empty() || members.len() > COLUMNS_MAX {
-        let why = format!("1 to {COLUMNS_MAX} columns, not {}", members.len());
+        let why = format!("must have 1 to {COLUMNS_MAX} columns, not {}", members.len());
         wrong.push(Invalid::new("", why));
     }
     if wrong.is_empty() { Ok(columns) } else { Err(wrong) }

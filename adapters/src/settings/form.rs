@@ -108,7 +108,7 @@ fn word(text: &str) -> Result<(), String> {
 
 fn phrase(text: &str) -> Result<(), String> {
     let fits = text.len() <= 1024 && !text.chars().any(char::is_control);
-    let wrong = || "must have at most 1024 bytes and no control characters".to_owned();
+    let wrong = || "must have at most 1,024 bytes and no control characters".to_owned();
     fits.then_some(()).ok_or_else(wrong)
 }
 
@@ -123,14 +123,14 @@ impl fmt::Display for Form {
         match self {
             Self::Text(text) | Self::Secret(text) => f.write_str(text.words),
             Self::Url => f.write_str(
-                "an http or https URL of at most 2048 bytes, without user name, password and fragment",
+                "an http or https URL of up to 2,048 bytes, without a user name, password or fragment",
             ),
             Self::Server { schemes, port } => {
                 write!(f, "a URL such as `{}://host:{port}`", schemes.join("` or `"))
             }
             Self::Servers { schemes, port } => write!(
                 f,
-                "a URL such as `{}://host:{port}`, with commas between the hosts where there are several",
+                "a URL such as `{}://host:{port}`, with multiple hosts separated by commas",
                 schemes.join("` or `")
             ),
             Self::Number { min, max } => write!(f, "a whole number from {min} to {max}"),
@@ -139,18 +139,18 @@ impl fmt::Display for Form {
             Self::Duration { max } => {
                 write!(
                     f,
-                    "a length of time such as 500ms, 2s or 1m, at most {}",
+                    "a duration such as 500ms, 2s or 1m, up to {}",
                     show_duration(*max)
                 )
             }
-            Self::Size { max } => write!(f, "a size such as 512KiB or 4MiB, at most {}", show_size(*max)),
+            Self::Size { max } => write!(f, "a size such as 512KiB or 4MiB, up to {}", show_size(*max)),
             Self::Map(members) => f.write_str(members.words),
             Self::Group(fields) => {
                 let names: Vec<String> = fields
                     .iter()
                     .map(|field| format!("`{}` ({})", field.name, field.form))
                     .collect();
-                write!(f, "an object of {}", names.join(", "))
+                write!(f, "an object with the fields {}", names.join(", "))
             }
         }
     }

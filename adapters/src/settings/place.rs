@@ -13,7 +13,8 @@ const STEPS_MAX: usize = 127;
 
 /// The format of a setting that refers to an event's attribute or payload field.
 pub(crate) const PLACE: Text = Text {
-    words: "`attribute.` and an attribute's name, or `payload.` and the path of a field, such as `payload.customer.id`",
+    words: "`attribute.` followed by an attribute's name, or `payload.` followed by a field's path, such as \
+         `payload.customer.id`",
     check: |text| match text.strip_prefix("attribute.").or(text.strip_prefix("payload.")) {
         Some(path) if !path.is_empty() => Ok(()),
         Some(_) | None => Err("must begin with `attribute.` or `payload.` and name a field".to_owned()),

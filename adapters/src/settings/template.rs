@@ -24,11 +24,11 @@ pub(crate) const NAME: Form = Form::Text(Text {
 fn check(text: &str) -> Result<(), String> {
     let bare = text.replace("{type}", "").replace("{tenant}", "");
     if bare.contains(['{', '}']) {
-        return Err("knows {type} and {tenant}, and no other braces".to_owned());
+        return Err("may contain only the placeholders {type} and {tenant}, and no other braces".to_owned());
     }
     if text.len() > BYTES_MAX || text.chars().any(|letter| letter.is_control() || letter == ' ') {
         return Err(format!(
-            "must have at most {BYTES_MAX} bytes, without spaces and control characters"
+            "must have at most {BYTES_MAX} bytes, without spaces or control characters"
         ));
     }
     Ok(())

@@ -153,8 +153,8 @@ pub(crate) fn read(
     wrong.extend(unknown.map(|name| {
         let short: String = name.chars().take(64).collect();
         let why = match names.is_empty() {
-            true => "unknown field; none are known".to_owned(),
-            false => format!("unknown field; known: {}", names.join(", ")),
+            true => "unknown field; no fields are allowed here".to_owned(),
+            false => format!("unknown field; valid fields: {}", names.join(", ")),
         };
         Invalid::new(format!("{path}.{short}"), why)
     }));
@@ -176,7 +176,7 @@ fn value_of(here: &str, form: &Form, given: &Json) -> Result<Option<Value>, Vec<
     let value = match form {
         Form::Text(rule) | Form::Secret(rule) => {
             let Json::String(text) = given else {
-                return Err(wrong("must be a text".to_owned()));
+                return Err(wrong("must be a string".to_owned()));
             };
             (rule.check)(text).map_err(wrong)?;
             Value::Text(text.clone())
@@ -196,15 +196,15 @@ fn value_of(here: &str, form: &Form, given: &Json) -> Result<Option<Value>, Vec<
         }
         _ if absent => return Ok(None),
         Form::Url => {
-            let text = text.ok_or_else(|| wrong("must be a text".to_owned()))?;
+            let text = text.ok_or_else(|| wrong("must be a string".to_owned()))?;
             Value::Url(endpoint::parse(&text).map_err(wrong)?)
         }
         Form::Server { schemes, port } => {
-            let text = text.ok_or_else(|| wrong("must be a text".to_owned()))?;
+            let text = text.ok_or_else(|| wrong("must be a string".to_owned()))?;
             Value::Url(endpoint::server(&text, schemes, *port).map_err(wrong)?)
         }
         Form::Servers { schemes, port } => {
-            let text = text.ok_or_else(|| wrong("must be a text".to_owned()))?;
+            let text = text.ok_or_else(|| wrong("must be a string".to_owned()))?;
             Value::Servers(endpoint::servers(&text, schemes, *port).map_err(wrong)?)
         }
         Form::Number { min, max } => {
@@ -309,9 +309,9 @@ mod tests {
             "settings.count: must be a whole number from 1 to 9",
             "settings.on: must be `true` or `false`",
             "settings.sort: must be `a` or `b`",
-            "settings.inner.wait: must be a length of time such as 500ms, 2s or 1m, at most 9s",
-            "settings.inner.colour: unknown field; known: wait, bytes",
-            "settings.size: unknown field; known: name, url, count, on, sort, inner",
+            "settings.inner.wait: must be a duration such as 500ms, 2s or 1m, up to 9s",
+            "settings.inner.colour: unknown field; valid fields: wait, bytes",
+            "settings.size: unknown field; valid fields: name, url, count, on, sort, inner",
         ]
         .iter()
         .enumerate()

@@ -72,11 +72,14 @@ pub(crate) fn read(members: &Map<String, Value>, visibility: Visibility) -> Resu
         });
     };
     if members.len() > HEADERS_MAX {
-        whole(format!("at most {HEADERS_MAX} headers, not {}", members.len()));
+        whole(format!(
+            "must have at most {HEADERS_MAX} headers, not {}",
+            members.len()
+        ));
     }
     if bytes > TOTAL_BYTES_MAX {
         whole(format!(
-            "names and values may have {TOTAL_BYTES_MAX} bytes together, not {bytes}"
+            "names and values may have at most {TOTAL_BYTES_MAX} bytes in total, not {bytes}"
         ));
     }
     if wrong.is_empty() { Ok(headers) } else { Err(wrong) }

@@ -27,7 +27,7 @@ impl Overrides {
             "POST" => Some(Method::POST),
             "PUT" => Some(Method::PUT),
             "PATCH" => Some(Method::PATCH),
-            _ => return Err(format!("method: `{method:.20}`; POST, PUT or PATCH")),
+            _ => return Err(format!("method: must be POST, PUT or PATCH, not `{method:.20}`")),
         };
         let members = given
             .iter()

@@ -100,7 +100,7 @@ fn a_url_that_hides_its_host_is_refused_at_once() {
         ("http://127.0.0.256/", "not a URL"),
         ("http://0x7f.0.0.0.1/", "not a URL"),
         ("http://127.0.0.1%00.example.com/", "not a URL"),
-        ("http://${HOOK_HOST}/hook", "`${hook_host}` is not a host"),
+        ("http://${HOOK_HOST}/hook", "`${hook_host}` is not a valid host"),
         ("gopher://127.0.0.1/", "http://"),
         ("file:///etc/passwd", "http://"),
     ] {

@@ -178,9 +178,13 @@ async fn a_proxy_that_gives_no_tunnel_is_a_transient_failure_that_says_so() {
             "407",
         ),
         ("HTTP/1.0 403 Forbidden\r\nx: y\r\n\r\n", Fault::Connect, "403"),
-        ("SSH-2.0-OpenSSH\r\n\r\n", Fault::Connect, "does not speak HTTP"),
-        ("HTTP/1.1 200", Fault::Connect, "broke"),
-        ("", Fault::ConnectTimeout, "no connection within 1s"),
+        (
+            "SSH-2.0-OpenSSH\r\n\r\n",
+            Fault::Connect,
+            "did not respond with HTTP",
+        ),
+        ("HTTP/1.1 200", Fault::Connect, "proxy failed"),
+        ("", Fault::ConnectTimeout, "could not connect within 1s"),
     ] {
         let tunnels = Tunnels::start(Some(answer)).await;
         let proxy = tunnels.proxy().with_credentials("node:hunter2").unwrap();

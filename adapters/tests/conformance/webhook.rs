@@ -290,7 +290,7 @@ async fn a_name_that_does_not_resolve_is_transient() {
 
     assert_eq!(reply.fault, Some(Fault::Dns));
     assert_eq!(class(&reply), (FailureClass::Transient, Cause::Network));
-    assert_eq!(reply.observed.detail, "hooks.example:80: no such name");
+    assert_eq!(reply.observed.detail, "hooks.example:80: host name not found");
 }
 
 #[tokio::test]

@@ -29,7 +29,7 @@ impl Key {
         if pem.contains("ENCRYPTED") {
             return Err("must be a key without a passphrase".to_owned());
         }
-        let wrong = || "must be a private RSA key in PEM: -----BEGIN PRIVATE KEY-----…".to_owned();
+        let wrong = || "must be a private RSA key in PEM format: -----BEGIN PRIVATE KEY-----…".to_owned();
         let key = PrivateKeyDer::from_pem_slice(pem.as_bytes()).map_err(|_| wrong())?;
         let pair = if let PrivateKeyDer::Pkcs8(key) = &key {
             KeyPair::from_pkcs8(key.secret_pkcs8_der())
@@ -39,8 +39,9 @@ impl Key {
             return Err(wrong());
         };
         // The error describes what is wrong with the key, but contains no key material.
-        pair.map(Self)
-            .map_err(|error| format!("must be a private RSA key in PEM, of 2048 bits or more: {error}"))
+        pair.map(Self).map_err(|error| {
+            format!("must be a private RSA key in PEM format, of at least 2048 bits: {error}")
+        })
     }
 
     /// Returns a signed token with these claims.

@@ -37,7 +37,8 @@ impl fmt::Debug for Secret {
 impl Secret {
     /// The format of a field that contains a signing secret.
     pub(crate) const FORM: Text = Text {
-        words: "standard base64 of 24 to 75 bytes, with `whsec_` before it or without; or `plain:` and a text of at most 256 bytes",
+        words: "24 to 75 bytes in standard base64, optionally prefixed with `whsec_`; or `plain:` followed by a string \
+             of up to 256 bytes",
         check: |text| Self::parse(text).map(drop),
     };
 
@@ -46,14 +47,14 @@ impl Secret {
         if let Some(plain) = text.strip_prefix(PLAIN) {
             let fits = (1..=PLAIN_BYTES_MAX).contains(&plain.len()) && !plain.contains(char::is_control);
             let why = || {
-                format!("after {PLAIN} must stand 1 to {PLAIN_BYTES_MAX} bytes without control characters")
+                format!("{PLAIN} must be followed by 1 to {PLAIN_BYTES_MAX} bytes without control characters")
             };
             return fits.then(|| Self(plain.into())).ok_or_else(why);
         }
         let must_be = |but: &str| {
             format!(
-                "must be standard base64 of {} to {} bytes, with {PREFIX} before it or without{but}; a secret that is a \
-                 plain text is given as {PLAIN} and that text",
+                "must be {} to {} bytes in standard base64{but}, optionally prefixed with {PREFIX}; to use a plain \
+                 string as the secret, prefix it with {PLAIN}",
                 BYTES.start(),
                 BYTES.end()
             )
@@ -61,7 +62,7 @@ impl Secret {
         let encoded = text.strip_prefix(PREFIX).unwrap_or(text);
         let bytes = STANDARD.decode(encoded).map_err(|_| must_be(""))?;
         if !BYTES.contains(&bytes.len()) {
-            return Err(must_be(&format!(", not of {}", bytes.len())));
+            return Err(must_be(&format!(" (got {} bytes)", bytes.len())));
         }
         Ok(Self(bytes))
     }

@@ -84,7 +84,7 @@ fn options_that_use_the_nodes_files_identity_or_sockets_are_rejected() {
         ("a/x?authMechanismProperties=ENVIRONMENT:k8s", "not allowed"),
         ("a/x?auth%4dechanism=GSSAPI", "not allowed"),
         ("a/x?proxyHost=hunter2", "not allowed"),
-        ("a/x?tlsCAFile=/etc/shadow", "names a file"),
+        ("a/x?tlsCAFile=/etc/shadow", "refers to a file"),
         ("%2Frun%2Fmongo.sock/x", "Unix sockets"),
         ("a,mongo.SOCK/x", "Unix sockets"),
     ] {
