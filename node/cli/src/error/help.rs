@@ -6,7 +6,14 @@ use pushrail_api::{TlsProblem, Try, Violation};
 /// The most common destination type.
 pub(super) const USUAL_KIND: &str = "webhook";
 /// Parts of messages that already say what is allowed.
-const ALLOWANCES: [&str; 4] = ["known:", "must ", "may have", "at most"];
+const ALLOWANCES: [&str; 6] = [
+    "valid types:",
+    "valid fields:",
+    "known:",
+    "must ",
+    "may have",
+    "at most",
+];
 
 /// Advice for an error.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -201,8 +208,8 @@ mod tests {
             Some("try: pushrail kinds list".to_owned())
         );
         for (field, said) in [
-            ("kind", "unknown kind; known: webhook"),
-            ("settings.uri", "unknown field; known: url, headers"),
+            ("kind", "unknown destination type; valid types: webhook"),
+            ("settings.uri", "unknown field; valid fields: url, headers"),
             ("settings.url", "must not be longer than 2048 bytes"),
             ("settings", "nothing is to change: give what is"),
             ("event.event_type", "an empty segment"),
