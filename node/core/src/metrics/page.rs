@@ -129,8 +129,8 @@ pub const ALL: &[Metric] = &[
         OLDEST_PENDING_AGE_SECONDS,
         MetricType::Gauge,
         &[],
-        "How long the oldest due delivery in this node's shards has been due. Paused and disabled destinations are \
-         excluded.",
+        "How long the oldest due delivery in this node's shards has been due. Excludes destinations that are paused or \
+         disabled, or whose credential this node cannot decrypt.",
     ),
     metric(
         DEAD_LETTERS,
