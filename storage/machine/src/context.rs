@@ -228,7 +228,7 @@ impl<'t, 'b> Context<'t, 'b> {
                 tenant: key.tenant,
                 destination: key.destination,
             };
-            let what = "a delivery stands without its destination";
+            let what = "the destination of a delivery is missing";
             damaged(DestinationKey::TABLE, &place.encode(), what)
         })
     }

@@ -121,7 +121,7 @@ impl Field<Option<proto::EventIndexRows>> for Vec<EventIndexRow> {
     fn from_field(found: Option<proto::EventIndexRows>, name: &'static str) -> Result<Self, DecodeError> {
         let found = found.unwrap_or_default();
         if found.places.len() != found.hashes.len() {
-            return Err(invalid(name, "lists of two lengths"));
+            return Err(invalid(name, "lists of different lengths"));
         }
         let rows = found.places.into_iter().zip(found.hashes);
         Ok(rows.map(|(place, hash)| EventIndexRow { place, hash }).collect())

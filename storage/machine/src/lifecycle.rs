@@ -291,7 +291,7 @@ fn uncount(context: &mut Context<'_, '_>, key: &DeadLetterKey) -> Result<(), Sto
         return Err(damaged(
             DeadLetterKey::TABLE,
             &bytes,
-            "a delivery is dead without it",
+            "a delivery is dead, but this row is missing",
         ));
     };
     context.tally.letter_leaves(CauseCountKey::of(key, letter.cause));

@@ -46,7 +46,7 @@ pub(crate) fn leave(
         return Err(damaged(
             OrderedKey::TABLE,
             &row.encode(),
-            "a group has a delivery that is not there",
+            "an ordering group refers to a missing delivery",
         ));
     };
     let waits = delivery.state == (DeliveryState::Scheduled { due: NEVER });

@@ -286,9 +286,7 @@ pub enum StoreError {
         what: String,
     },
     /// A newer version wrote a row that this version cannot read. The node must stop instead of skipping it.
-    #[error(
-        "{table:?} row {key} was written by a later version of this program, which must go on with it: {what}"
-    )]
+    #[error("{table:?} row {key} was written by a later version of Pushrail ({what}); upgrade this node")]
     UnknownRow {
         /// The table.
         table: Table,
@@ -306,9 +304,7 @@ pub enum StoreError {
         what: String,
     },
     /// A log entry contains something that this version does not know. The node must stop instead of skipping it.
-    #[error(
-        "log entry {index} was proposed by a later version of this program, which must go on with it: {what}"
-    )]
+    #[error("log entry {index} was proposed by a later version of Pushrail ({what}); upgrade this node")]
     UnknownCommand {
         /// The entry's index.
         index: u64,

@@ -143,7 +143,7 @@ impl Tally {
             DeliveryState::Discarded { .. } => deltas.discarded_dropped += 1,
             DeliveryState::Cancelled { .. } => {}
             DeliveryState::Scheduled { .. } | DeliveryState::Dead { .. } => {
-                unreachable!("a delivery that is owed keeps its event, and goes with it")
+                unreachable!("an open delivery keeps its event, so it is never dropped")
             }
         }
     }

@@ -56,7 +56,7 @@ pub(crate) fn count(
         damaged(
             HeldKeyKey::TABLE,
             &place.encode(),
-            "a private delivery is open without it",
+            "a private delivery needs it, but it is missing",
         )
     };
     let mut held = tables::get(context.txn, &place)?.ok_or_else(missing)?;

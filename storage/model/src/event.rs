@@ -33,7 +33,7 @@ impl FromStr for EventType {
         {
             return Err(InvalidId {
                 kind: "event type",
-                rule: "1 to 16 segments of A-Z, a-z, 0-9, _ and -, dots between, at most 256 bytes",
+                rule: "1 to 16 dot-separated segments of A-Z, a-z, 0-9, _ and -, up to 256 bytes in total",
                 value: text.chars().take(80).collect(),
             });
         }

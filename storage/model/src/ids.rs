@@ -11,7 +11,7 @@ use crate::shard::Partition;
 
 /// A string is not a valid id of the expected kind.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("`{value}` is no {kind}: {rule}")]
+#[error("`{value}` is not a valid {kind}: expected {rule}")]
 pub struct InvalidId {
     /// The expected kind of id, such as `tenant id` or `event id`.
     pub kind: &'static str,
@@ -47,7 +47,7 @@ macro_rules! name {
 
             /// Accepts the ids that products commonly use, except `.` and `..`, which are special in paths.
             fn from_str(text: &str) -> Result<Self, InvalidId> {
-                let rule = "1 to 128 characters of a-z, A-Z, 0-9, -, _ and ., but not . or .. alone";
+                let rule = "1 to 128 ASCII letters, digits, `-`, `_` or `.` (but not `.` or `..` alone)";
                 let known = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.');
                 let fits = (1..=limits::NAME_BYTES_MAX).contains(&text.len()) && text.bytes().all(known);
                 if !fits || matches!(text, "." | "..") {
@@ -171,7 +171,7 @@ impl FromStr for JobId {
         let number = number.filter(|number| format!("job_{number}") == text);
         number
             .map(|number| Self(JobNo(number)))
-            .ok_or_else(|| invalid("job id", "`job_` and its number, as an answer gave it", text))
+            .ok_or_else(|| invalid("job id", "`job_` followed by a number", text))
     }
 }
 
@@ -250,7 +250,7 @@ impl FromStr for EventId {
         text.strip_prefix("evt_")
             .and_then(base32::decode::<14>)
             .and_then(|bytes| Self::from_slice(&bytes))
-            .ok_or_else(|| invalid("event id", "`evt_` and 23 base32 characters", text))
+            .ok_or_else(|| invalid("event id", "`evt_` followed by 23 base32 characters", text))
     }
 }
 
@@ -293,7 +293,7 @@ impl FromStr for DeliveryId {
         text.strip_prefix("dlv_")
             .and_then(base32::decode::<16>)
             .and_then(|bytes| Self::from_slice(&bytes))
-            .ok_or_else(|| invalid("delivery id", "`dlv_` and 26 base32 characters", text))
+            .ok_or_else(|| invalid("delivery id", "`dlv_` followed by 26 base32 characters", text))
     }
 }
 

@@ -21,7 +21,7 @@ pub struct Retention {
 
 /// A retention setting is outside the allowed range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{} is not within {} to {}", InWords(*found), InWords(*least), InWords(*most))]
+#[error("must be between {} and {}, got {}", InWords(*least), InWords(*most), InWords(*found))]
 pub struct RetentionOutOfBounds {
     /// The name of the setting.
     pub field: &'static str,
@@ -162,7 +162,7 @@ mod tests {
         assert_eq!(keys(below).out_of_bounds()[0].field, "idempotency_keys");
         assert_eq!(
             keys(above).out_of_bounds()[0].to_string(),
-            "169 hours is not within 1 hour to 7 days"
+            "must be between 1 hour and 7 days, got 169 hours"
         );
     }
 

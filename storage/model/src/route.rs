@@ -54,7 +54,8 @@ impl FromStr for Pattern {
         {
             return Err(InvalidId {
                 kind: "event type pattern",
-                rule: "1 to 16 segments, dots between, each an exact name, * (one segment) or ** (any number)",
+                rule: "1 to 16 dot-separated segments, each a name, * (one segment) or ** (any number of \
+                    segments), up to 256 bytes in total",
                 value: text.chars().take(80).collect(),
             });
         }

@@ -1,12 +1,12 @@
 //! Detects quotes, whitespace and variables that a shell would have processed. Docker environment files, systemd units
 //! and TOML keep them literally, so the value would silently refer to a different path or name.
 
-const QUOTED: &str = "the quotes are part of the value here: leave them out";
-const BLANK: &str = "a space or line end at its start or end is part of the value here: leave it out";
-const COMMENT: &str = "the comment is part of the value here: put it on a line of its own";
-const UNEXPANDED: &str = "~ and variables are not replaced here: write the value out";
-const TEMPLATE: &str = "a template's placeholder is left in it: put the value there";
-const ADDRESS: &str = "a path is meant: leave out file://";
+const QUOTED: &str = "quotes are treated as part of the value: remove them";
+const BLANK: &str = "leading or trailing whitespace is treated as part of the value: remove it";
+const COMMENT: &str = "the comment is treated as part of the value: move it to its own line";
+const UNEXPANDED: &str = "~ and variables are not expanded: write the full value";
+const TEMPLATE: &str = "the value contains a template placeholder: replace it with the real value";
+const ADDRESS: &str = "expected a path, not a URL: remove file://";
 
 /// Returns what is suspicious about a path, name, address or number.
 pub fn reason(text: &str) -> Option<&'static str> {

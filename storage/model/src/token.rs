@@ -43,7 +43,7 @@ impl FromStr for Token {
         };
         parse().ok_or_else(|| InvalidId {
             kind: "token",
-            rule: "`tok_` and 29 base32 characters, as an answer gave it",
+            rule: "`tok_` followed by 29 base32 characters, as returned by an earlier call",
             value: text.chars().take(80).collect(),
         })
     }

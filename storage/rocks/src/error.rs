@@ -21,7 +21,7 @@ pub(crate) fn read_error(dir: &Path, what: impl Into<String>) -> impl FnOnce(roc
             }
             // Every file is internally consistent, so one must have been replaced by a different file.
             (true, None) => match blobs::names(dir) {
-                Some(names) => format!("{what} (one of {names} is another file)"),
+                Some(names) => format!("{what} (one of {names} was replaced by a different file)"),
                 None => what,
             },
             (false, _) => what,
@@ -39,7 +39,7 @@ pub(crate) fn store_error(what: impl Into<String>) -> impl FnOnce(rocksdb::Error
         let cut = text.contains("Column family not found");
         let gone = cut || text.contains("No such file") || text.contains("does not exist");
         let what = match cut {
-            true => format!("{what} (its MANIFEST ends too early)"),
+            true => format!("{what} (its MANIFEST is truncated)"),
             false => what,
         };
         let kind = match error.kind() {

@@ -51,7 +51,7 @@ impl RocksStore {
         }
         rows.status().map_err(read_error(
             self.db().path(),
-            format!("read the state through ({})", lies.name()),
+            format!("scan the state for corruption ({})", lies.name()),
         ))?;
         Ok(Scrubbed {
             bytes,

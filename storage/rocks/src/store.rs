@@ -247,7 +247,7 @@ impl RocksStore {
 
     /// Creates a checkpoint in `dir`, which must not exist yet. This flushes, and then hard-links the files.
     pub fn checkpoint(&self, dir: &Path) -> Result<Checkpoint, StoreError> {
-        let what = || format!("make a checkpoint in {}", dir.display());
+        let what = || format!("create a checkpoint in {}", dir.display());
         rocksdb::checkpoint::Checkpoint::new(&self.db)
             .and_then(|maker| maker.create_checkpoint(dir))
             .map_err(store_error(what()))?;
@@ -288,7 +288,7 @@ impl RocksStore {
             None => self.db.property_int_value(name),
         };
         Ok(found
-            .map_err(store_error("read a figure of the state's database"))?
+            .map_err(store_error("read a property of the state's database"))?
             .unwrap_or(0))
     }
 }

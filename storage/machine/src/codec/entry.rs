@@ -70,16 +70,16 @@ fn read_entry(term: u64, index: LogIndex, mut rest: Bytes) -> Result<Entry, Deco
     for _ in 0..header.batches {
         let length = rest
             .try_get_u32_le()
-            .map_err(|_| cut("the length of a batch is cut off"))?;
-        let length = usize::try_from(length).map_err(|_| cut("a batch is cut off"))?;
+            .map_err(|_| cut("the length of a batch is truncated"))?;
+        let length = usize::try_from(length).map_err(|_| cut("a batch is truncated"))?;
         if rest.len() < length {
-            return Err(cut("a batch is cut off"));
+            return Err(cut("a batch is truncated"));
         }
         batches.push(decode_batch(rest.split_to(length))?);
     }
     if !rest.is_empty() {
         return Err(DecodeError::Entry {
-            what: "bytes follow its last batch",
+            what: "unexpected bytes follow its last batch",
         });
     }
     Ok(Entry {
@@ -97,12 +97,12 @@ struct Header {
 
 fn read_header(rest: &mut Bytes) -> Result<Header, DecodeError> {
     if rest.len() < HEADER_BYTES {
-        return Err(cut("its header is cut off"));
+        return Err(cut("its header is truncated"));
     }
     let magic = [rest.get_u8(), rest.get_u8()];
     if magic != MAGIC {
         return Err(DecodeError::Entry {
-            what: "it does not begin as one",
+            what: "its header is invalid",
         });
     }
     let format = rest.get_u8();

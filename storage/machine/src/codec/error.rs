@@ -4,7 +4,7 @@
 #[derive(Debug, thiserror::Error)]
 pub enum DecodeError {
     /// The bytes are not a valid protobuf message of the expected type.
-    #[error("not a message of this kind")]
+    #[error("invalid protobuf message")]
     Protobuf(#[from] prost::DecodeError),
     /// A required field is missing.
     #[error("{field} is missing")]
@@ -13,7 +13,7 @@ pub enum DecodeError {
         field: &'static str,
     },
     /// A field has an invalid value.
-    #[error("{field} is {found}")]
+    #[error("invalid {field}: {found}")]
     Invalid {
         /// The field's name.
         field: &'static str,
@@ -21,19 +21,19 @@ pub enum DecodeError {
         found: String,
     },
     /// A field has a variant that this version does not know.
-    #[error("{field} is of a kind unknown here")]
+    #[error("{field} has a value that this version does not support")]
     Unknown {
         /// The field's name.
         field: &'static str,
     },
     /// A batch holds a command that this version does not know.
-    #[error("command {place} is of a kind unknown here")]
+    #[error("command {place} has a type that this version does not support")]
     UnknownCommand {
         /// The command's index in the batch.
         place: usize,
     },
     /// An entry is of a format that this version does not know.
-    #[error("entry format {format} is unknown here")]
+    #[error("this version does not support entry format {format}")]
     UnknownFormat {
         /// The format number.
         format: u8,

@@ -133,7 +133,7 @@ impl Field<Option<proto::EventSeqs>> for Vec<EventSeq> {
     fn from_field(found: Option<proto::EventSeqs>, name: &'static str) -> Result<Self, DecodeError> {
         let found = found.ok_or(DecodeError::Missing { field: name })?;
         if found.indexes.len() != found.positions.len() {
-            return Err(invalid(name, "lists of two lengths"));
+            return Err(invalid(name, "lists of different lengths"));
         }
         let pairs = found.indexes.into_iter().zip(found.positions);
         let seqs = pairs.map(|(index, position)| EventSeq { index, position });

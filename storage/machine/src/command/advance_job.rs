@@ -199,7 +199,7 @@ fn look(read: &dyn Read, key: &JobKey, job: &Job, bounds: Bounds) -> Result<Step
 fn take(context: &mut Context<'_, '_>, job: &Job, key: &DeliveryKey) -> Result<bool, StoreError> {
     let damage = |what| damaged(DeliveryKey::TABLE, &key.encode(), what);
     let delivery = tables::get(context.txn, key)?;
-    let mut delivery = delivery.ok_or_else(|| damage("a job has met it, and it is not there"))?;
+    let mut delivery = delivery.ok_or_else(|| damage("a job refers to it, but it is missing"))?;
     let target = context.target_of_delivery(key)?;
     if job.retransform {
         forget_transform(&mut delivery);
@@ -209,7 +209,7 @@ fn take(context: &mut Context<'_, '_>, job: &Job, key: &DeliveryKey) -> Result<b
             return Ok(false);
         }
     } else if job.kind != JobKind::Retry && !matches!(delivery.state, DeliveryState::Dead { .. }) {
-        return Err(damage("a dead letter stands without its dead delivery"));
+        return Err(damage("a dead letter has no dead delivery"));
     }
     match job.kind {
         // A retry job also starts a new run, which resets the retry count.

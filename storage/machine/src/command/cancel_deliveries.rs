@@ -125,7 +125,7 @@ fn cancel(
         damaged(
             DeliveryKey::TABLE,
             &key.encode(),
-            "a due row or a dead letter stands without its delivery",
+            "the delivery of a due row or a dead letter is missing",
         )
     })?;
     lifecycle::cancel(context, target, &key, delivery)
@@ -140,6 +140,6 @@ fn missing(command: &CancelDeliveries) -> StoreError {
     damaged(
         DestinationKey::TABLE,
         &key.encode(),
-        "a removal stands without its destination",
+        "the destination of a removal is missing",
     )
 }

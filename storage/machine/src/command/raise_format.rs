@@ -34,7 +34,7 @@ impl Wire for RaiseFormat {
 pub(super) fn readable(format: u32) -> Result<u32, DecodeError> {
     if format > NEWEST {
         return Err(DecodeError::Unknown {
-            field: "the format of the data",
+            field: "the data format",
         });
     }
     Ok(format)

@@ -251,6 +251,6 @@ fn missing(key: &DestinationKey) -> StoreError {
     damaged(
         DestinationKey::TABLE,
         &key.encode(),
-        "a delivery stands without its destination",
+        "the destination of a delivery is missing",
     )
 }

@@ -110,7 +110,7 @@ fn remembered(
 ) -> Result<Option<AttemptRecord>, StoreError> {
     let record = tables::get(read, row)?;
     if record.is_none() && !retention::attempt_may_be_gone(row.start, now) {
-        let what = "a delivery remembers it, and it is not here";
+        let what = "a delivery refers to it, but it is missing";
         return Err(damaged(AttemptKey::TABLE, &row.encode(), what));
     }
     record.map(|record| whole(read, record)).transpose()

@@ -59,7 +59,7 @@ pub fn list(
                     damaged(
                         ChangeKey::TABLE,
                         &place.encode(),
-                        "a change is listed and not there",
+                        "the index refers to a missing change",
                     )
                 })?;
                 Ok(taken.take(key.encode(), ChangeId(key.seq), change, &keep))

@@ -249,8 +249,13 @@ fn of_tenant(
                 return Ok(look.stop());
             }
             let delivery = tables::get(read, &key)?;
-            let delivery = delivery
-                .ok_or_else(|| damaged(DeliveryKey::TABLE, &key.encode(), "its event stands without it"))?;
+            let delivery = delivery.ok_or_else(|| {
+                damaged(
+                    DeliveryKey::TABLE,
+                    &key.encode(),
+                    "its event exists, but it is missing",
+                )
+            })?;
             let found = match filter.takes(&delivery) {
                 true => filter.found(key, delivery, Some(&event)),
                 false => None,

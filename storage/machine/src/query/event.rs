@@ -90,7 +90,7 @@ pub fn explain(
             return Err(damaged(
                 DeliveryKey::TABLE,
                 &key.encode(),
-                "its event stands without it",
+                "its event exists, but it is missing",
             ));
         };
         let mut attempts = attempts::of_delivery(read, &key, &delivery, each)?;

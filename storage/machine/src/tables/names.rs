@@ -53,7 +53,7 @@ pub(crate) fn tenant(read: &dyn Read, id: &TenantId) -> Result<Option<Tenant>, S
         damaged(
             TenantKey::TABLE,
             &key.encode(),
-            "a name leads here, and nothing stands here",
+            "a name refers to it, but it is missing",
         )
     })
 }
@@ -67,7 +67,7 @@ pub(crate) fn of_tenant(
     let key = TenantKey { partition, tenant };
     let row = get(read, &key)?;
     row.map(|tenant| tenant.id)
-        .ok_or_else(|| damaged(TenantKey::TABLE, &key.encode(), "a row stands without its tenant"))
+        .ok_or_else(|| damaged(TenantKey::TABLE, &key.encode(), "the tenant of a row is missing"))
 }
 
 /// Returns the id of the destination with this number, even if it has been removed.
@@ -132,7 +132,7 @@ fn named(
         damaged(
             DestinationKey::TABLE,
             &key.encode(),
-            "a row leads here, and nothing stands here",
+            "another row refers to it, but it is missing",
         )
     })
 }

@@ -109,12 +109,12 @@ const STORED: &[(&str, &[&str])] = &[
 
 /// The other literals of those modules. They appear only in errors that stop the node, so they may be reworded.
 const NOT_STORED: &[&str] = &[
-    "a job has met it, and it is not there",
-    "a dead letter stands without its dead delivery",
+    "a job refers to it, but it is missing",
+    "a dead letter has no dead delivery",
     "successor",
     "a member's addresses",
     "cluster",
-    "a delivery stands without its destination",
+    "the destination of a delivery is missing",
 ];
 
 fn source_files(folder: &Path) -> Vec<PathBuf> {

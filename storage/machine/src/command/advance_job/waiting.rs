@@ -53,7 +53,11 @@ pub(super) fn look(
             seq: row.seq,
         };
         let Some(found) = tables::get(read, &delivery)? else {
-            return Err(damaged(DueKey::TABLE, &row.encode(), "it is due, and not there"));
+            return Err(damaged(
+                DueKey::TABLE,
+                &row.encode(),
+                "it is due, but it is missing",
+            ));
         };
         if waits_since_before(&found, job.started) {
             step.taken.push(delivery);

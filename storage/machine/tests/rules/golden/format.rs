@@ -132,7 +132,7 @@ fn a_format_of_tomorrow_stops_the_node() {
 
     assert_eq!(
         error.to_string(),
-        "the format of the data is of a kind unknown here"
+        "the data format has a value that this version does not support"
     );
 }
 
