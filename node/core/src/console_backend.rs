@@ -23,7 +23,7 @@ use crate::operations::status;
 /// The largest form: settings, a credential and a transform, with every byte escaped.
 const FORM_BYTES_MAX: usize = 256 * 1024;
 
-/// This node, as the console sees it.
+/// The console's interface to this node.
 pub(crate) struct ConsoleBackend {
     /// The API's services, behind the guard.
     pub(crate) services: Router,

@@ -61,9 +61,9 @@ pub(crate) fn retention_of(retention: Option<&v1::Retention>) -> Retention {
     }
 }
 
-/// A payload as callers get it: a sealed one stays sealed. `None`: it cannot be unpacked.
+/// Returns a payload for a response. An encrypted payload stays encrypted. Returns `None` if it cannot be decompressed.
 pub(crate) fn payload(kept: &Payload) -> Option<bytes::Bytes> {
-    // One that has gone keeps its length on record.
+    // A deleted payload is empty, but keeps its recorded length.
     match kept.is_sealed() || kept.bytes.is_empty() {
         true => Some(kept.bytes.clone()),
         false => payload::open(kept).ok(),
@@ -148,7 +148,7 @@ pub(crate) fn quota_message(quota: &Quota) -> v1::Quota {
     }
 }
 
-/// Reads a role; `None`: none was given.
+/// Parses a role. Returns `None` if it is unspecified.
 pub(crate) fn role(role: v1::Role) -> Option<Role> {
     match role {
         v1::Role::Unspecified => None,
@@ -171,7 +171,7 @@ pub(crate) fn role_message(role: Role) -> v1::Role {
     }
 }
 
-/// A role's name, as people write it.
+/// Returns a role's display name.
 pub(crate) fn role_name(role: Role) -> &'static str {
     match role {
         Role::Admin => "admin",

@@ -78,7 +78,7 @@ pub(crate) async fn router(operations: &Operations, admission: Admission) -> (Ro
     let reflection = reflection.expect("both descriptor sets were made by our own build");
     // Older tools support only this version.
     let reflection_before = described().build_v1alpha();
-    let reflection_before = reflection_before.expect("the same as above");
+    let reflection_before = reflection_before.expect("both descriptor sets were made by our own build");
     let routes = Routes::new(health)
         .add_service(reflection.max_decoding_message_size(OPEN_REQUEST_BYTES_MAX))
         .add_service(reflection_before.max_decoding_message_size(OPEN_REQUEST_BYTES_MAX))
@@ -109,7 +109,7 @@ pub(crate) async fn router(operations: &Operations, admission: Admission) -> (Ro
     (Routes::from(routes.into_axum_router().layer(admitting)), this)
 }
 
-/// Declares a service that holds the API.
+/// Declares a service that wraps `Operations`.
 macro_rules! service {
     ($(#[$doc:meta])* $name:ident) => {
         $(#[$doc])*

@@ -37,21 +37,21 @@ const PUBLISH_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// A compressed body is checked against its limits after each step of this size.
 const INFLATE_STEP_BYTES: u64 = 64 * 1024;
 
-/// Where the API describes itself.
+/// The path of the OpenAPI document.
 const DOCUMENT: &str = "/openapi.json";
 
 const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 
-/// What the API needs over HTTP.
+/// The state of the HTTP API.
 #[derive(Clone)]
 pub(crate) struct HttpApi {
     services: Router,
     admission: Admission,
-    /// Whether callers reach this port from this machine alone.
+    /// Whether this port is reachable only from this machine.
     is_local: bool,
 }
 
-/// The API's paths, answered by these services.
+/// Builds the router of the HTTP API, which forwards requests to `services`.
 pub(crate) fn router(services: Router, admission: Admission, is_local: bool) -> Router {
     let operations = HttpApi {
         services,
@@ -61,13 +61,13 @@ pub(crate) fn router(services: Router, admission: Admission, is_local: bool) -> 
     Router::new().fallback(answer).with_state(operations)
 }
 
-/// An error of the services, as this API tells it.
+/// Converts a gRPC error to an HTTP response.
 pub(crate) fn problem_of(status: &tonic::Status) -> axum::http::Response<String> {
     Problem::of(status).into_http()
 }
 
 async fn answer(State(operations): State<HttpApi>, request: Request) -> Response {
-    // A client that took this port for the other one cannot read a body.
+    // A gRPC client that connected to the HTTP port by mistake cannot read an error body.
     let content_type = request.headers().get(CONTENT_TYPE);
     if content_type.is_some_and(|value| value.as_bytes().starts_with(b"application/grpc")) {
         return StatusCode::NOT_FOUND.into_response();
@@ -82,7 +82,7 @@ impl HttpApi {
     async fn respond(&self, request: Request) -> Result<Response, Problem> {
         origin::check(request.headers(), request.uri(), self.is_local).map_err(Problem::foreign)?;
         let (mut parts, body) = request.into_parts();
-        // The server leaves out the body.
+        // The HTTP server omits the body of the response.
         if parts.method == Method::HEAD {
             parts.method = Method::GET;
         }
@@ -143,13 +143,13 @@ impl HttpApi {
         Ok((body, share))
     }
 
-    /// The answer of a method.
+    /// Calls a method, and returns its response as JSON.
     async fn call(&self, binding: &Binding, message: Bytes, from: &Parts) -> Result<Value, Problem> {
         let answer = self.ask(&binding.grpc_path, message, from).await?;
         binding.response(&answer).ok_or_else(Problem::unreadable_answer)
     }
 
-    /// The encoded answer of a method.
+    /// Calls a method, and returns its encoded response.
     async fn ask(&self, grpc_path: &str, message: Bytes, from: &Parts) -> Result<Bytes, Problem> {
         let answer = grpc::call(self.services.clone(), grpc_path, message, None, from).await;
         answer.map_err(|status| Problem::of(&status))
@@ -175,7 +175,7 @@ fn unpacked(headers: &HeaderMap, body: Bytes, bytes_max: usize, share: &mut Shar
     let (mut decoder, mut plain) = (MultiGzDecoder::new(&body[..]), Vec::new());
     loop {
         let read = decoder.by_ref().take(INFLATE_STEP_BYTES).read_to_end(&mut plain);
-        match read.map_err(|error| Problem::invalid("", &format!("the body is no gzip: {error}")))? {
+        match read.map_err(|error| Problem::invalid("", &format!("the body is not valid gzip: {error}")))? {
             0 => return Ok(plain.into()),
             _ if plain.len() > bytes_max => {
                 let (bytes, limit) = (plain.len(), bytes_max);
@@ -187,7 +187,7 @@ fn unpacked(headers: &HeaderMap, body: Bytes, bytes_max: usize, share: &mut Shar
     }
 }
 
-/// A body of JSON; none is an empty object.
+/// Parses a JSON body. An empty body is treated as an empty object.
 fn object(body: &[u8]) -> Result<Map<String, Value>, Problem> {
     if body.trim_ascii().is_empty() {
         return Ok(Map::new());
@@ -196,23 +196,26 @@ fn object(body: &[u8]) -> Result<Map<String, Value>, Problem> {
         Ok(Value::Object(object)) => Ok(object),
         Ok(_) => Err(Problem::invalid("", "the body must be a JSON object")),
         Err(error) if error.is_data() => Err(Problem::invalid("", &format!("the body has {error}"))),
-        Err(error) => Err(Problem::invalid("", &format!("the body is no JSON: {error}"))),
+        Err(error) => Err(Problem::invalid(
+            "",
+            &format!("the body is not valid JSON: {error}"),
+        )),
     }
 }
 
-/// A header that means nothing without its text.
+/// Returns the value of an optional header, which must not be empty.
 fn text_of(headers: &HeaderMap, name: &HeaderName) -> Result<Option<String>, Problem> {
     match headers.get(name).map(HeaderValue::to_str) {
         None => Ok(None),
         Some(Ok(text)) if !text.is_empty() => Ok(Some(text.to_owned())),
         Some(_) => Err(Problem::invalid(
             name.as_str(),
-            "must be visible ASCII, and not empty",
+            "must be a non-empty string of visible ASCII characters",
         )),
     }
 }
 
-/// What headers say: the key by which a repeat is known, and the version that a change was decided upon.
+/// Converts the `Idempotency-Key` and `If-Match` headers to request fields.
 fn fields_of(
     binding: &Binding,
     headers: &HeaderMap,
@@ -236,7 +239,7 @@ fn fields_of(
         match (version, has_version || binding.method == "GET") {
             ("*", _) => {}
             (_, false) => {
-                let why = "this call takes no version: it would be made whatever the object's is";
+                let why = "not supported, because this call does not check the object's version";
                 return Err(Problem::invalid(IF_MATCH.as_str(), why));
             }
             (_, true) if has_version => fields.push(("version", version.to_owned())),
@@ -246,7 +249,7 @@ fn fields_of(
     Ok(fields)
 }
 
-/// An answer, with the version of the object that it holds.
+/// Builds a JSON response, with the object's version as its `ETag`.
 fn respond(json: &Value) -> Response {
     let version = json.as_object().and_then(|answer| {
         let mut objects = answer.values();

@@ -46,7 +46,7 @@ pub(crate) struct OperationLimits {
     pub payload_bytes_max: usize,
 }
 
-/// What the gRPC services share. Cheap to clone.
+/// The state and operations that the gRPC services share. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Operations {
     inner: Arc<Inner>,
@@ -152,7 +152,7 @@ impl Operations {
             .await
             .into_iter();
         let busy = Err(error::ApiError::Busy {
-            with: "events that wait to be accepted (at most 64 MiB for one tenant)",
+            with: "events waiting to be accepted (at most 64 MiB for one tenant)",
         });
         let results = has_room
             .iter()
@@ -162,7 +162,7 @@ impl Operations {
             .collect()
     }
 
-    /// Publishes what Pushrail itself has to tell a tenant.
+    /// Publishes notices, which are Pushrail's own events for a tenant.
     pub(crate) async fn notify(
         &self,
         events: Vec<v1::NewEvent>,
@@ -171,13 +171,14 @@ impl Operations {
         self.publisher(true).publish(events, until).await
     }
 
-    /// Whether any route of this tenant asks for notices.
+    /// Whether any of the tenant's routes subscribes to notices.
     pub(crate) fn wants_notices(&self, tenant: &TenantId) -> Result<bool, StoreError> {
         let routing = self.inner.routing.of(&self.inner.replica.view(), tenant)?;
         Ok(routing.is_some_and(|routing| routing.wants_notices()))
     }
 
-    /// Returns why the cluster takes no events, if it takes none. A drill must acknowledge none: it is thrown away.
+    /// Returns the reason if the cluster is rejecting all events. A restored cluster must not acknowledge any before it
+    /// is resumed, because it may be a drill that will be deleted.
     fn publish_refusal(&self) -> Option<error::ApiError> {
         if self.replica().awaits_resume() {
             return Some(error::ApiError::Restored);

@@ -8,7 +8,7 @@ use pushrail_model::verdict::Verdict;
 
 use crate::convert::{death, failure, moment, payload, span};
 
-/// What sealing adds to an excerpt: the header, and the error in words.
+/// The bytes that encryption adds to an excerpt: the header and the error message.
 const SEAL_BYTES: usize = 2560;
 
 /// Converts an attempt, with at most `excerpt_bytes_max` of the response.
@@ -22,7 +22,7 @@ pub(crate) fn attempt(
     let observed = &attempt.observed;
     let excerpt = match observed.excerpt.len() {
         bytes if !observed.excerpt_sealed => observed.excerpt.slice(..bytes.min(excerpt_bytes_max)),
-        // A part of a sealed one opens for nobody.
+        // A truncated encrypted excerpt could not be decrypted.
         bytes if bytes > excerpt_bytes_max + SEAL_BYTES => bytes::Bytes::new(),
         _ => observed.excerpt.clone(),
     };
@@ -109,7 +109,7 @@ fn sibling(id: DeliveryId, seq: EventSeq, place: u16) -> DeliveryId {
 
 fn verdict(verdict: Verdict) -> v1::Verdict {
     let verdict = match verdict {
-        // No attempt with this verdict is on record.
+        // Attempts with this verdict are never recorded.
         Verdict::Cancel => return v1::Verdict::default(),
         Verdict::Settle => v1::verdict::Verdict::Settle(v1::verdict::Settle {}),
         Verdict::Retry {

@@ -45,7 +45,7 @@ pub(crate) fn fields(spec: &DestinationSpec, state: &DestinationState) -> Vec<(&
     ]
 }
 
-/// Events a second that a destination gets: its own limit, or that of its kind; 0: no limit.
+/// Returns a destination's limit on events per second, or else its type's default. 0 means no limit.
 pub(crate) fn rate_limit(spec: &DestinationSpec) -> u32 {
     match spec.rate_limit {
         0 => registry::adapter(&spec.kind).map_or(0, |adapter| adapter.spec().rate),
@@ -64,7 +64,7 @@ pub(crate) fn concurrency(spec: &DestinationSpec) -> u32 {
     }
 }
 
-/// Empty without a limit of its own.
+/// Formats a rate limit. The result is empty if the destination has no limit of its own.
 fn rate_in_words(rate_limit: u32) -> String {
     match rate_limit {
         0 => String::new(),
@@ -72,12 +72,12 @@ fn rate_in_words(rate_limit: u32) -> String {
     }
 }
 
-/// Empty as by default.
+/// Formats `hold_behind_dead`. The result is empty for the default.
 fn hold_in_words(holds: bool) -> String {
     if holds { "true" } else { "" }.to_owned()
 }
 
-/// Empty as by default.
+/// Formats `disable_after`. The result is empty for the default.
 fn disable_in_words(after: Option<Span>) -> String {
     match after {
         None => String::new(),

@@ -7,7 +7,7 @@ use pushrail_model::outcome::Cause;
 
 use crate::convert::{moment, span};
 
-/// Converts the signs and the word that follows from them.
+/// Converts the health signals and the status that they imply.
 pub(crate) fn message(signs: &Signs, state: &DestinationState) -> v1::Health {
     let (health, reason) = signs.judge();
     v1::Health {
@@ -22,7 +22,7 @@ pub(crate) fn message(signs: &Signs, state: &DestinationState) -> v1::Health {
     }
 }
 
-/// Converts the word alone.
+/// Converts a health status.
 pub(crate) fn status(health: Health) -> HealthStatus {
     match health {
         Health::Healthy => HealthStatus::Healthy,
@@ -42,29 +42,32 @@ fn why(signs: &Signs, reason: Reason, state: &DestinationState) -> String {
             }
         },
         Reason::Refused => last,
-        Reason::Failures => format!("{} failures in a row: {last}", signs.latest.failures),
+        Reason::Failures => format!("{} consecutive failures: {last}", signs.latest.failures),
         Reason::Rate => {
             let attempts = signs.recent.delivered + signs.recent.failed;
             format!(
-                "{} of {attempts} attempts failed in 15 minutes",
+                "{} of {attempts} attempts failed in the last 15 minutes",
                 signs.recent.failed
             )
         }
-        Reason::Blocked => "events wait behind a dead letter with their ordering key".to_owned(),
-        Reason::Overdue(overdue) => format!("late by {} min", overdue.as_duration().as_secs() / 60),
+        Reason::Blocked => "events are blocked by a dead letter with the same ordering key".to_owned(),
+        Reason::Overdue(overdue) => format!(
+            "deliveries are late by {} min",
+            overdue.as_duration().as_secs() / 60
+        ),
     }
 }
 
-/// Tells a failure in words.
+/// Describes a failure.
 pub(crate) fn failure(last: LastFailure) -> String {
     let what = match last.cause {
-        Cause::Network => "no connection",
-        Cause::Timeout => "no answer in time",
-        Cause::Throttle => "asked to slow down",
+        Cause::Network => "connection failed",
+        Cause::Timeout => "timed out",
+        Cause::Throttle => "rate limited",
         Cause::Server => "server error",
-        Cause::Auth => "credential refused",
+        Cause::Auth => "credential rejected",
         Cause::Missing => "target not found",
-        Cause::Rejected => "event refused",
+        Cause::Rejected => "event rejected",
         Cause::TooLarge => "event too large",
         Cause::Script => "a filter or the transform failed",
         Cause::Duplicate | Cause::FailedWithBatch | Cause::Expired | Cause::Unknown => "unknown cause",
@@ -87,7 +90,10 @@ mod tests {
         assert_eq!(message(&signs, &DestinationState::Active).why, "");
 
         signs.overdue = Span::from_secs(750);
-        assert_eq!(message(&signs, &DestinationState::Active).why, "late by 12 min");
+        assert_eq!(
+            message(&signs, &DestinationState::Active).why,
+            "deliveries are late by 12 min"
+        );
 
         for at in 1..=54 {
             signs.latest.fail(LastFailure {
@@ -98,6 +104,6 @@ mod tests {
         }
         let failing = message(&signs, &DestinationState::Active);
         assert_eq!(failing.status(), HealthStatus::Failing);
-        assert_eq!(failing.why, "54 failures in a row: server error (500)");
+        assert_eq!(failing.why, "54 consecutive failures: server error (500)");
     }
 }

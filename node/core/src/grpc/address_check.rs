@@ -22,7 +22,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::telemetry::chain;
 
-/// How long members may take to answer: they may have just started.
+/// How long members may take to respond, because they may have just started.
 const PROBE_TIME: Duration = Duration::from_millis(1_500);
 /// Time limit of one attempt.
 const ATTEMPT_TIME: Duration = Duration::from_millis(700);
@@ -31,7 +31,7 @@ const STATUS_TIME: Duration = Duration::from_millis(2_500);
 /// Pause between two attempts.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Returns all addresses where another node answers, or none.
+/// Returns the addresses at which a different node responds, or nothing does.
 pub(super) async fn wrong_addresses(members: &BTreeMap<NodeId, NodeAddresses>) -> Vec<Unfit> {
     let asked = members.iter().map(|(&node, addresses)| async move {
         let (client, http) = tokio::join!(
@@ -39,7 +39,7 @@ pub(super) async fn wrong_addresses(members: &BTreeMap<NodeId, NodeAddresses>) -
             node_at_http_address(&addresses.http)
         );
         [
-            check_answer(node, &addresses.client, "clients", client),
+            check_answer(node, &addresses.client, "client", client),
             check_answer(node, &addresses.http, "HTTP", http),
         ]
     });
@@ -50,14 +50,14 @@ pub(super) async fn wrong_addresses(members: &BTreeMap<NodeId, NodeAddresses>) -
 fn check_answer(node: NodeId, address: &str, port: &str, found: Result<NodeId, String>) -> Result<(), Unfit> {
     let why = match found {
         Ok(found) if found == node => return Ok(()),
-        Ok(found) => format!("is node {found}: correct the number or the address for {port}"),
-        Err(why) => format!("does not answer ({why}): start it, or correct its address for {port}"),
+        Ok(found) => format!("is node {found}: correct the node id or the {port} address"),
+        Err(why) => format!("does not respond ({why}): start it, or correct its {port} address"),
     };
     let address = address.to_owned();
     Err(Unfit { node, address, why })
 }
 
-/// Returns the node that answers gRPC calls at this address.
+/// Returns the node that serves gRPC calls at this address.
 async fn node_at_client_address(address: &str) -> Result<NodeId, String> {
     let options = ClientOptions {
         connect: ATTEMPT_TIME,
@@ -87,12 +87,12 @@ async fn node_at_client_address(address: &str) -> Result<NodeId, String> {
         })
 }
 
-/// Returns the node that answers health checks at this address.
+/// Returns the node that serves health checks at this address.
 async fn node_at_http_address(address: &str) -> Result<NodeId, String> {
     let until = Instant::now() + PROBE_TIME;
     loop {
         let asked = timeout(ATTEMPT_TIME, probe_http(address)).await;
-        match asked.unwrap_or_else(|_| Err(format!("no answer within {} ms", ATTEMPT_TIME.as_millis()))) {
+        match asked.unwrap_or_else(|_| Err(format!("no response within {} ms", ATTEMPT_TIME.as_millis()))) {
             Ok(found) => return found,
             Err(_) if Instant::now() + PAUSE < until => sleep(PAUSE).await,
             Err(why) => return Err(why),
@@ -117,7 +117,7 @@ async fn probe_http(address: &str) -> Result<Result<NodeId, String>, String> {
         drop(sender);
         answer
     };
-    // A broken connection also breaks the answer.
+    // A broken connection also fails the request.
     let (answer, _) = tokio::join!(asked, connection);
     let answer = answer.map_err(|error| format!("it is not the HTTP port of a node: {}", chain(&error)))?;
     let named = answer

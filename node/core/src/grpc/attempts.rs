@@ -72,7 +72,7 @@ enum Found {
 impl Attempts {
     async fn list_page(&self, request: ListAttemptsRequest) -> Result<ListAttemptsResponse, ApiError> {
         if request.wait.is_some() {
-            return Err(ApiError::invalid("wait", "needs `by_record`"));
+            return Err(ApiError::invalid("wait", "requires `by_record`"));
         }
         let tenant: TenantId = parse::id("tenant", &request.tenant)?;
         let freshness = parse::freshness(request.consistency.as_ref())?;
@@ -92,7 +92,7 @@ impl Attempts {
     }
 }
 
-/// Attempts, where the next page begins, and how far the search has come.
+/// The attempts, the start of the next page, and the time that the search has reached.
 type AttemptsPage = (Vec<Attempt>, Option<Vec<u8>>, Option<Timestamp>);
 
 impl Found {
@@ -133,7 +133,10 @@ fn outcome(number: i32) -> Result<Option<Came>, ApiError> {
         Ok(AttemptOutcome::Unspecified) => Ok(None),
         Ok(AttemptOutcome::Delivered) => Ok(Some(Came::Delivered)),
         Ok(AttemptOutcome::Failed) => Ok(Some(Came::Failed)),
-        Err(_) => Err(ApiError::invalid("outcome", format!("{number} is no outcome"))),
+        Err(_) => Err(ApiError::invalid(
+            "outcome",
+            format!("{number} is not a valid outcome"),
+        )),
     }
 }
 
@@ -193,7 +196,7 @@ impl Filter {
             if !event::may_have_gone(view, tenant.number, id)? {
                 return Ok(Found::NoEvent);
             }
-            // Attempts outlive their event; they are found among all of the tenant.
+            // Attempts outlive their event, so search all of the tenant's attempts.
             let filter = attempts::Filter {
                 event: Some(id.seq),
                 ..filter.clone()
@@ -245,7 +248,7 @@ fn messages(view: &dyn Read, records: &[AttemptRecord]) -> Result<Vec<Attempt>, 
     for record in records {
         let key = record.attempt.delivery;
         if let std::collections::hash_map::Entry::Vacant(vacant) = places.entry(key) {
-            // An attempt outlives its delivery. Old records lack the place and need the delivery.
+            // An attempt outlives its delivery. Old records lack `place`, so it is read from the delivery.
             let place = match record.attempt.place {
                 Some(place) => place,
                 None => delivery::delivery(view, &key)?.map_or(0, |delivery| delivery.place),
@@ -292,7 +295,7 @@ mod tests {
     use super::*;
     use crate::grpc::test_state::State;
 
-    /// How many attempts are found; `None` where the answer is that there is no such event or destination.
+    /// How many attempts are found; `None` if the event or destination does not exist.
     fn found(state: &State, change: impl Fn(&mut ListAttemptsRequest)) -> Option<usize> {
         let mut request = ListAttemptsRequest::default();
         change(&mut request);

@@ -61,13 +61,13 @@ fn name(metadata: &MetadataMap) -> Result<String, ApiError> {
             .ok()
             .and_then(|bytes| String::from_utf8(bytes.into()).ok())
             .filter(|text| !text.contains(char::is_control));
-        return text.ok_or_else(|| ApiError::invalid(ACTOR_BIN, "UTF-8 without control characters"));
+        return text.ok_or_else(|| ApiError::invalid(ACTOR_BIN, "must be UTF-8 without control characters"));
     }
     let Some(value) = metadata.get(ACTOR) else {
         return Ok(String::new());
     };
     let text = value.to_str().map(str::to_owned);
-    text.map_err(|_| ApiError::invalid(ACTOR, "visible ASCII characters"))
+    text.map_err(|_| ApiError::invalid(ACTOR, "must contain only visible ASCII characters"))
 }
 
 #[cfg(test)]

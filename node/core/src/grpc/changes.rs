@@ -55,7 +55,10 @@ impl Changes {
             text => Some(parse::id("tenant", text)?),
         };
         if !request.destination.is_empty() && !request.route.is_empty() {
-            return Err(ApiError::invalid("route", "not together with a destination"));
+            return Err(ApiError::invalid(
+                "route",
+                "cannot be combined with `destination`",
+            ));
         }
         let direction = match request.order() {
             v1::Order::Unspecified | v1::Order::NewestFirst => Direction::Descending,
@@ -133,7 +136,7 @@ impl Changes {
 
 fn matches(request: &ListChangesRequest, change: &Change) -> bool {
     let (destination, route) = changed_objects(change);
-    // With an API key the name begins with it: `backend/ann@host`.
+    // If an API key was used, the name starts with the key's id, as in `backend/ann@host`.
     let key = change.actor.name.split('/').next();
     (request.actor.is_empty() || request.actor == change.actor.name || key == Some(&request.actor))
         && (request.destination.is_empty() || request.destination == destination)
@@ -179,7 +182,7 @@ fn changed_objects(change: &Change) -> (&str, &str) {
     }
 }
 
-/// Returns the changed member, or 0, and the changed API key, or nothing.
+/// Returns the changed member (0 if none) and the changed API key (empty if none).
 fn cluster_objects(change: &Change) -> (u64, String) {
     let object = &change.details.object;
     // Only changes of the cluster have no tenant.

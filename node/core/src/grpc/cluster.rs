@@ -147,7 +147,7 @@ impl Cluster {
         let view = replica.view();
         let row = query::cluster(&view).map_err(|error| applied_but(error.into()))?;
         let row = row.ok_or(ApiError::Unknown {
-            why: "the cluster has no name yet".to_owned(),
+            why: "the cluster has no id yet".to_owned(),
         })?;
         Ok(InitClusterResponse {
             cluster: name(row.cluster),
@@ -178,7 +178,7 @@ impl Cluster {
         }
         let mut response = ClusterStatusResponse {
             cluster: row.map(|row| name(row.cluster)).unwrap_or_default(),
-            // The last known leader does not count until it confirms a majority.
+            // The last known leader is not reported until it confirms a majority.
             leader_node: 0,
             term: here.term,
             committed_index: here.committed.0,
@@ -255,8 +255,8 @@ fn reported(
         addresses: Some(addresses(member.node, &member.addresses)),
         leader: member.node == leader,
         joining: !member.voter,
-        // A new leader does not know every member yet; a silent one is known to be down once its lease must be
-        // over.
+        // A new leader does not know every member yet; a member that has not reported is known to be down once its
+        // lease must have expired.
         live: member.lease_over.then_some(false),
         lag_entries: lag(0),
         shards_owned: shards.get(&member.node).copied().unwrap_or_default(),

@@ -38,7 +38,7 @@ use crate::operations::parse;
 use crate::operations::settings::validator::Validator;
 use crate::operations::status;
 
-/// Approximate bytes of a dead letter in an answer, with a long detail.
+/// Approximate bytes of a dead letter in a response, with a long detail.
 const ROW_BYTES: usize = 1536;
 
 service!(
@@ -276,7 +276,7 @@ impl DeadLetters {
                 let outcome = match answer {
                     ReplayAnswer::Started => Outcome::Started,
                     ReplayAnswer::Unknown => Outcome::Unknown,
-                    // The others answer replays of more than dead letters.
+                    // Except for `NotDead`, these occur only in replays that are not limited to dead letters.
                     ReplayAnswer::NotDead
                     | ReplayAnswer::Underway
                     | ReplayAnswer::NotWaiting
@@ -347,13 +347,13 @@ fn page_request(request: &ListDeadLettersRequest) -> Result<PageRequest, ApiErro
     PageRequest::of(request.page_size, &request.page_token, "dead letters", &filter)
 }
 
-/// Parses the ids of chosen deliveries.
+/// Parses the ids of selected deliveries.
 pub(super) fn deliveries(texts: &[String]) -> Result<Vec<DeliveryId>, Vec<FieldError>> {
     let max = limits::COMMAND_REPLAYS_MAX;
     if texts.is_empty() || texts.len() > max {
         return Err(vec![FieldError::new(
             "deliveries",
-            format!("{} deliveries; 1 to {max}", texts.len()),
+            format!("must have 1 to {max} deliveries, got {}", texts.len()),
         )]);
     }
     let mut ids = Vec::with_capacity(texts.len());

@@ -8,7 +8,7 @@ use tonic::metadata::MetadataMap;
 
 use crate::operations::settings::ANSWER_WITHIN;
 
-/// Time for the answer's way back; at most a quarter of the caller's time.
+/// The time reserved for returning the response. At most a quarter of the caller's timeout is reserved.
 const RETURN_TIME: Duration = Duration::from_millis(100);
 
 /// Returns the deadline of a call on settings or dead letters.
@@ -16,7 +16,7 @@ pub(super) fn call_deadline<T>(request: &Request<T>) -> Instant {
     deadline(request, ANSWER_WITHIN)
 }
 
-/// Returns the deadline of a call: after `usual`, or earlier if the caller gives up before.
+/// Returns the deadline of a call: after `usual`, or earlier if the caller's timeout is shorter.
 pub(super) fn deadline<T>(request: &Request<T>, usual: Duration) -> Instant {
     let client_timeout = client_timeout(request.metadata()).unwrap_or(Duration::MAX);
     Instant::now() + usual.min(client_timeout - RETURN_TIME.min(client_timeout / 4))

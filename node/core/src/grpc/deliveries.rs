@@ -152,7 +152,10 @@ fn page_request(request: &ListDeliveriesRequest) -> Result<PageRequest, ApiError
 
 fn standing(number: i32) -> Result<Option<Standing>, ApiError> {
     let Ok(state) = v1::DeliveryState::try_from(number) else {
-        return Err(ApiError::invalid("state", format!("{number} is no state")));
+        return Err(ApiError::invalid(
+            "state",
+            format!("{number} is not a valid state"),
+        ));
     };
     Ok(match state {
         v1::DeliveryState::Unspecified => None,
@@ -165,8 +168,8 @@ fn standing(number: i32) -> Result<Option<Standing>, ApiError> {
     })
 }
 
-/// Reads a page with one query, because each query searches the limits of its time span anew. A thousand deliveries
-/// are far smaller than the largest answer.
+/// Reads a page with one query, because each query must search for the bounds of its time range. A thousand deliveries
+/// are far smaller than the largest allowed response.
 fn page(
     view: &dyn Read,
     tenant: &Tenant,

@@ -113,7 +113,7 @@ impl Events {
         let tenant: TenantId = parse::id("tenant", &request.tenant)?;
         let id: EventId = parse::id("event", &request.event)?;
         let freshness = parse::freshness(request.consistency.as_ref())?;
-        // The state's clock stands still without writes; the lease's goes on.
+        // The state's clock advances only with writes, but the lease's clock keeps running.
         let state_now = self.operations.replica().lease().state_now();
         let query = move |view: &dyn Read, tenant: &Tenant| input(view, tenant, id, state_now);
         let answered = self.operations.query_tenant(freshness, &tenant, query).await?;
@@ -138,7 +138,7 @@ fn of_tenant(tenant: &Tenant, id: EventId) -> bool {
 
 fn unreadable(id: EventId) -> ApiError {
     ApiError::Unreadable {
-        why: format!("the payload of {id} cannot be unpacked"),
+        why: format!("the payload of {id} cannot be decompressed"),
     }
 }
 
@@ -190,7 +190,7 @@ fn input(
     }))
 }
 
-/// Reads what an explanation says about a destination.
+/// Reads the details of a destination that an explanation includes.
 pub(super) fn destination_context(
     view: &dyn Read,
     tenant: &Tenant,

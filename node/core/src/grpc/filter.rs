@@ -17,7 +17,10 @@ const STATUS_MAX: u32 = 999;
 /// Parses a cause; unspecified means any.
 pub(super) fn cause(number: i32) -> Result<Option<Cause>, ApiError> {
     let Ok(cause) = v1::Cause::try_from(number) else {
-        return Err(ApiError::invalid("cause", format!("{number} is no cause")));
+        return Err(ApiError::invalid(
+            "cause",
+            format!("{number} is not a valid cause"),
+        ));
     };
     Ok(match cause {
         v1::Cause::Unspecified => None,
@@ -44,7 +47,7 @@ pub(super) fn status(status: u32) -> Result<Option<u16>, ApiError> {
         Ok(known) if status <= STATUS_MAX => Ok(Some(known)),
         Ok(_) | Err(_) => Err(ApiError::invalid(
             "status",
-            format!("{status} is no status: 1 to {STATUS_MAX}, or 0 for any"),
+            format!("must be between 1 and {STATUS_MAX}, or 0 for any, got {status}"),
         )),
     }
 }
@@ -92,7 +95,10 @@ pub(super) fn direction(order: i32) -> Result<Direction, ApiError> {
     match v1::Order::try_from(order) {
         Ok(v1::Order::Unspecified | v1::Order::NewestFirst) => Ok(Direction::Descending),
         Ok(v1::Order::OldestFirst) => Ok(Direction::Ascending),
-        Err(_) => Err(ApiError::invalid("order", format!("{order} is no order"))),
+        Err(_) => Err(ApiError::invalid(
+            "order",
+            format!("{order} is not a valid order"),
+        )),
     }
 }
 

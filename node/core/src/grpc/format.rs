@@ -39,7 +39,7 @@ pub(super) async fn raise(operations: &Operations) -> Result<RaiseFormatResponse
     let Response::Done = proposed.response else {
         return Err(ApiError::unexpected(&proposed.response));
     };
-    tracing::info!(format, "the format of the data was raised");
+    tracing::info!(format, "data format raised");
     Ok(answer(format, proposed.token.to_string()))
 }
 
@@ -53,8 +53,8 @@ fn newest(member: &MemberStatus) -> Option<u32> {
 fn outdated(member: &MemberStatus, present: u32) -> Option<Unfit> {
     let why = match newest(member) {
         Some(newest) if newest > present => return None,
-        Some(newest) => format!("reads formats up to {newest}: start it on the new version"),
-        None => "has not been heard from: start it".to_owned(),
+        Some(newest) => format!("only supports data formats up to {newest}: upgrade it"),
+        None => "is not responding: start it".to_owned(),
     };
     Some(Unfit {
         node: member.node,

@@ -44,7 +44,7 @@ enum Needs {
     Node,
 }
 
-/// The services' names in health checks; the empty one stands for the whole node.
+/// The services' names in health checks; the empty name means the whole node.
 const SERVICES: [(&str, Needs); 16] = [
     ("", Needs::Quorum),
     (PublisherServer::<publisher::Publisher>::NAME, Needs::Quorum),
@@ -135,16 +135,18 @@ impl Health {
                 continue;
             }
             match why {
-                None => info!("all services serve"),
-                Some(why) if level == ServingLevel::Nothing => info!(%why, "callers are sent to other nodes"),
-                Some(why) => warn!(%why, "services that need a quorum do not serve"),
+                None => info!("all services are available"),
+                Some(why) if level == ServingLevel::Nothing => {
+                    info!(%why, "all services are unavailable on this node")
+                }
+                Some(why) => warn!(%why, "services that need a quorum are unavailable"),
             }
             self.report(level).await;
             reported = level;
         }
     }
 
-    /// Reports that nothing serves any more, because the node is stopping.
+    /// Reports all services as not serving, because the node is stopping.
     pub(crate) async fn stopping(&self) {
         self.report(ServingLevel::Nothing).await;
     }

@@ -15,7 +15,7 @@ use crate::convert;
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::status;
 
-/// Lists kinds.
+/// Describes the destination types.
 pub(super) struct Kinds;
 
 #[tonic::async_trait]

@@ -63,7 +63,7 @@ impl maintenance_server::Maintenance for Maintenance {
     ) -> Answer<v1::StartBackupResponse> {
         let actor = caller::actor(&self.operations, &request).map_err(status::read)?;
         let started = self.backups.start(&self.operations).await.map_err(status::read)?;
-        tracing::info!(actor = actor.name, address = actor.address, "a backup is taken");
+        tracing::info!(actor = actor.name, address = actor.address, "backup started");
         Ok(Response::new(started))
     }
 

@@ -67,7 +67,7 @@ pub(super) async fn change(
         }
     }
     Err(ApiError::NotAccepted {
-        why: "the members changed again and again meanwhile".to_owned(),
+        why: "the membership kept changing during the request".to_owned(),
     })
 }
 
@@ -84,7 +84,7 @@ fn newcomer(change: &MemberChange) -> Option<(NodeId, &NodeAddresses)> {
     }
 }
 
-/// Checks that a node answers at all its addresses.
+/// Checks that a node responds at all its addresses.
 async fn check_addresses(
     operations: &Operations,
     node: NodeId,
@@ -115,7 +115,7 @@ impl Members {
         self.wishes.get(&node).is_some_and(MemberWish::is_retired)
     }
 
-    /// Returns the present member that this node is to replace.
+    /// Returns the current member that this node is to replace.
     fn replaced_by(&self, successor: NodeId) -> Option<NodeId> {
         let replaced = Some(Standing::Retired {
             successor: Some(successor),
@@ -171,7 +171,7 @@ impl Members {
                     return Err(ApiError::invalid("member.node", self.no_member(*node)));
                 }
                 check_unique_addresses("member", *node, addresses, &staying)?;
-                // No member leaves, and the moved one has just answered.
+                // No member leaves, and the moved one has just responded.
                 return Ok(());
             }
             MemberChange::Remove { node } => {
@@ -179,10 +179,10 @@ impl Members {
                     return Err(ApiError::invalid("node", self.no_member(*node)));
                 }
                 if let Some(replaced) = self.replaced_by(*node) {
-                    // The replaced member would leave all the same, without a successor.
+                    // The replaced member would still leave, without a successor.
                     let why = format!(
-                        "{node} is taking the place of node {replaced}: have another node replace {replaced}, or remove \
-                         {replaced} first"
+                        "node {node} is replacing node {replaced}: replace node {replaced} with another \
+                         node, or remove it first"
                     );
                     return Err(ApiError::invalid("node", why));
                 }
@@ -197,7 +197,8 @@ impl Members {
                     return Err(ApiError::invalid("node", self.no_member(*node)));
                 }
                 if node == successor {
-                    let why = format!("{node} is the member to replace: a new node has a number of its own");
+                    let why =
+                        format!("node {node} is the member being replaced: give the new node a different id");
                     return Err(ApiError::invalid("successor.node", why));
                 }
                 // A new machine may reuse the addresses of the failed one.
@@ -208,13 +209,13 @@ impl Members {
         }
         if staying.len() > MEMBERS_MAX {
             let why = format!(
-                "the cluster would have {} members; 1 to {MEMBERS_MAX}",
+                "the cluster would have {} members, but the maximum is {MEMBERS_MAX}",
                 staying.len()
             );
             return Err(ApiError::invalid("member", why));
         }
         if staying.is_empty() {
-            return Err(ApiError::invalid("node", "the last member stays"));
+            return Err(ApiError::invalid("node", "the last member cannot be removed"));
         }
         let newcomer = newcomer(change).map(|(node, _)| node);
         self.check_majority(&staying, newcomer)
@@ -229,14 +230,15 @@ impl Members {
     ) -> Result<(), ApiError> {
         if self.is_retired(node) {
             let why = format!(
-                "{node} was removed from this cluster, and its number is never used again: start the node with a new one, \
-                 on an empty directory"
+                "node {node} was removed from this cluster, and its id cannot be reused: start the node \
+                 with a new id and an empty data directory"
             );
             return Err(ApiError::invalid(&format!("{field}.node"), why));
         }
         if let Some(known) = staying.get(&node).filter(|known| *known != addresses) {
             let why = format!(
-                "{node} is a member already, at {},{},{}: `pushrail cluster update` changes its addresses",
+                "node {node} is already a member, at {},{},{}: use `pushrail cluster update` to change \
+                 its addresses",
                 known.peer, known.client, known.http
             );
             return Err(ApiError::invalid(&format!("{field}.node"), why));
@@ -247,7 +249,10 @@ impl Members {
     fn no_member(&self, node: NodeId) -> String {
         let members = self.staying();
         let members: Vec<String> = members.keys().map(ToString::to_string).collect();
-        format!("{node} is no member; the members are {}", members.join(", "))
+        format!(
+            "node {node} is not a member; the members are {}",
+            members.join(", ")
+        )
     }
 
     /// Checks that a majority of the remaining members is live. A joining node is checked separately.
@@ -272,7 +277,7 @@ impl Members {
             .map(|member| Unfit {
                 node: member.node,
                 address: member.addresses.peer.clone(),
-                why: "is not heard from".to_owned(),
+                why: "is not responding".to_owned(),
             })
             .collect();
         if staying.len() - silent.len() > staying.len() / 2 {
@@ -302,7 +307,7 @@ fn check_unique_addresses(
             .map(|(other, _)| *other)
             .collect();
         if let Some(other) = taken.first() {
-            let why = format!("{address} is an address of node {other}");
+            let why = format!("{address} is already used by node {other}");
             errors.push(FieldError::new(&format!("{field}.{name}"), why));
         }
     }

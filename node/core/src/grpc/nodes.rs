@@ -34,7 +34,7 @@ impl nodes_server::Nodes for Nodes {
         self.check_node(request.get_ref().node).map_err(status::write)?;
         let replica = self.operations.replica();
         if replica.is_drained() {
-            info!("this node is resumed");
+            info!("node resumed");
             replica.resume();
         }
         let node = replica.node().0;
@@ -43,7 +43,7 @@ impl nodes_server::Nodes for Nodes {
 }
 
 impl Nodes {
-    /// Refuses a request for another node, which a balancer may have sent here.
+    /// Rejects a request for another node, which a load balancer may have sent here.
     fn check_node(&self, node: u64) -> Result<(), ApiError> {
         let this = self.operations.replica().node();
         if node == 0 || node == this.0 {
@@ -68,7 +68,7 @@ impl Nodes {
             if unfit.iter().all(Option::is_some) {
                 return Err(ApiError::LastInService(unfit.into_iter().flatten().collect()));
             }
-            info!("this node is drained: its shards and its leadership go to others");
+            info!("draining this node: handing over its shards and leadership");
             replica.drain();
         }
         self.progress().await
@@ -91,14 +91,14 @@ impl Nodes {
         let leader = replica.status().role == Role::Leader;
         let mut waits = Vec::new();
         if leader {
-            waits.push("another node that is level with it and can lead".to_owned());
+            waits.push("another node to catch up and take over as leader".to_owned());
         }
         if owned.len() > asked {
             let left = owned.len() - asked;
-            waits.push(format!("the leader, to give {} to other nodes", shards(left)));
+            waits.push(format!("the leader to move {} to other nodes", shards(left)));
         }
         if asked > 0 {
-            waits.push(format!("attempts under way in {}", shards(asked)));
+            waits.push(format!("attempts to finish in {}", shards(asked)));
         }
         Ok(DrainNodeResponse {
             node: node.0,
@@ -124,12 +124,12 @@ fn unfit(member: &MemberStatus) -> Option<Unfit> {
             } else if report.leaving {
                 "is stopping"
             } else if report.behind || !member.voter {
-                "has yet to catch up"
+                "has not caught up yet"
             } else {
                 return None;
             }
         }
-        Some(_) | None => "has not been heard from: start it",
+        Some(_) | None => "is not responding: start it",
     };
     Some(Unfit {
         node: member.node,

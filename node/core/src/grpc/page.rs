@@ -11,7 +11,7 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use crate::operations::error::ApiError;
 
-/// Version of the token's format; others are refused.
+/// Version of the token's format; other versions are rejected.
 const VERSION: u8 = 1;
 /// Approximate bytes of a page: even with one more row it stays below the 4 MiB limit of gRPC clients.
 pub(super) const PAGE_BYTES_WANTED: usize = 2 * 1024 * 1024;

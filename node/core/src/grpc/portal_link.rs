@@ -12,12 +12,12 @@ use crate::operations::error::ApiError;
 use crate::operations::parse;
 
 const TTL_DEFAULT: Span = Span::from_secs(3600);
-/// A single session cannot be revoked, so none lasts long.
+/// A single session cannot be revoked, so its lifetime is limited.
 const TTL_MAX: Span = Span::from_secs(24 * 3600);
-/// All must fit into one cookie.
+/// All origins must fit into one cookie.
 const ORIGINS_MAX: usize = 8;
 
-/// Makes a link that the caller's key signs.
+/// Creates a link that is signed with the caller's key.
 pub(super) async fn create(
     operations: &Operations,
     guard: &Guard,
@@ -32,7 +32,8 @@ pub(super) async fn create(
     };
     let ttl = request.ttl.as_ref().map_or(Some(TTL_DEFAULT), convert::span_of);
     let ttl = ttl.filter(|ttl| (1..=TTL_MAX.0).contains(&ttl.0));
-    let ttl = ttl.ok_or_else(|| ApiError::invalid("ttl", "must be more than zero, and at most 24 hours"))?;
+    let ttl =
+        ttl.ok_or_else(|| ApiError::invalid("ttl", "must be greater than zero and at most 24 hours"))?;
     let origins: Option<Vec<String>> = request
         .embed_origins
         .iter()
@@ -50,7 +51,7 @@ pub(super) async fn create(
         "" => Some(String::new()),
         given => grant::origin(given),
     };
-    let why = "must be an address without a path, such as https://events.example.com";
+    let why = "must be a URL without a path, such as https://events.example.com";
     let base = base.ok_or_else(|| ApiError::invalid("base_url", why))?;
     let created = operations.query_tenant(parse::freshness(None)?, &tenant, |_, tenant| Ok(tenant.created));
     let tenant_created = created.await?.value;

@@ -107,7 +107,7 @@ fn check_batch(events: &[NewEvent]) -> Result<(), ApiError> {
     if events.is_empty() || events.len() > max {
         return Err(ApiError::invalid(
             "events",
-            format!("{} events; 1 to {max}", events.len()),
+            format!("must have 1 to {max} events, got {}", events.len()),
         ));
     }
     let bytes: usize = events.iter().map(prost::Message::encoded_len).sum();
@@ -115,7 +115,7 @@ fn check_batch(events: &[NewEvent]) -> Result<(), ApiError> {
     if bytes > max {
         return Err(ApiError::invalid(
             "events",
-            format!("{bytes} bytes together; at most {max}"),
+            format!("must be at most {max} bytes in total, got {bytes}"),
         ));
     }
     Ok(())

@@ -22,14 +22,14 @@ use crate::operations::parse;
 use crate::operations::status;
 
 service!(
-    /// Counts what came of attempts.
+    /// Counts the outcomes of attempts.
     Stats
 );
 
 const MINUTE: Span = Span::from_secs(60);
-/// Rows of an answer.
+/// The maximum number of rows in a response.
 const ROWS_MAX: usize = 10_000;
-/// Minutes of destinations that one call reads: about a second's work.
+/// The maximum number of per-minute counters that one call reads, which takes about a second.
 const MINUTES_MAX: usize = 1_000_000;
 
 #[tonic::async_trait]
@@ -42,7 +42,7 @@ impl stats_server::Stats for Stats {
     }
 }
 
-/// Who is counted, with the names that rows show.
+/// The names that identify a row.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Names {
     tenant: String,
@@ -50,7 +50,7 @@ struct Names {
     kind: String,
 }
 
-/// What was counted.
+/// The result of a count.
 enum Counting {
     Done(Vec<(Names, Timestamp, Counted)>, Counted),
     NoTenant,
@@ -59,7 +59,7 @@ enum Counting {
     TooManyMinutes,
 }
 
-/// What is counted, checked.
+/// A validated request.
 #[derive(Clone)]
 struct Wanted {
     tenant: Option<TenantId>,
@@ -95,12 +95,16 @@ impl Stats {
                 });
             }
             Counting::TooManyRows => {
-                let why = format!("gives more than {ROWS_MAX} rows; make it longer, or the time shorter");
+                let why = format!(
+                    "the result would have more than {ROWS_MAX} rows; use a longer interval or a shorter \
+                     time range"
+                );
                 return Err(ApiError::invalid("every", why));
             }
             Counting::TooManyMinutes => {
                 let why = format!(
-                    "more than {MINUTES_MAX} minutes of destinations lie in this time; begin later, or name a tenant"
+                    "the time range contains too many per-minute counters ({MINUTES_MAX} or more); use a \
+                     later start, or specify a tenant"
                 );
                 return Err(ApiError::invalid("since", why));
             }
@@ -127,7 +131,7 @@ impl Wanted {
         let destination = match request.destination.as_str() {
             "" => None,
             _ if tenant.is_none() => {
-                return Err(ApiError::invalid("destination", "needs its tenant beside it"));
+                return Err(ApiError::invalid("destination", "requires `tenant`"));
             }
             text => Some(parse::id("destination", text)?),
         };
@@ -137,16 +141,19 @@ impl Wanted {
             None => until.minus(Span::HOUR),
         };
         if since >= until {
-            return Err(ApiError::invalid("since", "must lie before the end"));
+            return Err(ApiError::invalid(
+                "since",
+                "must be earlier than `until`, which defaults to now",
+            ));
         }
         let kept = now.minus(limits::MINUTES_KEPT);
         if until <= kept {
             return Err(ApiError::invalid(
                 "until",
-                "attempts are counted for the last 30 days only",
+                "statistics are only kept for the last 30 days",
             ));
         }
-        // The answer names what was counted: whole minutes that are still kept.
+        // The response reports the range that was counted: whole minutes that are still retained.
         let minute = Span::from_secs(60).0;
         let since = Timestamp(since.max(kept).0 / minute * minute);
         let until = Timestamp(until.0.div_ceil(minute).saturating_mul(minute)).min(until.max(now));
@@ -160,7 +167,9 @@ impl Wanted {
             None => None,
             Some(every) => {
                 let whole = convert::span_of(every).filter(|every| every.0 > 0 && every.0 % MINUTE.0 == 0);
-                Some(whole.ok_or_else(|| ApiError::invalid("every", "must be whole minutes"))?)
+                Some(whole.ok_or_else(|| {
+                    ApiError::invalid("every", "must be a positive whole number of minutes")
+                })?)
             }
         };
         Ok(Self {
@@ -168,7 +177,7 @@ impl Wanted {
             destination,
             kind: request.kind.clone(),
             by: request.by(),
-            // Nothing older is there.
+            // No older counters exist.
             since: since.max(until.min(now).minus(limits::MINUTES_KEPT.plus(Span::HOUR))),
             until,
             every,
@@ -213,7 +222,7 @@ impl Wanted {
         self.group(view, sums)
     }
 
-    /// When the row begins that a minute belongs to.
+    /// Returns the start of the row that contains a minute.
     fn begins(&self, minute: Timestamp) -> Timestamp {
         let first = Timestamp(self.since.0 / MINUTE.0 * MINUTE.0);
         match self.every {

@@ -30,7 +30,7 @@ pub(super) async fn publish(
     if let Some(query) = parts.uri.query().filter(|query| !query.is_empty()) {
         return Err(Problem::invalid(
             query,
-            "unknown; each event says all about itself",
+            "this path accepts no query parameters; set the fields in each event",
         ));
     }
     let key = text_of(&parts.headers, &IDEMPOTENCY_KEY)?;
@@ -67,13 +67,19 @@ pub(super) fn read(tenant: &str, key: Option<&str>, body: &[u8]) -> Result<Vec<N
     };
     let batch = event_lines::read(text, defaults).map_err(|Fault { place, wrong, .. }| match place {
         Some(place) => Problem::invalid(&place, &wrong),
-        None => Problem::invalid("", &format!("the body must have a JSON object a line: {wrong}")),
+        None => Problem::invalid(
+            "",
+            &format!("the body must have one JSON object per line: {wrong}"),
+        ),
     })?;
     let foreign = batch.events.iter().find(|one| one.event.tenant != tenant);
     match foreign {
         None => Ok(batch.events),
         Some(one) => {
-            let why = format!("tenant is {}, and the path names {tenant}", one.event.tenant);
+            let why = format!(
+                "the event's tenant is {}, but the tenant in the path is {tenant}",
+                one.event.tenant
+            );
             Err(Problem::invalid(&format!("{} {}", batch.unit, one.number), &why))
         }
     }
@@ -83,14 +89,20 @@ pub(super) fn read(tenant: &str, key: Option<&str>, body: &[u8]) -> Result<Vec<N
 pub(super) fn check_size(tenant: &str, events: usize) -> Result<(), Problem> {
     let max = limits::PUBLISH_BATCH_EVENTS_MAX;
     if events > max {
-        return Err(invalid("events", format!("{events} events; 1 to {max}")));
+        return Err(invalid(
+            "events",
+            format!("must have 1 to {max} events, got {events}"),
+        ));
     }
     check_length("tenant", tenant, limits::NAME_BYTES_MAX)
 }
 
 fn check_length(field: &str, text: &str, max: usize) -> Result<(), Problem> {
     if text.len() > max {
-        return Err(invalid(field, format!("{} bytes; at most {max}", text.len())));
+        return Err(invalid(
+            field,
+            format!("must be at most {max} bytes, got {}", text.len()),
+        ));
     }
     Ok(())
 }
@@ -106,7 +118,10 @@ fn line(numbered: &Numbered, index: usize, result: Option<PublishResult>) -> ser
             return as_json(numbered, index, Ok(json::of(&receipt)));
         }
         Some(publish_result::Result::Error(error)) => Refusal::of(&failure::from_message(&error), index),
-        None => Refusal::of(&Status::unknown("the node gave no result"), index),
+        None => Refusal::of(
+            &Status::unknown("the node returned no result for this event"),
+            index,
+        ),
     };
     as_json(numbered, index, Err(&refusal))
 }

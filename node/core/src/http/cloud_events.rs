@@ -23,25 +23,26 @@ const ENCODING: &str = "datacontentencoding";
 /// A CloudEvent's fields, as they are written.
 pub(super) type CloudEvent = BTreeMap<String, Box<RawValue>>;
 
-/// Reads an object.
+/// Parses the fields of a CloudEvent.
 pub(super) fn object(body: &[u8]) -> Result<CloudEvent, Problem> {
     let members = json::length(body);
     if members > limits::JSON_MEMBERS_MAX {
         let why = format!(
-            "a CloudEvent has {members} members; at most {} attributes",
+            "a CloudEvent can have at most {} attributes, got {members} fields",
             limits::TEXTS_MAX
         );
         return Err(Problem::invalid("", &why));
     }
     serde_json::from_slice(body)
-        .map_err(|error| Problem::invalid("", &format!("the body is no CloudEvent: {error}")))
+        .map_err(|error| Problem::invalid("", &format!("the body is not a valid CloudEvent: {error}")))
 }
 
 /// Converts an array of CloudEvents to events of this tenant.
 pub(super) fn of_batch(tenant: &str, body: &[u8]) -> Result<Vec<NewEvent>, Problem> {
     batch::check_size(tenant, json::length(body))?;
-    let events: Vec<&RawValue> = serde_json::from_slice(body)
-        .map_err(|error| Problem::invalid("", &format!("the body is no list of CloudEvents: {error}")))?;
+    let events: Vec<&RawValue> = serde_json::from_slice(body).map_err(|error| {
+        Problem::invalid("", &format!("the body is not an array of CloudEvents: {error}"))
+    })?;
     let events = events.into_iter().map(|event| {
         Ok(NewEvent {
             tenant: tenant.to_owned(),
@@ -51,7 +52,7 @@ pub(super) fn of_batch(tenant: &str, body: &[u8]) -> Result<Vec<NewEvent>, Probl
     events.collect()
 }
 
-/// All but the data stands in headers.
+/// Converts a CloudEvent in binary mode, where everything except the data is in headers.
 pub(super) fn of_headers(parts: &Parts, content_type: &str, body: Bytes) -> Result<NewEvent, Problem> {
     let mut context = BTreeMap::new();
     for (name, value) in &parts.headers {
@@ -77,7 +78,7 @@ pub(super) fn of_headers(parts: &Parts, content_type: &str, body: Bytes) -> Resu
     of_context(context, content_type.to_owned(), body)
 }
 
-/// All stands in one object. Its data stays as it is written, to the last digit.
+/// Converts a CloudEvent in structured mode, which is one JSON object. Its data is preserved exactly as written.
 pub(super) fn of_object(mut object: CloudEvent) -> Result<NewEvent, Problem> {
     let text = |raw: &RawValue| serde_json::from_str::<String>(raw.get()).ok();
     object.retain(|_, raw| raw.get() != "null");
@@ -111,7 +112,8 @@ fn is_json(content_type: &str) -> bool {
     media.ends_with("/json") || media.ends_with("+json")
 }
 
-/// `source` and `id` make a repeat known; all that has no field of its own is an attribute.
+/// Builds the event. `source` and `id` form the idempotency key, and anything without its own field becomes an
+/// attribute.
 fn of_context(
     mut context: BTreeMap<String, String>,
     content_type: String,
@@ -120,7 +122,7 @@ fn of_context(
     context.remove(VERSION);
     let mut part = |name: &str| {
         let value = context.remove(name);
-        value.ok_or_else(|| Problem::invalid(name, "required of a CloudEvent"))
+        value.ok_or_else(|| Problem::invalid(name, "required in a CloudEvent"))
     };
     let (id, event_type) = (part("id")?, part("type")?);
     let time = context
@@ -128,7 +130,7 @@ fn of_context(
         .map(|time| moment("time", &time))
         .transpose()?;
     let source = context.get("source").cloned();
-    let source = source.ok_or_else(|| Problem::invalid("source", "required of a CloudEvent"))?;
+    let source = source.ok_or_else(|| Problem::invalid("source", "required in a CloudEvent"))?;
     Ok(NewEvent {
         event_type,
         content_type,
@@ -141,16 +143,17 @@ fn of_context(
     })
 }
 
-/// Whether the data is in base64 by an attribute that version 0.3 has. Later versions have a field of its own for such data.
+/// Whether the `datacontentencoding` attribute of version 0.3 marks the data as base64. Later versions use
+/// `data_base64` instead.
 fn is_encoded(version: Option<&str>, encoding: Option<&str>) -> Result<bool, Problem> {
     match encoding.filter(|_| version == Some("0.3")) {
         None => Ok(false),
         Some(encoding) if encoding.eq_ignore_ascii_case("base64") => Ok(true),
-        Some(_) => Err(Problem::invalid(ENCODING, "must be base64, or absent")),
+        Some(_) => Err(Problem::invalid(ENCODING, "must be `base64` or omitted")),
     }
 }
 
-/// What stands in base64 in this field, perhaps in lines.
+/// Decodes a base64 field, which may contain line breaks.
 fn decoded(field: &str, encoded: Option<&[u8]>) -> Result<Bytes, Problem> {
     let bytes = encoded.and_then(|encoded| {
         let letters = encoded.iter().copied().filter(|byte| !byte.is_ascii_whitespace());

@@ -10,9 +10,9 @@ use bytes::Bytes;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 
-/// Shorter answers travel in one packet, compressed or not.
+/// Shorter responses fit into one packet, compressed or not.
 const BYTES_MIN: u64 = 1400;
-/// Longer ones would keep the thread from other calls.
+/// Longer responses are compressed on a blocking thread, so that they do not delay other calls.
 const BYTES_AT_ONCE_MAX: usize = 64 * 1024;
 
 /// Whether a request accepts gzip (RFC 9110, 12.5.3).
@@ -25,7 +25,7 @@ pub(super) fn accepts_gzip(headers: &HeaderMap) -> bool {
         let (name, weight) = coding.split_once(';').unwrap_or((coding, "q=1"));
         let weight = weight.trim().strip_prefix("q=")?.parse::<f32>().ok()?;
         let name = name.trim().to_ascii_lowercase();
-        // A coding's own name counts before the rest.
+        // An explicit coding takes precedence over `*`.
         matches!(name.as_str(), "gzip" | "x-gzip" | "*").then_some((name != "*", weight))
     });
     weights
@@ -33,7 +33,7 @@ pub(super) fn accepts_gzip(headers: &HeaderMap) -> bool {
         .is_some_and(|(_, weight)| weight > 0.0)
 }
 
-/// Returns the answer, compressed if that makes it shorter.
+/// Returns the response, compressed if that makes it shorter.
 pub(super) async fn compressed(response: Response, accepts_gzip: bool) -> Response {
     let length = response.body().size_hint().exact();
     if length.is_none_or(|bytes| bytes < BYTES_MIN) {
@@ -62,7 +62,7 @@ pub(super) async fn compressed(response: Response, accepts_gzip: bool) -> Respon
     head.headers.remove(CONTENT_LENGTH);
     head.headers
         .insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
-    // The same object in other bytes has a weak tag.
+    // A different encoding of the same object must have a weak ETag.
     if let Some(tag) = head.headers.get(ETAG).and_then(|tag| tag.to_str().ok())
         && let Ok(weak) = HeaderValue::from_str(&format!("W/{tag}"))
     {

@@ -14,7 +14,7 @@ use tower_service::Service as _;
 use crate::admission::body::GRPC_PREFIX_BYTES;
 use crate::auth::sessions::SessionToken;
 
-/// The encoded answer to an encoded message.
+/// Calls a method with an encoded request, and returns the encoded response.
 pub(crate) async fn call(
     mut services: Router,
     path: &str,
@@ -24,13 +24,14 @@ pub(crate) async fn call(
 ) -> Result<Bytes, Status> {
     let mut framed = BytesMut::with_capacity(GRPC_PREFIX_BYTES + message.len());
     framed.put_u8(0);
-    framed.put_u32(u32::try_from(message.len()).map_err(|_| Status::out_of_range("too large"))?);
+    framed
+        .put_u32(u32::try_from(message.len()).map_err(|_| Status::out_of_range("the request is too large"))?);
     framed.put(message);
     let mut request = Request::new(Body::from(framed.freeze()));
     *request.method_mut() = Method::POST;
     *request.uri_mut() = path
         .parse()
-        .map_err(|_| Status::internal("a path of the contract"))?;
+        .map_err(|_| Status::internal("invalid gRPC method path"))?;
     let headers = request.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
     headers.insert(TE, HeaderValue::from_static("trailers"));
@@ -61,7 +62,7 @@ pub(crate) async fn call(
     }
     let answer = collected.to_bytes();
     match answer.len() {
-        ..GRPC_PREFIX_BYTES => Err(Status::internal("the answer has no message")),
+        ..GRPC_PREFIX_BYTES => Err(Status::internal("the response has no message")),
         _ => Ok(answer.slice(GRPC_PREFIX_BYTES..)),
     }
 }

@@ -21,11 +21,11 @@ struct Content {
     title: &'static str,
     status: u16,
     detail: String,
-    /// Stable: what programs decide by.
+    /// A stable identifier that programs can rely on.
     reason: String,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     violations: Vec<Violation>,
-    /// Whether a write took effect, where that is not plain: `no` or `unknown`.
+    /// Whether a write took effect, if that is not obvious: `no` or `unknown`.
     #[serde(skip_serializing_if = "Option::is_none")]
     accepted: Option<String>,
     /// In seconds.
@@ -52,7 +52,7 @@ impl Problem {
         }))
     }
 
-    /// An error of the services.
+    /// Converts a gRPC error.
     pub(crate) fn of(status: &Status) -> Self {
         let details = status.get_error_details();
         let info = details.error_info();
@@ -69,18 +69,18 @@ impl Problem {
         let mut problem = Self::new(failure::http_status(status.code()), &reason, status.message());
         problem.0.violations = violations.collect();
         problem.0.accepted = info.and_then(|info| info.metadata.get("accepted").cloned());
-        // Whole seconds, and no earlier than was said.
+        // Round up to whole seconds, so that clients do not retry too early.
         let seconds = wait.map(|wait| wait.as_millis().div_ceil(1000));
         problem.0.retry_after = seconds.map(|seconds| seconds.try_into().unwrap_or(u64::MAX));
         problem
     }
 
-    /// An answer of the services that does not fit the contract.
+    /// Creates the error for a service's response that cannot be decoded.
     pub(super) fn unreadable_answer() -> Self {
-        Self::of(&Status::internal("the answer cannot be read"))
+        Self::of(&Status::internal("the response could not be decoded"))
     }
 
-    /// A field that is wrong; without a name, the whole.
+    /// Creates the error for an invalid field. An empty name refers to the whole request.
     pub(super) fn invalid(field: &str, why: &str) -> Self {
         let (field, why) = (clip(field, FIELD_BYTES_MAX), clip(why, TEXT_BYTES_MAX));
         let detail = match field.as_str() {
@@ -95,12 +95,12 @@ impl Problem {
         problem
     }
 
-    /// JSON that is no request of this method.
+    /// Creates the error for JSON that is not a valid request for the method.
     pub(super) fn unreadable(Unreadable { field, why }: Unreadable) -> Self {
         Self::invalid(&field, &why)
     }
 
-    /// A body that could not be read. HTTP has statuses of its own for two of these errors.
+    /// Creates the error for a body that could not be read. HTTP has dedicated statuses for two of these errors.
     pub(crate) fn of_body(error: ApiError) -> Self {
         let status = status::write(error.clone());
         let (code, reason) = if let ApiError::RequestTooLarge { .. } = error {
@@ -119,25 +119,25 @@ impl Problem {
         (status, self.0.detail)
     }
 
-    /// A body that was compressed in another way.
+    /// Creates the error for an unsupported content encoding.
     pub(super) fn unknown_coding(coding: &str) -> Self {
-        let detail = format!("content-encoding: `{coding}` is not known here; gzip and identity are");
+        let detail = format!("content-encoding: `{coding}` is not supported; use gzip or identity");
         Self::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, "UNKNOWN_ENCODING", detail)
     }
 
-    /// A path with other methods.
+    /// Creates the error for a path that supports only other methods.
     pub(super) fn method_not_allowed(methods: &[&str]) -> Self {
-        let detail = format!("this path takes {}", methods.join(", "));
+        let detail = format!("this path only supports {}", methods.join(", "));
         Self::new(StatusCode::METHOD_NOT_ALLOWED, "METHOD_NOT_ALLOWED", detail)
     }
 
-    /// A path that nothing is at.
+    /// Creates the error for an unknown path.
     pub(super) fn no_such_path(path: &str) -> Self {
-        let detail = format!("there is nothing at {path}; /openapi.json lists all paths");
+        let detail = format!("unknown path {path}; /openapi.json lists all paths");
         Self::new(StatusCode::NOT_FOUND, "NO_SUCH_PATH", detail)
     }
 
-    /// A web page of somebody else asks.
+    /// Creates the error for a request from a web page of another origin.
     pub(super) fn foreign(detail: &str) -> Self {
         Self::new(StatusCode::FORBIDDEN, "FOREIGN_ORIGIN", detail)
     }
@@ -150,7 +150,7 @@ impl IntoResponse for Problem {
 }
 
 impl Problem {
-    /// The whole answer.
+    /// Builds the HTTP response.
     pub(super) fn into_http(self) -> axum::http::Response<String> {
         let Self(content) = self;
         let mut response = axum::http::Response::new(serde_json::to_string(&content).unwrap_or_default());

@@ -23,7 +23,7 @@ const FORM: &str = "application/x-www-form-urlencoded";
 const CLOUD_EVENT: &str = "application/cloudevents+json";
 const CLOUD_EVENTS: &str = "application/cloudevents-batch+json";
 
-/// The form of events that are not the API's own message.
+/// The format of a request that publishes events without using the API's own message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Form {
     /// One payload, or CloudEvents.
@@ -32,7 +32,7 @@ pub(super) enum Form {
     Lines,
 }
 
-/// What a `POST` to this path takes, and for which tenant.
+/// Returns the format that a `POST` to this path accepts, and the tenant in the path.
 pub(super) fn form_of(path: &str) -> Option<(Form, String)> {
     let (path, form) = match path.strip_suffix(":batch") {
         Some(path) => (path, Form::Lines),
@@ -60,7 +60,7 @@ fn media_type(parts: &Parts) -> String {
     media.unwrap_or_default().trim().to_ascii_lowercase()
 }
 
-/// Publishes what the body holds.
+/// Publishes the event or events in the body.
 pub(super) async fn event(
     operations: &HttpApi,
     tenant: &str,
@@ -115,7 +115,7 @@ async fn call(operations: &HttpApi, path: &str, message: Bytes, parts: &Parts) -
     Ok(respond(answer.get("receipt").unwrap_or(&answer)))
 }
 
-/// The payload as it is; the query says the rest.
+/// Builds an event whose payload is the body. The query provides the other fields.
 pub(super) fn plain(
     parts: &Parts,
     content_type: &str,
@@ -129,7 +129,7 @@ pub(super) fn plain(
         // An attribute has two spellings.
         let spelled = attribute(&name).map_or_else(|| name.to_string(), |name| format!("attribute[{name}]"));
         if !named.insert(spelled) {
-            return Err(Problem::invalid(&name, "takes one value, not several"));
+            return Err(Problem::invalid(&name, "must not be given more than once"));
         }
         let value = value.into_owned();
         match name.as_ref() {
@@ -141,8 +141,11 @@ pub(super) fn plain(
             name => match attribute(name) {
                 Some(attribute) => drop(event.attributes.insert(attribute.to_owned(), value)),
                 None => {
-                    let known = "type, ordering_key, time, deliver_at, expires_at and attribute[NAME]";
-                    return Err(Problem::invalid(name, &format!("unknown; known are {known}")));
+                    let known = "type, ordering_key, time, deliver_at, expires_at or attribute[NAME]";
+                    return Err(Problem::invalid(
+                        name,
+                        &format!("unknown parameter; expected one of {known}"),
+                    ));
                 }
             },
         }
@@ -150,7 +153,7 @@ pub(super) fn plain(
     if event.event_type.is_empty() {
         return Err(Problem::invalid("type", "required, such as ?type=order.paid"));
     }
-    // `curl -d` calls everything a form.
+    // `curl -d` labels every body as a form.
     let is_unsaid = matches!(media, "" | FORM);
     let is_json = || serde_json::from_slice::<&RawValue>(&body).is_ok();
     event.content_type = match is_unsaid {

@@ -24,9 +24,9 @@ use crate::operations::settings::removed_since;
 #[derive(Clone, Debug)]
 pub(crate) struct NamedJob {
     pub(crate) job: Job,
-    /// Empty if the destination was removed, or if the job is about all of the tenant.
+    /// Empty if the destination was removed, or if the job covers the whole tenant.
     pub(crate) destination: String,
-    /// Where a job over all destinations is now.
+    /// The destination that a job over all destinations is currently processing.
     pub(crate) present_destination: String,
 }
 
@@ -51,7 +51,7 @@ impl NamedJob {
 }
 
 impl Operations {
-    /// Starts chosen deliveries of one tenant again; returns one answer for each, in order.
+    /// Restarts selected deliveries of one tenant. Returns one result for each, in order.
     pub(crate) async fn start_replay(
         &self,
         replay: StartReplay,
@@ -64,7 +64,7 @@ impl Operations {
         Ok((answers, proposed.token))
     }
 
-    /// Discards dead letters of one tenant; returns one answer for each, in order.
+    /// Discards dead letters of one tenant. Returns one result for each, in order.
     pub(crate) async fn discard(
         &self,
         tenant: TenantId,
@@ -87,8 +87,8 @@ impl Operations {
         Ok((answers, proposed.token))
     }
 
-    /// Returns the keys of the deliveries. Events never move, so this node's state or the leader's knows them. Each
-    /// id has its answer, in order, and a repeated request gets the same one. An unknown delivery gets the
+    /// Returns the keys of the deliveries. Events never move, so this node's state or the leader's knows them. There is
+    /// one key for each id, in order, and a repeated request gets the same keys. An unknown delivery gets the
     /// destination 0, which does not exist.
     pub(crate) async fn delivery_keys(
         &self,

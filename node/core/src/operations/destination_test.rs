@@ -34,7 +34,7 @@ use crate::operations::error::{ApiError, ObjectType};
 
 /// Concurrent tests on one node, each of which holds a connection. One tenant gets at most half.
 const TESTS_MAX: usize = 32;
-/// How often a test is sent if a driver process is replaced meanwhile, or no spare one is free.
+/// The maximum number of times that a test is sent if its driver process is replaced, or no spare process is free.
 const TRIES_MAX: usize = 5;
 /// Prefix of a test event's id; no other event has it.
 const ID_PREFIX: &str = "test_";
@@ -67,7 +67,7 @@ struct TestEvent<'a> {
 pub(crate) struct TestResult {
     /// The test event's id, as sent to the receiver.
     pub(crate) event_id: String,
-    /// The request; `None` if the kind cannot show it, or if its settings could not be opened.
+    /// The request; `None` if the destination type cannot show it, or if its settings could not be opened.
     pub(crate) request: Option<ShownRequest>,
     /// The response.
     pub(crate) reply: Reply,
@@ -90,7 +90,7 @@ impl Operations {
     ) -> Result<TestResult, ApiError> {
         let Some(_place) = self.tester().places.take(tenant.as_str(), 1) else {
             return Err(ApiError::Busy {
-                with: "tests of destinations under way (at most 16 for one tenant)",
+                with: "destination tests in progress (at most 16 for one tenant)",
             });
         };
         let wanted = id.clone();
@@ -107,7 +107,7 @@ impl Operations {
             object_type: ObjectType::Destination,
             id: id.to_string(),
         })?;
-        // Order: after the read, since an empty node may have got a restored state meanwhile.
+        // Order: after the read, because an empty node may have received a restored state during it.
         if self.replica().awaits_resume() {
             return Err(ApiError::Restored);
         }
@@ -123,10 +123,10 @@ impl Operations {
         let (request, reply, took) = self.sent(plain, &tenant, event, now).await;
         if reply.fault == Some(Fault::Interrupted) {
             return Err(ApiError::Busy {
-                with: "isolated driver processes",
+                with: "isolated driver processes in use",
             });
         }
-        // Some say of each event what became of it.
+        // Some destination types report a separate result for each event.
         let reply = reply.of(0);
         let outcome = match registry::adapter(&destination.spec.kind) {
             Some(adapter) => rules::classify(adapter.spec(), &reply),
@@ -145,8 +145,8 @@ impl Operations {
         })
     }
 
-    /// Has the owner send at full pace again. Any change of a destination does that, and this one changes nothing: the credential
-    /// is replaced by itself. If it gets lost, the next single event shows the same.
+    /// Makes the owner send at full speed again. Any change to a destination has that effect, so this replaces the
+    /// credential with itself. If the command is lost, the next successful probe has the same effect.
     fn end_pauses(&self, (partition, tenant): (Partition, TenantNo), destination: &Destination) {
         let same = Rewrap {
             partition,
@@ -162,7 +162,7 @@ impl Operations {
         let replica = self.replica().clone();
         tokio::spawn(async move {
             if let Err(error) = replica.propose(command).await {
-                debug!(%error, "the owner does not know that a failing destination works");
+                debug!(%error, "failed to notify the owner that a failing destination has recovered");
             }
         });
     }
@@ -176,7 +176,7 @@ impl Operations {
     ) -> (Option<ShownRequest>, Reply, Span) {
         let adapter = registry::adapter(&spec.kind);
         let signs = adapter.is_some_and(|adapter| adapter.spec().family == Family::Webhooks);
-        // Elsewhere an earlier credential would hide that the present one is refused.
+        // For other types, a previous credential would hide that the current one is rejected.
         let previous = if signs { previous } else { Vec::new() };
         let link = match registry::open_with(&spec, &previous, self.net()) {
             Ok(link) => link,
@@ -185,7 +185,7 @@ impl Operations {
         let details = Details::default();
         let dispatch = Dispatch {
             event_id: event.id.to_owned(),
-            // A placeholder: no kind sends it to a receiver.
+            // A placeholder: no destination type sends it to a receiver.
             delivery: DeliveryId {
                 event: EventId {
                     partition: Partition::default(),
@@ -218,7 +218,7 @@ impl Operations {
     }
 }
 
-/// The payload: says that this is a test, of which destination, and when.
+/// Builds the test payload, which identifies the destination and the time of the test.
 fn body(tenant: &TenantId, destination: &Destination, now: Timestamp) -> Bytes {
     let sent = i64::try_from(now.0)
         .ok()

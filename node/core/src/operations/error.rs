@@ -94,29 +94,29 @@ pub(crate) enum ApiError {
     AlreadyExists { object_type: String, id: String },
     /// The idempotency key was used with other content.
     KeyConflict { event: EventId },
-    /// A limit of the state is reached.
+    /// A limit has been reached.
     LimitReached { what: String, limit: u64 },
-    /// The object has changed meanwhile.
+    /// The object has changed since the caller read it.
     VersionMoved { present: u64 },
-    /// The object still holds others, so it cannot be removed.
+    /// The object still contains other objects, so it cannot be removed.
     NotEmpty {
         object_type: String,
         id: String,
         holds: String,
     },
-    /// The request was carried out before, and its object has been removed since.
+    /// The request was already applied, and its object has since been removed.
     Removed { what: &'static str },
     /// This node cannot decrypt a credential.
     Locked { why: String },
-    /// The cluster exists already, with other members.
+    /// The cluster already exists with different members.
     ClusterExists,
-    /// Nodes of a new cluster do not answer, or do not fit.
+    /// These nodes of a new cluster are unreachable or unsuitable.
     MembersUnfit(Vec<Unfit>),
-    /// A node to add or to move does not answer, or does not fit.
+    /// A node that is being added or moved is unreachable or unsuitable.
     MemberUnfit(Vec<Unfit>),
-    /// The remaining members would have no live majority; these are silent.
+    /// The remaining members would have no live majority, because these members are not responding.
     QuorumAtRisk(Vec<Unfit>),
-    /// These members do not support the next data format, or are silent.
+    /// These members do not support the next data format, or are not responding.
     MembersOutdated(Vec<Unfit>),
     /// No other node can take over from this one.
     LastInService(Vec<Unfit>),
@@ -144,7 +144,7 @@ pub(crate) enum ApiError {
     NoLeader { why: String },
     /// This node's state is older than requested.
     Behind { why: String },
-    /// This node has no room for more of these.
+    /// This node, or the tenant's share of it, is at capacity. `with` names what there are too many of.
     Busy { with: &'static str },
     /// The tenant publishes more than its quota allows.
     OverQuota {
@@ -152,19 +152,19 @@ pub(crate) enum ApiError {
         limit: u64,
         wait: Duration,
     },
-    /// The nodes above their disk reserve are no majority.
+    /// Fewer than a majority of the nodes have free space above their disk reserve.
     DiskReserve,
     /// The cluster was restored, and is not resumed yet.
     Restored,
-    /// The API key is not one that the restored cluster has made.
+    /// The cluster has not been resumed, and the API key was not created after the restore.
     KeyBeforeRestore,
     /// The call needs an API key.
     KeyRequired,
-    /// There is no such API key, or it counts no more.
+    /// The API key is unknown, revoked or expired.
     KeyInvalid,
     /// The caller's API key does not allow this.
     NotAllowed { key: String, why: &'static str },
-    /// The caller's API key is for one tenant, and this is about another one, or about several.
+    /// The caller's API key is limited to one tenant, and the request is for another tenant or for several.
     ForeignTenant { own: String },
     /// This node cannot tell which API keys were revoked.
     KeysUnconfirmed,
@@ -180,7 +180,7 @@ impl ApiError {
         Self::Invalid(vec![FieldError::new(field, why)])
     }
 
-    /// The replica's message, if there is one.
+    /// Returns the underlying cause, for use in another error's message.
     pub(crate) fn cause(self) -> String {
         if let Self::NotAccepted { why }
         | Self::Unknown { why }
@@ -190,16 +190,16 @@ impl ApiError {
         {
             why
         } else if let Self::Busy { with } = self {
-            format!("this node, or the tenant's share of it, has no room for more {with}")
+            format!("this node or the tenant's share of it is at capacity: too many {with}")
         } else if let Self::Locked { why } = self {
-            format!("a credential cannot be read on this node: {why}")
+            format!("this node cannot read a credential: {why}")
         } else {
             "this node could not read its own state".to_owned()
         }
     }
 
-    /// Creates the error for an answer that does not fit the command; other versions of the state machine may give
-    /// one.
+    /// Creates the error for a rejection, or for a response that does not match the command. Another version of the
+    /// state machine may return such a response.
     pub(crate) fn unexpected(response: &Response) -> Self {
         match response {
             Response::Rejected(rejection) => rejection.into(),
@@ -215,10 +215,29 @@ impl ApiError {
             | Response::Shards(_)
             | Response::Swept { .. }
             | Response::Advanced { .. } => Self::Unknown {
-                why: "the state's answer does not belong to the question".to_owned(),
+                why: "the state machine returned an unexpected response".to_owned(),
             },
         }
     }
+}
+
+/// Describes a limit that was reached. The state machine stores `what`, so it can only be reworded here.
+pub(super) fn describe_limit(what: &str, limit: u64) -> String {
+    let rule = match what {
+        "destinations of a tenant" => format!("a tenant can have at most {limit} destinations"),
+        "routes of a tenant" => format!("a tenant can have at most {limit} routes"),
+        "running jobs" => format!("a tenant can have at most {limit} running or paused jobs"),
+        "earlier credentials of a destination that still count" => format!(
+            "a destination can have at most {limit} previous credentials that are still valid; wait for \
+             one to expire, or rotate with an overlap of 0"
+        ),
+        "dead letters that events may wait behind" => format!(
+            "`hold_behind_dead` can only be turned off while the destination has at most {limit} dead \
+             letters; replay or discard some first"
+        ),
+        _ => format!("at most {limit} {what}"),
+    };
+    format!("limit reached: {rule}")
 }
 
 /// Creates the error of a change that was applied but could not be read back. It must never say *not accepted*.

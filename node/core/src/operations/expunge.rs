@@ -40,7 +40,7 @@ impl Operations {
         })
     }
 
-    /// Begins to erase a tenant's payloads.
+    /// Starts erasing a tenant's payloads.
     pub(crate) async fn expunge_tenant(
         &self,
         request: ExpungeTenantRequest,
@@ -64,7 +64,7 @@ impl Operations {
         })
     }
 
-    /// Tells how far a tenant's latest erasure has come.
+    /// Returns the progress of a tenant's latest erasure.
     pub(crate) async fn expunge_progress(
         &self,
         request: GetExpungeRequest,

@@ -15,10 +15,10 @@ use crate::operations::log::Log;
 use crate::operations::prepare::Prepared;
 use crate::operations::routing::{Filtered, Routing};
 
-/// Events with their filters, and the places of these events.
+/// Events with their filters, and the indexes of these events.
 type Group = (Vec<usize>, Vec<(ScriptEvent, Vec<Arc<str>>)>);
 
-/// Returns what the filters of each event gave, in order. An error says that this node could not run them.
+/// Returns the filter results for each event, in order. An error means that this node could not run them.
 pub(super) async fn evaluate(
     scripts: &Scripts,
     log: &impl Log,
@@ -51,7 +51,7 @@ pub(super) async fn evaluate(
         let answers = answers.into_iter().map(|answer| match answer {
             Ok(passes) => Ok(Ok(passes)),
             Err(ScriptError::Unavailable(why)) => Err(ApiError::NotAccepted { why }),
-            // The message may repeat the payload.
+            // The message may quote the private payload.
             Err(ScriptError::Failed { what, .. }) if is_private => Ok(Err(what)),
             Err(error) => Ok(Err(error.to_string())),
         });
@@ -60,7 +60,7 @@ pub(super) async fn evaluate(
     results
 }
 
-/// An event that is not stored yet, as scripts see it.
+/// Converts an event that is not stored yet to the form that scripts receive.
 pub(super) fn script_event(prepared: &Prepared, now: Timestamp) -> ScriptEvent {
     ScriptEvent {
         id: String::new(),

@@ -14,23 +14,24 @@ use crate::operations::error::ApiError;
 
 /// Long polls on one node, each of which reads the state repeatedly. One tenant gets at most half.
 pub(crate) const FOLLOWERS_MAX: usize = 512;
-/// Shortest time between two looks of a call: what other tenants do wakes it, too.
+/// The minimum time between a call's polls. Writes of other tenants also wake the call.
 const LOOK_PAUSE: Duration = Duration::from_millis(50);
-/// Longest time between two looks: so soon it learns that this node stops, or falls behind.
+/// The maximum time between polls, so that a call soon notices if this node is stopping or falling behind.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
-/// Age of a state beyond which its node counts as cut off from its cluster: a lease, and some delay.
+/// A node whose state is older than this is considered disconnected from its cluster. It is one lease plus a margin.
 const AGE_MAX: Duration = Duration::from_secs(3);
 
 impl Operations {
-    /// Takes the place of a call that waits.
+    /// Reserves a slot for a long poll.
     pub(crate) fn follower(&self, tenant: &TenantId) -> Result<Share, ApiError> {
         let place = self.inner.followers.take(tenant.as_str(), 1);
         place.ok_or(ApiError::Busy {
-            with: "calls that wait for events (at most 256 for one tenant)",
+            with: "calls waiting for events or attempts (at most 256 for one tenant)",
         })
     }
 
-    /// Waits until this node may have applied more than `seen`, which was looked at at `looked`, or until `until`.
+    /// Waits until this node may have applied more than `seen`, or until `until`. `looked` is the time of the last
+    /// poll.
     pub(crate) async fn await_more(
         &self,
         seen: LogIndex,
@@ -49,12 +50,13 @@ impl Operations {
     }
 }
 
-/// Refuses to wait on a state of this age.
+/// Fails if the state is too old to wait on.
 pub(crate) fn check_age(age: Option<Duration>) -> Result<(), ApiError> {
     match age {
         Some(age) if age <= AGE_MAX => Ok(()),
         Some(_) | None => Err(ApiError::Behind {
-            why: "this node does not hear from its cluster, or is behind it: another one may know of more"
+            why: "this node is disconnected from the cluster or is lagging behind; another node may have \
+                  newer data"
                 .to_owned(),
         }),
     }

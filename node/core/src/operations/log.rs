@@ -16,13 +16,13 @@ pub(crate) trait Log: Sync {
     /// A view of this node's state.
     type View: Read + Send;
 
-    /// This node's present state.
+    /// This node's current state.
     fn view(&self) -> Self::View;
 
     /// The state's time, as far as this node knows.
     fn now(&self) -> Timestamp;
 
-    /// Says that a command is about to be proposed, until the result is dropped.
+    /// Signals that a command is about to be proposed. The signal lasts until the result is dropped.
     fn announce(&self) -> impl Send;
 
     /// Proposes a command to the cluster.

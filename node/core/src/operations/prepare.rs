@@ -16,7 +16,7 @@ use xxhash_rust::xxh3::{Xxh3Builder, xxh3_128_with_seed};
 use crate::operations::error::FieldError;
 use crate::operations::settings::validator::too_long;
 
-/// Content type of an event that names none.
+/// The default content type of an event.
 const CONTENT_TYPE_DEFAULT: &str = "application/json";
 /// Characters of an invalid content type that the error shows.
 const SHOWN_MAX: usize = 64;
@@ -27,7 +27,7 @@ pub(crate) struct Prepared {
     pub(crate) tenant: TenantId,
     pub(crate) event_type: EventType,
     pub(crate) content_type: String,
-    /// The payload as it came.
+    /// The payload as it was received.
     pub(crate) plain: Bytes,
     pub(crate) payload: Payload,
     pub(crate) idempotency: Option<IdempotencyKey>,
@@ -64,20 +64,21 @@ pub(crate) fn prepare(
     };
     // It becomes an HTTP header: a line break could forge other headers.
     let visible = |byte: u8| (b' '..=b'~').contains(&byte);
-    // A blank at either end is malformed to a receiver of HTTP/2 (RFC 9113 section 8.2.1).
+    // HTTP/2 receivers reject a leading or trailing space as malformed (RFC 9113 section 8.2.1).
     let bare = content_type.trim_matches(' ') == content_type;
     if content_type.len() > limits::CONTENT_TYPE_BYTES_MAX || !content_type.bytes().all(visible) || !bare {
         errors.push(FieldError::new(
             "content_type",
             format!(
-                "{} bytes, `{}`; at most {} bytes of visible ASCII and spaces, none of these at an end",
-                content_type.len(),
+                "must be at most {} bytes of printable ASCII without leading or trailing spaces, \
+                 got `{}` ({} bytes)",
+                limits::CONTENT_TYPE_BYTES_MAX,
                 content_type
                     .chars()
                     .take(SHOWN_MAX)
                     .collect::<String>()
                     .escape_default(),
-                limits::CONTENT_TYPE_BYTES_MAX
+                content_type.len()
             ),
         ));
     }
@@ -85,7 +86,7 @@ pub(crate) fn prepare(
     if bytes > payload_bytes_max {
         errors.push(FieldError::new(
             "payload",
-            format!("{bytes} bytes; this node takes {payload_bytes_max} at most"),
+            format!("must be at most {payload_bytes_max} bytes on this node, got {bytes}"),
         ));
     }
     if incoming.idempotency_key.len() > limits::IDEMPOTENCY_KEY_BYTES_MAX {
@@ -114,9 +115,9 @@ pub(crate) fn prepare(
     })
 }
 
-/// Hashes everything that counts as the same content. The length of each part precedes it, so that different
-/// contents never read alike. Optional fields are hashed only if the event has some, because the hashes of older
-/// releases must still match.
+/// Hashes the fields that determine whether two events have the same content. The length of each part precedes it, so
+/// that different contents never produce the same input. Optional fields are hashed only if the event has some, because
+/// the hashes of older releases must still match.
 fn content_hash(
     event_type: &EventType,
     content_type: &str,

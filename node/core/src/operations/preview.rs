@@ -35,7 +35,7 @@ impl Operations {
         })
     }
 
-    /// Checks a script before it is saved or tried; an empty one is none.
+    /// Checks a script before it is saved or previewed. An empty source means that there is no script.
     pub(super) async fn check_script(
         &self,
         tenant: &TenantId,
@@ -50,7 +50,8 @@ impl Operations {
             ScriptKind::Transform => "transform",
         };
         if kind == ScriptKind::Filter && is_literal(source) {
-            let why = "this is true of every event; write a JavaScript condition, such as `data.total > 100`";
+            let why = "a string or an object would match every event; write a JavaScript condition, such \
+                as `data.total > 100`";
             return Err(ApiError::invalid(field, why));
         }
         let checked = self.inner.scripts.check(tenant.as_str(), kind, source).await;
@@ -60,7 +61,7 @@ impl Operations {
         })
     }
 
-    /// Tries a route.
+    /// Tests a route against sample events.
     pub(crate) async fn test_route(&self, request: TestRouteRequest) -> Result<TestRouteResponse, ApiError> {
         let tenant: TenantId = parse::id("tenant", &request.tenant)?;
         let _slot = self.preview_slot(&tenant)?;
@@ -109,7 +110,7 @@ impl Operations {
         Ok(answer)
     }
 
-    /// Tries a transform.
+    /// Runs a transform on sample events.
     pub(crate) async fn preview_transform(
         &self,
         request: PreviewTransformRequest,
@@ -122,7 +123,7 @@ impl Operations {
         if spec.transform.is_empty() {
             return Err(ApiError::invalid(
                 "transform",
-                "give one, or name a destination that has one",
+                "required, unless you specify a destination that has a transform",
             ));
         }
         self.check_script(&tenant, ScriptKind::Transform, &spec.transform)
@@ -159,7 +160,7 @@ impl Operations {
         Ok(answer)
     }
 
-    /// Reads the latest state: a try usually follows a change.
+    /// Reads the latest state, because a preview usually follows a change.
     async fn routes_and_events(
         &self,
         tenant: &TenantId,
@@ -173,7 +174,7 @@ impl Operations {
             .value)
     }
 
-    /// The settings of a saved destination, or of some webhook.
+    /// Returns the settings of a saved destination, or of an example webhook if none is specified.
     async fn spec_to_try(&self, tenant: &TenantId, destination: &str) -> Result<DestinationSpec, ApiError> {
         if destination.is_empty() {
             return Ok(DestinationSpec {
@@ -232,7 +233,7 @@ impl Operations {
     }
 }
 
-/// Whether a filter is an object to match, as other products take it, or stands in quotes once too often.
+/// Whether a filter is an object to match, as other products accept, or has an extra pair of quotes around it.
 fn is_literal(source: &str) -> bool {
     let source = source.trim();
     let quoted =

@@ -25,7 +25,8 @@ impl Operations {
         Ok(recipients)
     }
 
-    /// Checks that a caller's key opens an event of its tenant, and seals it for the cluster. `None`: it brought none.
+    /// Checks that a caller's key decrypts an event of its tenant, and encrypts the key for the cluster. Returns `None`
+    /// if the caller supplied no key.
     pub(crate) async fn brought_key(
         &self,
         tenant: &TenantId,
@@ -43,8 +44,12 @@ impl Operations {
             event.is_some_and(|event| private::open(&event.new.payload.bytes, key).is_some())
         };
         let key = key.try_into().ok().map(EventKey).filter(opens);
-        let key = key
-            .ok_or_else(|| ApiError::invalid("event_key", format!("it does not open the payload of {id}")))?;
+        let key = key.ok_or_else(|| {
+            ApiError::invalid(
+                "event_key",
+                format!("this key does not decrypt the payload of {id}"),
+            )
+        })?;
         working_key(
             &self.inner.keyring,
             (id.partition, tenant.number),
@@ -55,7 +60,7 @@ impl Operations {
     }
 }
 
-/// Seals the payload of a new event.
+/// Encrypts the payload of a new event.
 pub(super) fn seal(
     keyring: &Keyring,
     tenant: (Partition, TenantNo),
@@ -63,7 +68,7 @@ pub(super) fn seal(
     plain: &[u8],
 ) -> Result<(Payload, WorkingKey), ApiError> {
     let (payload, key) = private::seal_payload(recipients, plain).ok_or_else(|| ApiError::Unreadable {
-        why: "this version does not know the tenant's recipients".to_owned(),
+        why: "this version does not support the tenant's recipient keys".to_owned(),
     })?;
     Ok((payload, working_key(keyring, tenant, recipients, key)?))
 }

@@ -114,7 +114,7 @@ impl<L: Log> Publisher<'_, L> {
             }
             let left = until.saturating_duration_since(Instant::now());
             if let Err(error) = self.log.await_applied(moved, left).await {
-                tracing::debug!(%error, "routes moved, and the state did not follow in time");
+                tracing::debug!(%error, "timed out waiting for a route change to be applied");
                 break;
             }
         }
@@ -189,7 +189,7 @@ impl<L: Log> Publisher<'_, L> {
                 unknown.into_iter().map(|id| (id, error())).collect()
             }
             Err(_) => {
-                let why = "no leader said in time whether there is such a tenant";
+                let why = "timed out asking the leader whether the tenant exists";
                 let error = || Err(ApiError::NotAccepted { why: why.to_owned() });
                 unknown.into_iter().map(|id| (id, error())).collect()
             }
@@ -265,7 +265,7 @@ impl<L: Log> Publisher<'_, L> {
             Ok(Ok(proposed)) => Ok((proposed.response, proposed.token)),
             Ok(Err(error)) => Err(error.into()),
             Err(_) => Err(ApiError::Unknown {
-                why: "no answer in time".to_owned(),
+                why: "timed out waiting for the leader".to_owned(),
             }),
         };
         (packed.places, outcome)

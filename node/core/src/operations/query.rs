@@ -20,8 +20,8 @@ use crate::operations::error::{ApiError, ObjectType};
 const ANSWER_WITHIN: Duration = Duration::from_secs(4);
 
 impl Operations {
-    /// Runs a query on a view as fresh as requested. Fails if this node knows no cluster yet, because its empty
-    /// state says nothing.
+    /// Runs a query with the requested freshness. Fails if this node has no cluster data yet, because results from its
+    /// empty state would be misleading.
     pub(crate) async fn query<T: Send + 'static>(
         &self,
         freshness: Freshness,
@@ -65,13 +65,13 @@ impl Operations {
     fn unknown(&self) -> ApiError {
         if self.replica().status().initialised {
             return ApiError::Behind {
-                why: "this node has heard nothing from its cluster yet".to_owned(),
+                why: "this node has not received any data from its cluster yet".to_owned(),
             };
         }
         ApiError::NotFormed
     }
 
-    /// Runs a query on a view as fresh as requested, even if there is no cluster yet.
+    /// Runs a query with the requested freshness, even if there is no cluster yet.
     pub(crate) async fn query_unformed<T: Send + 'static>(
         &self,
         freshness: Freshness,

@@ -15,21 +15,21 @@ use pushrail_model::time::{Span, Timestamp};
 
 use crate::operations::error::ApiError;
 
-/// What may come at once, in time at the quota's rate.
+/// The allowed burst, expressed as time at the quota's rate.
 const BURST: Span = Span::from_secs(1);
-/// How long a number of waiting deliveries is believed, and how long their tenant waits.
+/// How long a tenant's count of waiting deliveries is cached.
 const WAITING_VALID: Span = Span::from_secs(1);
-/// Largest number of tenants whose waiting deliveries are remembered; beyond it they are forgotten.
+/// The maximum number of cached counts. The cache is cleared when it is full.
 const TENANTS_MAX: usize = 4096;
 
-/// What is known of tenants whose waiting deliveries are limited.
+/// Checks quotas, and caches the counts of tenants whose waiting deliveries are limited.
 #[derive(Default)]
 pub(crate) struct Quotas {
     waiting: Mutex<HashMap<TenantId, (u64, Timestamp)>>,
 }
 
 impl Quotas {
-    /// Refuses a tenant that has used up its quota at `now`.
+    /// Fails if the tenant has used up its quota at `now`.
     pub(crate) fn check(&self, view: &dyn Read, tenant: &Tenant, now: Timestamp) -> Result<(), ApiError> {
         if tenant.quota == Quota::default() {
             return Ok(());
@@ -39,9 +39,13 @@ impl Quotas {
             (
                 used.events_until,
                 tenant.quota.events_per_second.into(),
-                "events a second",
+                "events per second",
             ),
-            (used.bytes_until, tenant.quota.bytes_per_second, "bytes a second"),
+            (
+                used.bytes_until,
+                tenant.quota.bytes_per_second,
+                "bytes per second",
+            ),
         ] {
             let beyond = until.since(now.plus(BURST));
             if limit > 0 && beyond > Span::ZERO {

@@ -32,7 +32,7 @@ pub(crate) const ANSWER_WITHIN: Duration = Duration::from_millis(4_800);
 /// How long a change waits for the nodes that deliver: a little more than a lease and its margin.
 const FENCE_WITHIN: Duration = Duration::from_millis(2_800);
 
-/// The part of a call's time that is kept for reading back.
+/// The part of a call's time that is reserved for reading back the result.
 const READ_BACK: Duration = Duration::from_millis(200);
 
 /// A request to remove an object, not yet validated.
@@ -87,7 +87,7 @@ impl Operations {
 
 pub(in crate::operations) fn removed_since() -> ApiError {
     ApiError::ReadBackFailed {
-        why: "its object has gone since".to_owned(),
+        why: "the object has since been deleted".to_owned(),
     }
 }
 

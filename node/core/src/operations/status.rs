@@ -10,7 +10,7 @@ use tonic::Status;
 use tonic::metadata::MetadataValue;
 use tonic_types::{ErrorDetails, PreconditionViolation, StatusExt as _};
 
-use crate::operations::error::{ApiError, ObjectType};
+use crate::operations::error::{ApiError, ObjectType, describe_limit};
 
 /// Retry delay while a leader may be elected.
 const RETRY_ELECTION: Duration = Duration::from_millis(500);
@@ -203,27 +203,34 @@ fn message(error: &ApiError) -> String {
                     many.len()
                 )
             }
-            many => format!("{} fields are not what they must be", many.len()),
+            many => format!("{} fields are invalid", many.len()),
         },
         ApiError::RequestTooLarge { bytes, limit } => {
-            format!("the request has at least {bytes} bytes, and this call accepts at most {limit}")
+            format!(
+                "the request is too large: it has at least {bytes} bytes, and this call accepts at most \
+                 {limit}"
+            )
         }
         ApiError::RequestTimeout { received } => {
-            format!("the request's body arrived too slowly, and was given up after {received} bytes")
+            format!("the request body arrived too slowly and timed out after {received} bytes")
         }
-        ApiError::PageToken => "the page token was not given by this list with this filter".to_owned(),
+        ApiError::PageToken => {
+            "the page token is invalid, or belongs to a different list or filter".to_owned()
+        }
         ApiError::NotFound { object_type, id } => format!("there is no {} `{id}`", object_type.name()),
         ApiError::AlreadyExists { object_type, id } if object_type == "request" => {
-            format!("the request id `{id}` came with another content before")
+            format!("the request id `{id}` was already used for a different request")
         }
         ApiError::AlreadyExists { object_type, id } => {
-            format!("{object_type} `{id}` exists already, made by another request")
+            format!("{object_type} `{id}` already exists")
         }
         ApiError::KeyConflict { event } => {
-            format!("the idempotency key came with another content before, as event {event}")
+            format!("the idempotency key was already used with different content, for event {event}")
         }
-        ApiError::LimitReached { what, limit } => format!("the limit of {limit} {what} is reached"),
-        ApiError::VersionMoved { present } => format!("the object is at version {present} by now"),
+        ApiError::LimitReached { what, limit } => describe_limit(what, *limit),
+        ApiError::VersionMoved { present } => {
+            format!("version mismatch: the object is now at version {present}")
+        }
         ApiError::NotEmpty {
             object_type,
             id,
@@ -232,26 +239,26 @@ fn message(error: &ApiError) -> String {
             format!("{object_type} `{id}` still has {holds}: remove them first")
         }
         ApiError::Removed { what } => {
-            format!("this very request was carried out before, and its {what} has been removed since")
+            format!("this request was already applied, and its {what} has since been deleted")
         }
-        ApiError::Locked { why } => format!("a credential cannot be read on this node: {why}"),
-        ApiError::ClusterExists => "the cluster has been formed already, with other members".to_owned(),
-        ApiError::MembersUnfit(unfit) => format!("nothing was formed: {}", each(unfit)),
+        ApiError::Locked { why } => format!("this node cannot read a credential: {why}"),
+        ApiError::ClusterExists => "the cluster has already been formed with different members".to_owned(),
+        ApiError::MembersUnfit(unfit) => format!("the cluster was not formed: {}", each(unfit)),
         ApiError::MemberUnfit(unfit) => format!("nothing was changed: {}", each(unfit)),
         ApiError::QuorumAtRisk(silent) => format!(
-            "nothing was changed: the members that would remain have no majority that is heard from; {}",
+            "nothing was changed: the cluster would no longer have a reachable majority; {}",
             each(silent)
         ),
-        ApiError::MembersOutdated(unfit) => format!("the format is not raised: {}", each(unfit)),
+        ApiError::MembersOutdated(unfit) => format!("the data format was not raised: {}", each(unfit)),
         ApiError::LastInService(unfit) if unfit.is_empty() => {
-            "no other node could take over: the cluster has this one alone".to_owned()
+            "no other node could take over: this is the cluster's only node".to_owned()
         }
         ApiError::LastInService(unfit) => format!("no other node could take over: {}", each(unfit)),
         ApiError::FormatNeeded { needed, present } => format!(
-            "the cluster's data have format {present}, and this needs format {needed}: a change of the members, a comparison \
-             of the states, a destination \
-             that is no webhook, an id that is longer than 64 characters or has others than a-z, 0-9 and -, or \
-             attempts that are followed"
+            "this request needs data format {needed}, but the cluster has format {present}; features that \
+             need a newer format include membership changes, state verification, destination types other \
+             than webhook, following attempts, and ids that are longer than 64 characters or contain \
+             characters other than a-z, 0-9 and -"
         ),
         ApiError::FieldNeedsFormat {
             field,
@@ -262,7 +269,9 @@ fn message(error: &ApiError) -> String {
              format {present}"
         ),
         ApiError::NotFormed => {
-            "the node runs, but its cluster has not been formed yet, or has not taken it in".to_owned()
+            "this node is running, but its cluster has not been formed yet, or the node has not been added \
+             to it"
+                .to_owned()
         }
         ApiError::NotAccepted { why } => {
             format!(
@@ -271,68 +280,72 @@ fn message(error: &ApiError) -> String {
             )
         }
         ApiError::Unknown { why } => format!(
-            "no majority answered in time, and it is unknown whether this was accepted ({})",
+            "a majority of the nodes did not respond in time, so it is unknown whether this was accepted \
+             ({})",
             without_verdicts(why)
         ),
         ApiError::ReadBackFailed { why } => format!(
-            "the change was accepted and carried out, but could not be read back ({})",
+            "the change was accepted and applied, but could not be read back ({})",
             without_verdicts(why)
         ),
         ApiError::RoutingUnsettled => {
-            "not accepted: the tenant's routes changed again and again meanwhile".to_owned()
+            "not accepted: the tenant's routes kept changing while the event was being published".to_owned()
         }
         ApiError::FencePending { why } => {
-            format!("the change stands, but who delivers has not yet said that it follows: {why}")
+            format!("the change was saved, but not every affected node has confirmed it yet: {why}")
         }
         ApiError::NoLeader { why } => {
             format!(
-                "no majority can be reached to confirm the read ({})",
+                "cannot reach a majority of the nodes to confirm the read ({})",
                 without_verdicts(why)
             )
         }
         ApiError::Behind { why } => why.clone(),
         ApiError::Busy { with } => {
-            format!("this node, or the tenant's share of it, has no room for more {with}")
+            format!("this node or the tenant's share of it is at capacity: too many {with}")
         }
         ApiError::OverQuota { what, limit, .. } => {
-            format!("the tenant's quota of {limit} {what} is used up")
+            format!("the tenant has reached its quota of {limit} {what}")
         }
         ApiError::DiskReserve => {
-            "not accepted: no majority of the nodes has more free disk space than its disk.reserve".to_owned()
+            "not accepted: too many nodes are low on disk space; a majority must have more than \
+             disk.reserve free"
+                .to_owned()
         }
         ApiError::Restored => {
-            "the cluster was restored, and neither accepts nor sends events until it is resumed".to_owned()
+            "the cluster was restored and does not accept or send events until it is resumed".to_owned()
         }
         ApiError::KeyBeforeRestore => {
-            "the cluster was restored, and takes no old API key until it is resumed: use the key in \
+            "the cluster was restored and rejects old API keys until it is resumed: use the key in \
              auth.bootstrap_key_file"
                 .to_owned()
         }
-        ApiError::KeyRequired => {
-            "this node asks for an API key: send it as `authorization: Bearer …`".to_owned()
-        }
-        ApiError::KeyInvalid => {
-            "there is no such API key; it may have been revoked, or its time is over".to_owned()
-        }
+        ApiError::KeyRequired => "an API key is required: send it as `authorization: Bearer …`".to_owned(),
+        ApiError::KeyInvalid => "the API key is invalid; it may have been revoked or have expired".to_owned(),
         ApiError::NotAllowed { key, why } => format!("the API key `{key}` {why}"),
         ApiError::ForeignTenant { own } => {
-            format!("this API key is for the tenant `{own}` alone, and the request must name it")
+            format!("this API key is limited to the tenant `{own}`, and the request must specify that tenant")
         }
         ApiError::KeysUnconfirmed => {
-            "this node has no connection to the leader, and cannot tell which API keys were revoked"
+            "this node has no connection to the leader, so it cannot check whether the API key was revoked"
                 .to_owned()
         }
-        ApiError::Stopping => "this node is on its way down".to_owned(),
-        ApiError::Unreadable { .. } => "this node could not read its own state; its log says more".to_owned(),
+        ApiError::Stopping => "this node is shutting down".to_owned(),
+        ApiError::Unreadable { .. } => {
+            "this node could not read its own state; see its log for details".to_owned()
+        }
     }
 }
 
 /// Removes *not accepted* and the like from a cause: they concern a part of the operation and could contradict the
 /// whole message.
 fn without_verdicts(why: &str) -> String {
-    ["not accepted: ", "it is unknown whether it was accepted: "]
-        .iter()
-        .fold(why.to_owned(), |why, verdict| why.replace(verdict, ""))
+    [
+        "not accepted: ",
+        "it is unknown whether the command was accepted: ",
+    ]
+    .iter()
+    .fold(why.to_owned(), |why, verdict| why.replace(verdict, ""))
 }
 
 fn add_details(error: &ApiError, details: &mut ErrorDetails, metadata: &mut HashMap<String, String>) {
@@ -346,13 +359,14 @@ fn add_details(error: &ApiError, details: &mut ErrorDetails, metadata: &mut Hash
             }
         }
         ApiError::PageToken => {
-            details.add_bad_request_violation("page_token", "not given by this list with this filter");
+            details
+                .add_bad_request_violation("page_token", "invalid, or belongs to a different list or filter");
         }
         ApiError::NotFound { object_type, id } => {
             details.set_resource_info(object_type.name(), clip(id, FIELD_BYTES_MAX), "", "not found");
         }
         ApiError::AlreadyExists { object_type, id } => {
-            details.set_resource_info(object_type, id, "", "exists already");
+            details.set_resource_info(object_type, id, "", "already exists");
         }
         ApiError::KeyConflict { event } => {
             details.set_resource_info("event", event.to_string(), "", "holds the idempotency key");
@@ -407,7 +421,7 @@ fn add_details(error: &ApiError, details: &mut ErrorDetails, metadata: &mut Hash
             details.set_retry_info(Some(RETRY_SOON));
         }
         // The caller gets no details of this node's failure; they go to its log.
-        ApiError::Unreadable { why } => tracing::error!(error = %why, "own state unreadable"),
+        ApiError::Unreadable { why } => tracing::error!(error = %why, "failed to read this node's state"),
         ApiError::FormatNeeded { needed, .. } | ApiError::FieldNeedsFormat { needed, .. } => {
             metadata.insert("format".to_owned(), needed.to_string());
         }

@@ -24,7 +24,7 @@ impl Turns {
     pub(super) async fn take(&self, tenant: &TenantId) -> Result<OwnedSemaphorePermit, ApiError> {
         let permit = timeout(WAIT_MAX, self.of(tenant).acquire_owned()).await;
         permit.ok().and_then(Result::ok).ok_or(ApiError::Busy {
-            with: "queries of this tenant",
+            with: "concurrent queries for this tenant",
         })
     }
 

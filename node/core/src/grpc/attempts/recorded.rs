@@ -24,10 +24,10 @@ use crate::operations::error::ApiError;
 use crate::operations::parse;
 use crate::operations::{Operations, follow};
 
-/// How long a request waits.
+/// Returns how long a request may wait for new attempts.
 pub(super) fn wait(request: &ListAttemptsRequest) -> Result<Duration, ApiError> {
     if request.order() == Order::NewestFirst {
-        let why = "must be the oldest first, or left out, where `by_record` is given";
+        let why = "must be oldest first or omitted when `by_record` is set";
         return Err(ApiError::invalid("order", why));
     }
     let Some(wait) = &request.wait else {
@@ -35,13 +35,13 @@ pub(super) fn wait(request: &ListAttemptsRequest) -> Result<Duration, ApiError> 
     };
     let wait = convert::span_of(wait).ok_or_else(|| ApiError::invalid("wait", "must not be negative"))?;
     if request.until.is_some() && !wait.as_duration().is_zero() {
-        let why = "must be left out where `wait` is given: new attempts come after it";
+        let why = "cannot be combined with `wait`";
         return Err(ApiError::invalid("until", why));
     }
     Ok(wait.min(limits::LIST_WAIT_MAX).as_duration())
 }
 
-/// Returns a page. Where there is nothing to show, it waits for that until `until`, if the request asks for it.
+/// Returns a page. If it would be empty and the request sets `wait`, waits for new attempts until `until`.
 pub(super) async fn list(
     operations: &Operations,
     request: &ListAttemptsRequest,
@@ -83,7 +83,7 @@ pub(super) async fn list(
         }
         let (attempts, next, _) = found.page(request)?;
         let is_at_end = next.is_none();
-        // Everything that this state holds has been looked at; what follows stands behind it on every node.
+        // Everything in this state has been read. Later attempts sort after this position on every node.
         let end = || follower.is_some().then(|| end.place(answered.token.index));
         let next = next.or_else(end);
         if !attempts.is_empty() || follower.is_none() || Instant::now() >= until {

@@ -92,7 +92,7 @@ fn is_new_and_empty(field: &FieldChange) -> bool {
     ADDED.contains(&field.field.as_str()) && is_empty(&field.before) && is_empty(&field.after)
 }
 
-/// Empty without a limit.
+/// Formats a limit. The result is empty if there is none.
 fn limit(limit: u64) -> String {
     match limit {
         0 => String::new(),
@@ -204,7 +204,7 @@ fn job(
     ]
 }
 
-/// Returns what a replay of a span of time is about.
+/// Returns the fields of a job that replays a time range.
 fn span_of_job(window: &JobWindow) -> [(&'static str, String); 3] {
     let until = match window.until {
         Timestamp::MAX => "its beginning".to_owned(),

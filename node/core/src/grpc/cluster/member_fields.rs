@@ -19,13 +19,13 @@ pub(super) fn members(
 ) -> Result<BTreeMap<NodeId, NodeAddresses>, ApiError> {
     let (members, mut errors) = parse_members(asked);
     if asked.is_empty() || asked.len() > MEMBERS_MAX {
-        let why = format!("{} members; 1 to {MEMBERS_MAX}", asked.len());
+        let why = format!("must have 1 to {MEMBERS_MAX} members, got {}", asked.len());
         errors.push(FieldError::new("members", why));
     }
     if !members.contains_key(&node) {
         errors.push(FieldError::new(
             "members",
-            format!("node {node}, which was asked, is not among them"),
+            format!("must include node {node}, which received this request"),
         ));
     }
     if errors.is_empty() {
@@ -35,7 +35,7 @@ pub(super) fn members(
     }
 }
 
-/// Returns the members and the errors in their numbers and addresses.
+/// Returns the members and the errors in their ids and addresses.
 fn parse_members(asked: &[MemberAddresses]) -> (BTreeMap<NodeId, NodeAddresses>, Vec<FieldError>) {
     let mut errors = Vec::new();
     let mut seen = BTreeSet::new();
@@ -43,7 +43,7 @@ fn parse_members(asked: &[MemberAddresses]) -> (BTreeMap<NodeId, NodeAddresses>,
     for (at, member) in asked.iter().enumerate() {
         let field = |name: &str| format!("members[{at}].{name}");
         if member.node == 0 {
-            errors.push(FieldError::new(&field("node"), "more than 0"));
+            errors.push(FieldError::new(&field("node"), "must be greater than 0"));
         }
         for (name, address) in [
             ("peer", &member.peer),
@@ -51,12 +51,12 @@ fn parse_members(asked: &[MemberAddresses]) -> (BTreeMap<NodeId, NodeAddresses>,
             ("http", &member.http),
         ] {
             if !is_address(address) {
-                let why = format!("`{address}`; host:port, such as 10.0.0.1:7400");
+                let why = format!("must be host:port, such as 10.0.0.1:7400, got `{address}`");
                 errors.push(FieldError::new(&field(name), why));
             } else if !seen.insert(address) {
                 errors.push(FieldError::new(
                     &field(name),
-                    format!("{address} stands there twice"),
+                    format!("{address} is listed twice"),
                 ));
             }
         }
@@ -68,7 +68,7 @@ fn parse_members(asked: &[MemberAddresses]) -> (BTreeMap<NodeId, NodeAddresses>,
         if members.insert(NodeId(member.node), addresses).is_some() {
             errors.push(FieldError::new(
                 &field("node"),
-                format!("{} stands there twice", member.node),
+                format!("{} is listed twice", member.node),
             ));
         }
     }
@@ -80,7 +80,7 @@ pub(crate) fn member(
     name: &str,
     asked: Option<MemberAddresses>,
 ) -> Result<(NodeId, NodeAddresses), ApiError> {
-    let asked = asked.ok_or_else(|| ApiError::invalid(name, "a node and its addresses"))?;
+    let asked = asked.ok_or_else(|| ApiError::invalid(name, "a node id and its addresses are required"))?;
     let node = NodeId(asked.node);
     let (mut found, mut errors) = parse_members(&[asked]);
     for one in &mut errors {
@@ -97,7 +97,7 @@ fn is_address(text: &str) -> bool {
         .is_some_and(|(host, port)| is_host(host) && port.parse::<u16>().is_ok_and(|port| port > 0))
 }
 
-/// Whether a text is a host name or an address, with IPv6 in brackets; no scheme, no path.
+/// Whether a string is a host name or an address, with IPv6 in brackets; no scheme, no path.
 fn is_host(text: &str) -> bool {
     let bare = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
     match bare {

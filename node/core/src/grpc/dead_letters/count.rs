@@ -17,7 +17,7 @@ use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;
 use crate::operations::settings::validator::Validator;
 
-/// Parts of the time unless asked.
+/// The default number of parts that the time range is divided into.
 const PARTS_DEFAULT: u32 = 48;
 
 /// Counts dead letters.
@@ -39,7 +39,7 @@ pub(super) async fn count(
     };
     let page_request = PageRequest::of(0, &request.page_token, "deaths", &asked)?;
     let place = page_request.after.as_deref().map(Place::read).transpose()?;
-    // What dies now belongs to the last part.
+    // A delivery that becomes a dead letter right now belongs to the last part.
     let now = operations.replica().lease().state_now().plus(Span(1));
     let query = move |view: &dyn Read, tenant: &Tenant| {
         let of = (Partition::of(&tenant.id), tenant.number);
@@ -83,13 +83,13 @@ pub(super) async fn count(
 /// Checks the number of parts; 0 is the default.
 pub(in crate::grpc) fn parts(validator: &mut Validator, parts: u32) -> u32 {
     if parts > limits::COUNT_PARTS_MAX {
-        let why = format!("{parts}; at most {}", limits::COUNT_PARTS_MAX);
+        let why = format!("must be at most {}, got {parts}", limits::COUNT_PARTS_MAX);
         validator.reject("parts", why);
     }
     if parts == 0 { PARTS_DEFAULT } else { parts }
 }
 
-/// Where a count goes on. All its calls are about the same span of time.
+/// The position at which a count continues. All calls of one count cover the same time range.
 #[derive(Clone, Debug)]
 struct Place {
     since: Timestamp,

@@ -42,7 +42,7 @@ pub(in crate::grpc) async fn start(
         DeadLetterJobKind::Replay => Some(JobKind::Replay),
         DeadLetterJobKind::Discard => Some(JobKind::Discard),
         DeadLetterJobKind::Retry | DeadLetterJobKind::Unspecified => {
-            validator.reject("kind", "replay or discard is required");
+            validator.reject("kind", "must be replay or discard");
             None
         }
     };
@@ -50,7 +50,7 @@ pub(in crate::grpc) async fn start(
     let cause = filter::cause(request.cause);
     let ((tenant, destination), kind) = validator.finish(tenant.zip(destination).zip(kind))?;
     if request.retransform && kind != JobKind::Replay {
-        return Err(ApiError::invalid("retransform", "only a replay runs a transform"));
+        return Err(ApiError::invalid("retransform", "applies only to replay jobs"));
     }
     let wish = StartJob {
         tenant: tenant.clone(),
@@ -205,10 +205,13 @@ async fn set_state(
     Ok((message(&tenant, &job), token.to_string()))
 }
 
-/// Checks the events a second of a job; 0 is no limit of its own.
+/// Checks a job's limit on events per second. 0 means that the job has no limit of its own.
 pub(in crate::grpc) fn rate_limit(validator: &mut Validator, rate_limit: u32) -> u32 {
     if rate_limit > limits::JOB_RATE_MAX {
-        let why = format!("{rate_limit} events a second; at most {}", limits::JOB_RATE_MAX);
+        let why = format!(
+            "must be at most {} events per second, got {rate_limit}",
+            limits::JOB_RATE_MAX
+        );
         validator.reject("rate_limit", why);
     }
     rate_limit

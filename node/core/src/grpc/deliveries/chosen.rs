@@ -52,7 +52,7 @@ pub(in crate::grpc) async fn replay_event(
     if let Some(destination) = destination {
         chosen.retain(|one| one.destination == destination.as_str());
         if chosen.is_empty() {
-            let why = format!("{event} was not sent to {destination}");
+            let why = format!("{event} was not routed to {destination}");
             return Err(ApiError::invalid("destination", why));
         }
     }
@@ -78,7 +78,7 @@ pub(in crate::grpc) async fn replay_event(
     })
 }
 
-/// Sends deliveries at once that wait for a retry.
+/// Immediately retries deliveries that are waiting for a retry.
 pub(in crate::grpc) async fn retry(
     operations: &Operations,
     request: RetryDeliveriesRequest,
@@ -119,7 +119,8 @@ pub(in crate::grpc) async fn retry(
     })
 }
 
-/// Returns the deliveries of an event. A node that does not know it asks the leader: it may be new.
+/// Returns the deliveries of an event. If this node does not have the event, it may be new, so the read is repeated
+/// linearizably.
 async fn of_event(
     operations: &Operations,
     tenant: &TenantId,
@@ -196,7 +197,7 @@ fn outcome(answer: ReplayAnswer) -> Outcome {
     match answer {
         ReplayAnswer::Started => Outcome::Started,
         ReplayAnswer::Underway => Outcome::Underway,
-        // Only a replay of dead letters says so.
+        // Only a replay of dead letters returns `NotDead`.
         ReplayAnswer::NotDead | ReplayAnswer::NotWaiting => Outcome::NotWaiting,
         ReplayAnswer::Discarded => Outcome::Discarded,
         ReplayAnswer::DestinationRemoved => Outcome::DestinationRemoved,

@@ -94,7 +94,7 @@ pub(super) async fn count(
     })
 }
 
-/// Starts a job that replays a span of time.
+/// Starts a job that replays a time range.
 pub(super) async fn start(
     operations: &Operations,
     request: ReplayDeliveriesRequest,
@@ -191,7 +191,7 @@ pub(super) async fn retry_all(
     })
 }
 
-/// Checks a span of time. Without an end it goes up to now.
+/// Validates a time range. Its start is required, and its end is optional.
 fn span(
     validator: &mut Validator,
     since: Option<&prost_types::Timestamp>,
@@ -199,23 +199,26 @@ fn span(
     now: Timestamp,
 ) -> Option<(Timestamp, Timestamp)> {
     let Some(given) = since else {
-        validator.reject("since", "a time is required: from when events are sent again");
+        validator.reject("since", "required: the start of the time range to replay");
         return None;
     };
     let (since, until) = filter::span(Some(given), until);
     if since >= until {
-        validator.reject("until", "it is not after `since`");
+        validator.reject("until", "must be later than `since`");
         return None;
     }
     if since >= now {
-        validator.reject("since", "it lies in the future");
+        validator.reject("since", "must be in the past");
         return None;
     }
     Some((since, until))
 }
 
-/// Looks a destination up: `None` if there is none of this id, `Some(None)` if none was asked for.
-#[expect(clippy::option_option, reason = "all destinations are no missing one")]
+/// Looks up a destination. Returns `None` if it does not exist, and `Some(None)` if none was specified.
+#[expect(
+    clippy::option_option,
+    reason = "an unspecified destination differs from a missing one"
+)]
 fn number(
     view: &dyn Read,
     tenant: &Tenant,
@@ -237,7 +240,7 @@ fn no_destination(id: &str) -> ApiError {
 
 type WindowAndTotal = (JobWindow, Option<u64>);
 
-/// Returns the places of a span of time, and the number of deliveries unless they are too many to count at once.
+/// Returns the log positions of a time range, and the number of deliveries unless they are too many to count at once.
 fn window(
     view: &dyn Read,
     tenant: &Tenant,
@@ -254,7 +257,8 @@ fn window(
     Ok(Some((window, counted.next.is_none().then_some(total))))
 }
 
-/// Counts what waits for a retry; `None` if the destination is unknown here, or too much waits.
+/// Counts the deliveries that are waiting for a retry. Returns `None` if this node does not know the destination, or if
+/// there are too many to count.
 fn waiting(view: &dyn Read, tenant: &Tenant, id: &DestinationId) -> Result<Option<u64>, StoreError> {
     let Some(destination) = config::destination(view, tenant, id)? else {
         return Ok(None);

@@ -21,10 +21,10 @@ use crate::grpc::page::{PageRequest, fit_page};
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;
 
-/// Destinations that fit, and the place of the last one that was looked at, where there may be more.
+/// The matching destinations and, if there may be more, the position of the last one that was read.
 type Found = (Vec<(Vec<u8>, Destination)>, Option<Vec<u8>>);
 
-/// A destination with its tenant's place.
+/// A destination with its tenant's partition and number.
 type OfTenant<'d> = (Partition, TenantNo, &'d destination::Destination);
 
 impl Destinations {
@@ -137,7 +137,7 @@ impl Destinations {
                 .iter()
                 .map(|(partition, number, one)| (*partition, *number, one));
             for (partition, number, one) in wanted(view, &filter, read, now)? {
-                // They stand tenant by tenant.
+                // Destinations are sorted by tenant.
                 let same = owner
                     .take()
                     .filter(|(at, tenant)| (*at, tenant.number) == (partition, number));
@@ -161,7 +161,8 @@ impl Destinations {
     }
 }
 
-/// Keeps the destinations that the filter asks for. Most are healthy, and cost only their counters if it asks for others.
+/// Returns the destinations that match the filter. When it selects unhealthy ones, only the counters of the healthy
+/// majority are read.
 fn wanted<'d>(
     view: &dyn Read,
     filter: &ListDestinationsRequest,
@@ -181,7 +182,8 @@ fn wanted<'d>(
     Ok(wanted.map(|(one, _)| one).collect())
 }
 
-/// Reads what a destination's row does not have. `now` is the lease's time: the state's own stands still without writes.
+/// Converts a destination, adding its counters, owner and health. `now` comes from the lease, because the state's clock
+/// advances only with writes.
 pub(super) fn message(
     view: &dyn Read,
     tenant: &Tenant,

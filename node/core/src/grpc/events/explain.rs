@@ -28,7 +28,7 @@ const EXCERPT_BYTES_MIN: usize = 1024;
 /// Everything that an explanation needs.
 pub(super) struct ExplainInput {
     pub(super) explained: Explained,
-    /// The routes that decided, as they were then.
+    /// The routes as they were when the event was routed.
     pub(super) routes: Vec<Route>,
     /// The context of each delivery's destination, in order.
     pub(super) contexts: Vec<DestinationContext>,
@@ -36,7 +36,7 @@ pub(super) struct ExplainInput {
     pub(super) now: Timestamp,
 }
 
-/// What an explanation says about a destination besides its settings.
+/// The details of a destination that an explanation includes besides its settings.
 pub(in crate::grpc) struct DestinationContext {
     pub(in crate::grpc) counts: DestinationCounts,
     pub(in crate::grpc) ownership: Option<Ownership>,
@@ -193,7 +193,7 @@ fn next(delivery: &Delivery, destination: &Destination, context: &DestinationCon
     }
     let attempt = next_step::Attempt {
         due: convert::moment(due),
-        // The first attempt is no retry: after one attempt comes retry 1.
+        // The first attempt is not a retry: after one attempt comes retry 1.
         retry: delivery.attempts_made,
         retries_max: destination.spec.retry.retries_max(),
         locked: context.locked.clone(),

@@ -37,7 +37,7 @@ struct Selection {
     rows: usize,
 }
 
-/// Returns a page. Where there is nothing to show, it waits for that until `until`, if the request asks for it.
+/// Returns a page. If it would be empty and the request sets `wait`, waits for new events until `until`.
 pub(super) async fn list(
     operations: &Operations,
     request: &ListEventsRequest,
@@ -66,7 +66,7 @@ pub(super) async fn list(
             reached,
         } = answered.value;
         let is_at_end = page.next.is_none();
-        // Everything that this state holds has been looked at; what follows has a higher place on every node.
+        // Everything in this state has been read. Later events sort after this position on every node.
         let end = || follower.is_some().then(|| state_end.place(answered.token.index));
         let next = page.next.or_else(end);
         if !page.rows.is_empty() || follower.is_none() || Instant::now() >= until {
@@ -89,7 +89,7 @@ pub(super) async fn list(
     }
 }
 
-/// How long a request waits.
+/// Returns how long a request may wait for new events.
 pub(super) fn wait(request: &ListEventsRequest) -> Result<Duration, ApiError> {
     let Some(wait) = &request.wait else {
         return Ok(Duration::ZERO);
@@ -101,14 +101,11 @@ pub(super) fn wait(request: &ListEventsRequest) -> Result<Duration, ApiError> {
     if filter::direction(request.order)? != Direction::Ascending {
         return Err(ApiError::invalid(
             "order",
-            "must be the oldest first where `wait` is given",
+            "must be oldest first when `wait` is set",
         ));
     }
     if request.until.is_some() {
-        return Err(ApiError::invalid(
-            "until",
-            "must be left out where `wait` is given: new events come after it",
-        ));
+        return Err(ApiError::invalid("until", "cannot be combined with `wait`"));
     }
     Ok(wait.min(limits::LIST_WAIT_MAX).as_duration())
 }
@@ -133,7 +130,11 @@ fn selection(tenant: &TenantId, request: &ListEventsRequest, rows: usize) -> Res
 
 fn patterns(given: &[String]) -> Result<Vec<Pattern>, ApiError> {
     if given.len() > limits::LIST_PATTERNS_MAX {
-        let why = format!("at most {}", limits::LIST_PATTERNS_MAX);
+        let why = format!(
+            "must have at most {} patterns, got {}",
+            limits::LIST_PATTERNS_MAX,
+            given.len()
+        );
         return Err(ApiError::invalid("event_types", why));
     }
     let invalid = |invalid| ApiError::Invalid(vec![FieldError::id("event_types", &invalid)]);
@@ -152,9 +153,9 @@ fn attributes(request: &ListEventsRequest) -> Result<BTreeMap<String, String>, A
 fn idempotency_key(key: &str) -> Result<Option<String>, ApiError> {
     if key.len() > limits::IDEMPOTENCY_KEY_BYTES_MAX {
         let why = format!(
-            "{} bytes; at most {}",
-            key.len(),
-            limits::IDEMPOTENCY_KEY_BYTES_MAX
+            "must be at most {} bytes, got {}",
+            limits::IDEMPOTENCY_KEY_BYTES_MAX,
+            key.len()
         );
         return Err(ApiError::invalid("idempotency_key", why));
     }
@@ -165,14 +166,14 @@ fn after(tenant: &TenantId, id: &str) -> Result<Option<EventSeq>, ApiError> {
     let after: Option<EventId> = filter::named("after", id)?;
     match after {
         Some(id) if id.partition != Partition::of(tenant) => {
-            Err(ApiError::invalid("after", "is no event of this tenant"))
+            Err(ApiError::invalid("after", "must be an event of this tenant"))
         }
         Some(id) => Ok(Some(id.seq)),
         None => Ok(None),
     }
 }
 
-/// A token goes on whether payloads are shown or not, and whether the call waits or not.
+/// Parses the paging fields. A page token stays valid if `payloads` or `wait` changes.
 fn page_request(request: &ListEventsRequest) -> Result<PageRequest, ApiError> {
     let filter = ListEventsRequest {
         payloads: false,
@@ -188,12 +189,12 @@ fn page_request(request: &ListEventsRequest) -> Result<PageRequest, ApiError> {
 
 type Shown = Result<v1::Event, ApiError>;
 
-/// What a look at the state has found.
+/// The result of one read of the state.
 struct Found {
     page: Page<Shown>,
     /// Where the tenant's events end.
     end: End,
-    /// When the last event was accepted that was looked at; `None`: all were.
+    /// When the last examined event was accepted, or `None` if all events were examined.
     reached: Option<Timestamp>,
 }
 

@@ -23,7 +23,7 @@ use crate::telemetry::chain;
 
 /// Backups at a time: each keeps files on the disk that the state no longer needs.
 const BACKUPS_MAX: usize = 4;
-/// A backup that nobody reads for so long is given up.
+/// A backup is abandoned if it is not read for this long.
 const IDLE_MAX: Duration = Duration::from_secs(60);
 
 /// The backups in progress. Cheap to clone.
@@ -50,7 +50,7 @@ impl Backups {
     pub(super) async fn start(&self, operations: &Operations) -> Result<v1::StartBackupResponse, ApiError> {
         let place = Arc::clone(&self.places)
             .try_acquire_owned()
-            // Not `Busy`: a client would ask the next node, whose files are all new to its directory.
+            // Not `Busy`: a client would try the next node, and would have to download all of its files.
             .map_err(|_| ApiError::LimitReached {
                 what: "backups at a time".to_owned(),
                 limit: BACKUPS_MAX as u64,
@@ -117,7 +117,7 @@ impl Backups {
             }
             Ok(None) => Err(ApiError::invalid(
                 "file",
-                format!("`{}` is no file of this backup", request.file),
+                format!("`{}` is not a file of this backup", request.file),
             )),
             // An erasure removes all older checkpoints.
             Err(error) if error.kind() == io::ErrorKind::NotFound => Err(gone),
@@ -126,7 +126,7 @@ impl Backups {
         joined(spawn_blocking(read).await).ok_or(ApiError::Stopping)?
     }
 
-    /// The caller's verification may outlast the files, so an unknown backup counts, too.
+    /// Ends a backup. The caller's verification may outlast the files, so an unknown backup also updates the metric.
     pub(super) fn finish(&self, request: &v1::FinishBackupRequest, now: Timestamp) {
         self.lock().remove(&request.backup);
         if request.stored {

@@ -10,7 +10,7 @@ use pushrail_model::time::Timestamp;
 
 use crate::convert;
 
-/// Destinations per read and in the answer, and jobs that are counted.
+/// The maximum number of destinations per read and in the response, and of jobs that are counted.
 const ROWS: usize = 1000;
 
 pub(super) fn of(view: &dyn Read, now: Timestamp) -> Result<PreviewResumeResponse, StoreError> {

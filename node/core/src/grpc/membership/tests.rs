@@ -15,7 +15,7 @@ fn at(node: u64) -> NodeAddresses {
     }
 }
 
-/// Members 1 to 3, of which these are silent, and what was asked for before.
+/// Returns members 1 to 3. `silent` lists those that do not respond, and `wishes` the changes requested earlier.
 fn three(silent: &[u64], wishes: &[(u64, Standing)]) -> Members {
     let present = [1, 2, 3].map(|node| MemberStatus {
         node: NodeId(node),

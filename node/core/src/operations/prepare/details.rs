@@ -18,7 +18,7 @@ pub(super) fn details(event: &NewEvent, now: Timestamp, errors: &mut Vec<FieldEr
     let key = &event.ordering_key;
     if key.len() > ORDERING_KEY_BYTES_MAX || key.chars().any(char::is_control) {
         let why = format!(
-            "{} bytes; at most {ORDERING_KEY_BYTES_MAX}, no control characters",
+            "must be at most {ORDERING_KEY_BYTES_MAX} bytes without control characters, got {} bytes",
             key.len()
         );
         errors.push(FieldError::new("ordering_key", why));
@@ -26,7 +26,7 @@ pub(super) fn details(event: &NewEvent, now: Timestamp, errors: &mut Vec<FieldEr
     let mut moment = |field: &str, at: Option<&prost_types::Timestamp>| {
         let at = at.map(convert::moment_of)?;
         if at > LAST {
-            errors.push(FieldError::new(field, "beyond the year 9999"));
+            errors.push(FieldError::new(field, "must not be later than the year 9999"));
         }
         Some(at)
     };
@@ -34,10 +34,13 @@ pub(super) fn details(event: &NewEvent, now: Timestamp, errors: &mut Vec<FieldEr
     let deliver_at = moment("deliver_at", event.deliver_at.as_ref());
     let expires_at = moment("expires_at", event.expires_at.as_ref());
     if deliver_at.is_some_and(|at| at > now.plus(DELIVER_AHEAD_MAX)) {
-        errors.push(FieldError::new("deliver_at", "more than 30 days ahead"));
+        errors.push(FieldError::new(
+            "deliver_at",
+            "must be at most 30 days in the future",
+        ));
     }
     if expires_at.is_some_and(|at| at <= deliver_at.unwrap_or(now).max(now)) {
-        let why = "must lie ahead, and behind `deliver_at`: the event would never be sent";
+        let why = "must be in the future and later than `deliver_at`, or the event would never be sent";
         errors.push(FieldError::new("expires_at", why));
     }
     Details {

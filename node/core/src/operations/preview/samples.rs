@@ -21,10 +21,10 @@ use crate::operations::prepare::prepare;
 use crate::operations::{Operations, filters};
 use crate::transform;
 
-/// Bytes of the recent payloads that are tried.
+/// The maximum total size of the recent payloads that a preview uses.
 const RECENT_BYTES_MAX: u32 = 8 * 1024 * 1024;
 
-/// The event that the caller gave or named.
+/// Returns the sample event that the caller provided or selected by id.
 pub(super) async fn chosen(
     operations: &Operations,
     tenant: &TenantId,
@@ -60,12 +60,12 @@ pub(super) async fn chosen(
     readable(&found).ok_or_else(|| {
         ApiError::invalid(
             "sample.event",
-            format!("the payload of {id} is sealed or gone: give a payload to try"),
+            format!("the payload of {id} is encrypted or has been deleted: provide a sample payload instead"),
         )
     })
 }
 
-/// The tenant's newest events that can be read, newest first, and their count with the others.
+/// Returns the tenant's recent readable events, newest first, and counts that include the unreadable ones.
 pub(super) fn recent(
     view: &dyn Read,
     tenant: &Tenant,

@@ -22,11 +22,11 @@ use crate::operations::parse;
 use crate::operations::settings::validator::Validator;
 use crate::operations::settings::{FENCE_WITHIN, read_back};
 
-/// How often the nodes are asked whether they know of a revocation.
+/// How often to check whether all nodes have applied a change to a key.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 impl Operations {
-    /// Makes a key; returns it with its secret, which nobody has but the caller.
+    /// Creates a key, and returns it with its secret. The secret is not stored.
     pub(crate) async fn create_api_key(
         &self,
         request: CreateApiKeyRequest,
@@ -39,21 +39,24 @@ impl Operations {
             validator.id_or_derived("api_key", &request.api_key, &["api key", &chance]);
         let role = convert::role(request.role());
         if role.is_none() {
-            validator.reject("role", "required: admin, operator, tenant, publisher or reader");
+            validator.reject("role", "must be admin, operator, tenant, publisher or reader");
         }
         let is_of_tenant = role.is_some_and(Role::is_of_tenant);
         let tenant: Option<TenantId> = match (is_of_tenant, request.tenant.as_str()) {
             (true, tenant) => validator.id("tenant", tenant),
             (false, "") => None,
             (false, _) => {
-                validator.reject("tenant", "must be empty: this role is for all tenants");
+                validator.reject(
+                    "tenant",
+                    "must be empty, because this role applies to all tenants",
+                );
                 None
             }
         };
         let description = validator.description(&request.description);
         let ttl = validator.span("ttl", request.ttl.as_ref());
         if ttl.is_some_and(|ttl| ttl.0 == 0) {
-            validator.reject("ttl", "must be longer than nothing");
+            validator.reject("ttl", "must be greater than zero");
         }
         let (id, role) = validator.finish(id.zip(role))?;
         let secret = Secret::generate(&id);
@@ -81,12 +84,12 @@ impl Operations {
             .await
             .map_err(|error| read_back(error, "API key"))?;
         let key = answered.value.ok_or(ApiError::Removed { what: "API key" })?;
-        // Then it opens every node at once. One that is late lets its owner in a moment later.
+        // Wait so that the key works on every node immediately. A lagging node accepts it a moment later.
         self.fence_everywhere(proposed.index, deadline).await.ok();
         Ok((key, secret, proposed.token))
     }
 
-    /// Revokes a key. Returns once no node lets anybody in by it.
+    /// Revokes a key. Returns once no node accepts it any more.
     pub(crate) async fn revoke_api_key(
         &self,
         id: &str,
@@ -105,7 +108,7 @@ impl Operations {
         Ok(proposed.token)
     }
 
-    /// Waits until each node knows this, or may let nobody in.
+    /// Waits until each node has applied `index`, or has lost its lease and so accepts no keys.
     async fn fence_everywhere(&self, index: LogIndex, deadline: Instant) -> Result<(), ApiError> {
         let until = deadline.min(Instant::now() + FENCE_WITHIN);
         loop {
@@ -121,7 +124,7 @@ impl Operations {
                             .is_some_and(|(report, _)| report.fence >= index);
                         !member.lease_over && !knows
                     })
-                    .map(|member| format!("node {} has not confirmed it yet", member.node)),
+                    .map(|member| format!("node {} is still pending", member.node)),
                 Err(error) => Some(error.to_string()),
             };
             let Some(why) = late else { return Ok(()) };
@@ -132,7 +135,7 @@ impl Operations {
         }
     }
 
-    /// The key of this id.
+    /// Creates the error for an unknown API key.
     pub(crate) fn missing_api_key(id: &str) -> ApiError {
         ApiError::NotFound {
             object_type: ObjectType::ApiKey,

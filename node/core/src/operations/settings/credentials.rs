@@ -16,7 +16,7 @@ use crate::operations::error::{ApiError, applied_but};
 use crate::operations::settings::lookup::Change;
 use crate::operations::settings::validator::Validator;
 
-/// The credential of a request, with its request id.
+/// The credential in a request, with the request id.
 pub(super) struct GivenCredential<'a> {
     pub(super) credential: &'a [u8],
     pub(super) request_id: &'a str,
@@ -25,7 +25,7 @@ pub(super) struct GivenCredential<'a> {
 }
 
 impl Operations {
-    /// Decrypts a destination's present and previous credentials.
+    /// Decrypts a destination's current and previous credentials.
     pub(in crate::operations) fn unlock(
         &self,
         tenant: &TenantId,
@@ -45,7 +45,7 @@ impl Operations {
         Some(format!("on node {}, {locked}", self.replica().node()))
     }
 
-    /// Checks new settings together with the present credential.
+    /// Checks new settings together with the current credential.
     pub(super) fn check_settings(
         &self,
         tenant: &TenantId,
@@ -77,7 +77,7 @@ impl Operations {
         }
     }
 
-    /// Returns the fields of the present credential that this request set. Returns nothing if a later request
+    /// Returns the fields of the current credential that this request set. Returns nothing if a later request
     /// replaced it, even for a repeat: the newer values belong to another caller. Fails if the request id was used
     /// with another credential, which the state cannot detect, because it keeps no hash of one.
     pub(super) fn visible_credential(
@@ -106,7 +106,7 @@ impl Operations {
         })
     }
 
-    /// Returns the error of a change that this node cannot carry out. If the change was carried out before, the
+    /// Returns the error of a change that this node cannot perform. If the change was already applied, the
     /// error says so. `content` is the hash of the request without its credential, `given`.
     pub(super) async fn error_unless_applied(
         &self,

@@ -10,7 +10,7 @@ use crate::operations::settings::validator::Validator;
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct DestinationFields<'a> {
     retry: Option<&'a v1::RetryPolicy>,
-    /// What `retry` does not say is as by default.
+    /// Whether fields that `retry` omits are reset to their defaults.
     retry_reset: bool,
     concurrency: Option<u32>,
     description: Option<&'a str>,

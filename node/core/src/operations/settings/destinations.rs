@@ -139,7 +139,7 @@ impl Operations {
         let id: Option<DestinationId> = validator.id("destination", &request.destination);
         validator.version(request.version);
         if request.settings.is_none() && DestinationFields::from(&request) == DestinationFields::default() {
-            validator.reject("settings", "nothing is to change: give what is");
+            validator.reject("settings", "nothing to update: specify at least one field");
         }
         let (tenant, id) = validator.finish(tenant.zip(id))?;
         self.check_script(&tenant, ScriptKind::Transform, request.transform())
@@ -161,7 +161,8 @@ impl Operations {
         };
         let (spec, replacement) = match changed {
             Ok(changed) => changed,
-            // The state answers a repeated request, whatever happened to the destination.
+            // The state machine returns the original response to a repeated request, whatever happened to the
+            // destination.
             Err(_) if self.remembered(&change, deadline).await?.is_some() => (present.spec, None),
             Err(error) => return Err(error),
         };
@@ -198,7 +199,7 @@ impl Operations {
         Ok((current, proposed.token))
     }
 
-    /// Applies the requested changes to the present destination and checks the result.
+    /// Applies the requested changes to the current destination and checks the result.
     pub(super) fn changed(
         &self,
         tenant: &TenantId,
@@ -217,7 +218,7 @@ impl Operations {
             let patched = Settings::parse(&spec.settings)
                 .and_then(|present| Ok(present.patched(Settings::parse(settings.as_bytes())?)));
             if let Some(patched) = validator.adapter_result(patched.map_err(|invalid| vec![invalid])) {
-                // Keeps nulls, so that unknown field names are refused even when they are unset.
+                // Keeps nulls, so that unknown field names are rejected even when they are unset.
                 spec.settings = patched.to_json().into();
                 self.check_settings(tenant, present, &spec)?;
                 let kept = patched.without_nulls().to_json();
@@ -228,7 +229,7 @@ impl Operations {
         validator.finish(Some(spec))
     }
 
-    /// Pauses or resumes a destination. A pause returns once every node that may deliver follows it; a repeated
+    /// Pauses or resumes a destination. A pause returns once every node that may deliver has applied it; a repeated
     /// request waits again.
     pub(crate) async fn set_state(
         &self,
@@ -325,7 +326,7 @@ impl Operations {
     }
 }
 
-/// Normalises settings, so that a repeated request may format them differently. Invalid JSON is refused later.
+/// Normalises settings, so that a repeated request may format them differently. Invalid JSON is rejected later.
 fn as_kept(settings: &str) -> String {
     Settings::parse(settings.as_bytes()).map_or_else(|_| settings.to_owned(), |settings| settings.to_json())
 }

@@ -85,7 +85,7 @@ impl Operations {
         Ok(found.value)
     }
 
-    /// Reads the present object.
+    /// Reads the current object.
     pub(super) async fn present<T: Send + 'static>(
         &self,
         change: &Change,

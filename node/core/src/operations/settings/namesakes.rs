@@ -97,7 +97,7 @@ fn last_change(
 
 impl Operations {
     /// Waits briefly until the removal of a tenant's destinations is recorded. If that were recorded after the name is
-    /// used again, the new tenant's export would have a gap in its place.
+    /// used again, the new tenant's export would have a gap where that record is.
     pub(super) async fn await_removals(&self, name: &TenantId, deadline: Instant) -> Result<(), StoreError> {
         let now = Instant::now();
         let until = now + REMOVALS_WITHIN.min(deadline.saturating_duration_since(now) / 4);

@@ -2,7 +2,7 @@
 //! secret again.
 //!
 //! Invariant: the new settings and the new credential are applied in one log entry, and previous credentials end with
-//! it. No attempt or test therefore combines the old secret with the new place.
+//! it. No attempt or test therefore combines the old secret with the new address.
 
 use pushrail_adapters::redirect::Redirect;
 use pushrail_adapters::registry;
@@ -104,7 +104,7 @@ impl Operations {
             credential: replacement.sealed,
             overlap: replacement.overlap,
             version,
-            // Without an id it is never taken for a repeat.
+            // Without an id it is never treated as a repeat.
             request_id: String::new(),
             actor: update.actor.clone(),
         });
@@ -118,8 +118,8 @@ impl Operations {
         let error = ApiError::unexpected(&proposed.response);
         // If exactly one other change came first, the rotation matched its version.
         if error == (ApiError::VersionMoved { present: version }) {
-            let why = "it was saved without the other changes, because the destination changed at the same moment; \
-                       open the form again";
+            let why = "the credential was saved, but your other changes were not, because the destination \
+                was changed at the same time; reload the form";
             return Err(ApiError::invalid("credential", why));
         }
         Err(error)
@@ -131,8 +131,7 @@ fn check_entered(redirect: &Redirect, stored: &Credential, entered: &Credential)
     for name in redirect.secrets(stored) {
         if !entered.has(name) {
             let causes = redirect.causes.join(" and ");
-            let why =
-                format!("the change of {causes} affects where or how this secret is sent. Enter it again");
+            let why = format!("changing {causes} affects where or how this secret is sent. Enter it again");
             validator.reject(&format!("credential.{name}"), why);
         }
     }

@@ -66,7 +66,8 @@ fn grown(asked: &v1::ExponentialWaits, present: Waits, validator: &mut Validator
         (Waits::Explicit(_), ..) => {
             validator.reject(
                 "retry.exponential",
-                "its waits do not grow, each is listed: list them anew, or give first, factor, cap and retries together",
+                "the current policy is an explicit list of waits: provide a new list, or set first, \
+                 factor, cap and retries together",
             );
             return present;
         }

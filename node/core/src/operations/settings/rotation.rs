@@ -19,7 +19,7 @@ use crate::operations::settings::destinations::DestinationWithCredential;
 use crate::operations::settings::lookup::{Change, ObjectRef};
 use crate::operations::settings::validator::Validator;
 
-/// How often a rotation is repeated when the destination changes meanwhile.
+/// The maximum number of tries of a rotation if the destination is changed concurrently.
 const TRIES: u32 = 4;
 
 impl Operations {
@@ -38,7 +38,7 @@ impl Operations {
         let overlap = validator.span("overlap", request.overlap.as_ref());
         let overlap = overlap.unwrap_or(limits::CREDENTIAL_OVERLAP_DEFAULT);
         if overlap > limits::CREDENTIAL_OVERLAP_MAX {
-            validator.reject("overlap", format!("{overlap}; at most 7 days"));
+            validator.reject("overlap", format!("must be at most 7 days, got {overlap}"));
         }
         let (tenant, id) = validator.finish(tenant.zip(id))?;
 
@@ -51,7 +51,7 @@ impl Operations {
         let mut tries = 0;
         let proposed = loop {
             let present = self.present_destination(&change, &id, deadline).await?;
-            // A repeated request gets its result, whatever the present version is.
+            // A repeated request gets its result, whatever the current version is.
             if request.version != 0
                 && request.version != present.version
                 && self.remembered(&change, deadline).await?.is_none()
@@ -83,7 +83,7 @@ impl Operations {
                 id: id.clone(),
                 credential,
                 overlap,
-                // Fields kept from the present credential must not change meanwhile.
+                // Fields kept from the current credential must not change in the meantime.
                 version: present.version,
                 request_id: change.request_id.clone(),
                 actor: Some(actor.clone()),
@@ -149,12 +149,12 @@ fn cannot_keep(locked: ApiError, kept: &[(&str, &str)]) -> ApiError {
         .iter()
         .map(|(name, none)| {
             let none = if none.is_empty() { "\"\"" } else { none };
-            format!("credential.{name} ({none} for none)")
+            format!("credential.{name} ({none} if unused)")
         })
         .collect();
     ApiError::Locked {
         why: format!(
-            "{why}; a rotation keeps what it does not name: where the key is lost, name {} as well",
+            "{why}; a rotation keeps the fields that you omit, so if the key is lost, also specify {}",
             fields.join(", ")
         ),
     }

@@ -77,7 +77,10 @@ impl Operations {
             .and_then(|destination| validator.id("destination", &destination));
         let (tenant, id) = validator.finish(tenant.zip(id))?;
         if pattern.is_none() && destination.is_none() && request.filter.is_none() {
-            return Err(ApiError::invalid("pattern", "nothing is to change: give what is"));
+            return Err(ApiError::invalid(
+                "pattern",
+                "nothing to update: specify at least one field",
+            ));
         }
         self.check_script(
             &tenant,

@@ -67,7 +67,7 @@ impl Operations {
         let recipients = self.recipients(&request.recipients)?;
         let seals_as_it_does = recipients.is_empty() && !request.recipients_reset;
         if request.description.is_none() && keeps_as_it_does && seals_as_it_does && request.quota.is_none() {
-            validator.reject("description", "nothing is to change: give what is");
+            validator.reject("description", "nothing to update: specify at least one field");
         }
         if let Some(description) = &request.description {
             validator.description(description);

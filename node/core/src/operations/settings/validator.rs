@@ -75,7 +75,7 @@ impl Validator {
         if version == 0 {
             self.reject(
                 "version",
-                "the version that you saw, from get, list or the last change",
+                "required: use the version returned by get, list or your last change",
             );
         }
     }
@@ -86,7 +86,7 @@ impl Validator {
         description.to_owned()
     }
 
-    /// Checks short texts by name.
+    /// Checks a map of short strings, such as labels.
     pub(crate) fn texts(
         &mut self,
         field: &str,
@@ -96,27 +96,33 @@ impl Validator {
         texts.clone()
     }
 
-    /// Checks the length of a text.
+    /// Checks the length of a string.
     pub(crate) fn size(&mut self, field: &str, text: &str, bytes_max: usize) {
         if text.len() > bytes_max {
             self.reject(field, too_long(text, bytes_max));
         }
     }
 
-    /// Checks the events a second; 0 is the kind's own limit.
+    /// Checks a limit on events per second. 0 selects the destination type's default.
     pub(crate) fn rate_limit(&mut self, rate_limit: u32) -> u32 {
         if rate_limit > limits::DESTINATION_RATE_MAX {
-            let why = format!("{rate_limit}; at most {}", limits::DESTINATION_RATE_MAX);
+            let why = format!(
+                "must be at most {}, got {rate_limit}",
+                limits::DESTINATION_RATE_MAX
+            );
             self.reject("rate_limit", why);
         }
         rate_limit
     }
 
-    /// Checks after how long a destination is disabled; zero: never.
+    /// Checks how long a destination may fail before it is disabled. Zero means that it is never disabled.
     pub(crate) fn disable_after(&mut self, after: Option<&prost_types::Duration>) -> Option<Span> {
         let after = self.span("disable_after", after)?;
         if after > Span::ZERO && !(limits::DISABLE_AFTER_MIN..=limits::DISABLE_AFTER_MAX).contains(&after) {
-            let why = format!("{}; 1h to 30d, or 0: never", show_duration(after.as_duration()));
+            let why = format!(
+                "must be between 1h and 30d, or 0 for never, got {}",
+                show_duration(after.as_duration())
+            );
             self.reject("disable_after", why);
         }
         Some(after)
@@ -128,7 +134,10 @@ impl Validator {
             return limits::DESTINATION_CONCURRENCY_DEFAULT;
         }
         if concurrency > limits::DESTINATION_CONCURRENCY_MAX {
-            let why = format!("{concurrency}; 1 to {}", limits::DESTINATION_CONCURRENCY_MAX);
+            let why = format!(
+                "must be between 1 and {}, got {concurrency}",
+                limits::DESTINATION_CONCURRENCY_MAX
+            );
             self.reject("concurrency", why);
         }
         concurrency
@@ -147,7 +156,7 @@ impl Validator {
     pub(crate) fn span(&mut self, field: &str, length: Option<&prost_types::Duration>) -> Option<Span> {
         let span = convert::span_of(length?);
         if span.is_none() {
-            self.reject(field, "below zero");
+            self.reject(field, "must not be negative");
         }
         span
     }
@@ -175,11 +184,14 @@ impl Validator {
             } => {
                 self.wait("retry.exponential.first", *first);
                 if !(1..=FACTOR_MAX).contains(factor) {
-                    self.reject("retry.exponential.factor", format!("{factor}; 1 to {FACTOR_MAX}"));
+                    self.reject(
+                        "retry.exponential.factor",
+                        format!("must be between 1 and {FACTOR_MAX}, got {factor}"),
+                    );
                 }
                 self.wait("retry.exponential.cap", *cap);
                 if *retries > limits::RETRIES_MAX {
-                    let why = format!("{retries}; at most {}", limits::RETRIES_MAX);
+                    let why = format!("must be at most {}, got {retries}", limits::RETRIES_MAX);
                     self.reject("retry.exponential.retries", why);
                 }
             }
@@ -188,27 +200,36 @@ impl Validator {
                 if waits.len() > max {
                     self.reject(
                         "retry.explicit.waits",
-                        format!("{} waits; at most {max}", waits.len()),
+                        format!("must have at most {max} waits, got {}", waits.len()),
                     );
                 }
                 if let Some(wait) = waits.iter().find(|wait| !bound(**wait)) {
-                    self.reject("retry.explicit.waits", format!("{wait}; each at most 7 days"));
+                    self.reject(
+                        "retry.explicit.waits",
+                        format!("each wait must be at most 7 days, got {wait}"),
+                    );
                 }
             }
         }
         self.wait("retry.window", policy.window);
         if !bound(policy.min_delay) {
-            self.reject("retry.floor", format!("{}; at most 7 days", policy.min_delay));
+            self.reject(
+                "retry.floor",
+                format!("must be at most 7 days, got {}", policy.min_delay),
+            );
         }
     }
 
     fn wait(&mut self, field: &str, wait: Span) {
         if wait == Span::ZERO || wait > limits::RETRY_WINDOW_MAX {
-            self.reject(field, format!("{wait}; more than zero, at most 7 days"));
+            self.reject(
+                field,
+                format!("must be greater than zero and at most 7 days, got {wait}"),
+            );
         }
     }
 
-    /// Takes over the errors that the kind's adapter found.
+    /// Adds the errors that the destination type's adapter found.
     pub(crate) fn adapter_result<T>(&mut self, checked: Result<T, Vec<Invalid>>) -> Option<T> {
         match checked {
             Ok(value) => Some(value),
@@ -234,20 +255,22 @@ impl Validator {
     }
 }
 
-/// The error of a text that is too long, without the text itself.
+/// Returns the error message for a string that is too long. It does not quote the string.
 pub(crate) fn too_long(text: &str, bytes_max: usize) -> String {
-    format!("{} bytes; at most {bytes_max}", text.len())
+    format!("must be at most {bytes_max} bytes, got {}", text.len())
 }
 
-/// Checks texts by name, such as attributes and labels: reports each that exceeds a limit, and the field if all
-/// together do.
+/// Checks a map of strings, such as attributes or labels. Reports each entry that exceeds a limit, and the whole field
+/// if the total does.
 pub(crate) fn check_texts(field: &str, texts: &BTreeMap<String, String>, errors: &mut Vec<FieldError>) {
     let known = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
     let bytes: usize = texts.iter().map(|(name, text)| name.len() + text.len()).sum();
     let too_many = || {
         let count = texts.len();
-        let why =
-            format!("{count} of {bytes} bytes; at most {TEXTS_MAX} of {TEXTS_BYTES_MAX} bytes together");
+        let why = format!(
+            "must have at most {TEXTS_MAX} entries and {TEXTS_BYTES_MAX} bytes in total, got {count} \
+             entries and {bytes} bytes"
+        );
         FieldError::new(field, why)
     };
     if texts.len() > TEXTS_MAX {
@@ -257,11 +280,12 @@ pub(crate) fn check_texts(field: &str, texts: &BTreeMap<String, String>, errors:
         let shown: String = name.chars().take(TEXT_NAME_BYTES_MAX).collect();
         let place = format!("{field}.{}", shown.escape_default());
         if !(1..=TEXT_NAME_BYTES_MAX).contains(&name.len()) || !name.bytes().all(known) {
-            let why = format!("a name has 1 to {TEXT_NAME_BYTES_MAX} of A-Z, a-z, 0-9, -, _ and .");
+            let why =
+                format!("the name must be 1 to {TEXT_NAME_BYTES_MAX} ASCII letters, digits, `-`, `_` or `.`");
             errors.push(FieldError::new(&place, why));
         } else if text.len() > TEXT_BYTES_MAX || text.chars().any(char::is_control) {
             let why = format!(
-                "{} bytes; at most {TEXT_BYTES_MAX}, no control characters",
+                "must be at most {TEXT_BYTES_MAX} bytes without control characters, got {} bytes",
                 text.len()
             );
             errors.push(FieldError::new(&place, why));

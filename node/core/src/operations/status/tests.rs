@@ -68,7 +68,7 @@ fn no_client_is_told_to_repeat_what_could_take_effect_twice() {
 
 #[test]
 fn without_a_quorum_an_error_says_so_and_does_not_contradict_itself() {
-    let why = || "the first command has no answer yet: not accepted: no leader is known".to_owned();
+    let why = || "the first command has no response yet: not accepted: no leader is known".to_owned();
 
     let unknown = write(ApiError::Unknown { why: why() });
     let refused = write(ApiError::NotAccepted {
@@ -78,15 +78,15 @@ fn without_a_quorum_an_error_says_so_and_does_not_contradict_itself() {
 
     assert_eq!(
         unknown.message(),
-        "no majority answered in time, and it is unknown whether this was accepted (the first command has no \
-         answer yet: no leader is known)"
+        "a majority of the nodes did not respond in time, so it is unknown whether this was accepted (the \
+         first command has no response yet: no leader is known)"
     );
     assert_eq!(
         refused.message(),
         "not accepted by a majority of the nodes (no leader is known)"
     );
     assert!(
-        unread.message().starts_with("no majority can be reached"),
+        unread.message().starts_with("cannot reach a majority"),
         "{unread}"
     );
 }
@@ -101,7 +101,7 @@ fn of_a_change_that_stands_nobody_hears_that_it_was_not_accepted() {
 
     assert_eq!(
         status.message(),
-        "the change was accepted and carried out, but could not be read back (no leader is known)"
+        "the change was accepted and applied, but could not be read back (no leader is known)"
     );
     assert_eq!(failure::accepted(&status), Some(Accepted::Unknown));
     assert_eq!(failure::reason(&status).as_deref(), Some("STATE_BEHIND"));
