@@ -1,20 +1,20 @@
-//! The contract's comments, for what a document or a generated client says of a field.
+//! Provides the comments of the `.proto` files, which become the descriptions in the OpenAPI document.
 
 use std::collections::HashMap;
 use std::sync::LazyLock;
 
-/// A line for each element: its full name, a tab, and its comment.
+/// The comments by full name. `build.rs` writes one line for each element: its name, a tab, and its comment.
 static COMMENTS: LazyLock<HashMap<&str, &str>> = LazyLock::new(|| {
     let lines = include_str!(concat!(env!("OUT_DIR"), "/comments.txt")).lines();
     lines.filter_map(|line| line.split_once('\t')).collect()
 });
 
-/// The comment of a message, field, method or enum; empty without one.
+/// Returns the comment of a message, field, method or enum, or an empty string if it has none.
 pub(super) fn comment(full_name: &str) -> &'static str {
     COMMENTS.get(full_name).copied().unwrap_or_default()
 }
 
-/// The first sentence without its full stop, and the rest.
+/// Splits a comment into its first sentence, without the full stop, and the rest.
 pub(super) fn summary(comment: &str) -> (&str, &str) {
     let (first, rest) = comment.split_once(". ").unwrap_or((comment, ""));
     (first.trim_end_matches('.'), rest)
@@ -28,13 +28,13 @@ mod tests {
     fn the_comments_of_the_contract_are_there() {
         assert_eq!(
             comment("pushrail.v1.PublishBatchRequest.events"),
-            "1 to 500.",
+            "The events to publish: 1 to 500.",
             "of a field"
         );
         let publish = comment("pushrail.v1.Publisher.Publish");
         let (first, rest) = summary(publish);
         assert_eq!(first, "Publishes one event");
-        assert!(rest.starts_with("Give it an idempotency key"), "{rest}");
+        assert!(rest.starts_with("Set an idempotency key"), "{rest}");
         assert_eq!(comment("pushrail.v1.Nothing"), "");
     }
 }
