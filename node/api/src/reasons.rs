@@ -3,16 +3,16 @@
 
 use tonic::Code;
 
-/// A stable reason.
+/// An error reason that callers can match on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Reason {
     /// Its name in `ErrorInfo`.
     pub name: &'static str,
     /// The gRPC code of such errors.
     pub code: Code,
-    /// What it means.
+    /// An explanation of the error.
     pub meaning: &'static str,
-    /// What helps.
+    /// What the caller can do about it.
     pub remedy: &'static str,
 }
 
@@ -34,178 +34,202 @@ macro_rules! reasons {
 }
 
 reasons! {
-    /// A field is not what it must be.
+    /// A field is invalid.
     FIELD_INVALID, InvalidArgument,
-        "A field of the request is not what it must be; BadRequest names it and says why.",
+        "A field of the request is invalid. The `BadRequest` detail names the field and the problem.",
         "Correct the field.";
-    /// The request is longer than the call takes.
+    /// The request exceeds its method's size limit.
     REQUEST_TOO_LARGE, InvalidArgument,
-        "The request exceeds the size limit of its method: 5 MiB for publishing, 4 MiB with a sample event, and 512 KiB otherwise. It was not read.",
-    "Send less at once; a batch may hold 500 events and 4 MiB.";
+        "The request exceeds the size limit of its method: 5 MiB for publishing, 4 MiB with a sample event, and 512 \
+         KiB otherwise. It was not processed.",
+        "Send a smaller request. A batch can have up to 500 events and 4 MiB.";
     /// The request's body arrived too slowly.
     REQUEST_TIMEOUT, DeadlineExceeded,
-    "The request's body paused for 10 s, or arrived at less than 32 KiB a second. Nothing was done. Over HTTP the status is 408.",
-    "Send the request again.";
-    /// A page token of another list, filter or version.
+        "The request body stalled for 10 seconds, or arrived at less than 32 KiB per second. The request had no \
+         effect. Over HTTP, the status is 408.",
+        "Send the request again.";
+    /// The page token belongs to another list, filter or version.
     PAGE_TOKEN_INVALID, InvalidArgument,
-        "The page token was not given by this list with this filter.",
-        "Begin again without a page token.";
-    /// There is no such tenant.
+        "The page token was not returned by this list with the same filters.",
+        "Start again without a page token.";
+    /// The tenant does not exist.
     TENANT_NOT_FOUND, NotFound,
-        "There is no such tenant.",
-        "Look at the tenants; make it.";
-    /// There is no such destination.
+        "The tenant does not exist.",
+        "Check the ID, or create the tenant.";
+    /// The destination does not exist.
     DESTINATION_NOT_FOUND, NotFound,
-        "The tenant has no such destination.",
-        "Look at its destinations; make it.";
-    /// There is no such route.
+        "The tenant has no destination with this ID.",
+        "Check the ID, or create the destination.";
+    /// The route does not exist.
     ROUTE_NOT_FOUND, NotFound,
-        "The tenant has no such route.",
-        "Look at its routes.";
-    /// There is no such event.
+        "The tenant has no route with this ID.",
+        "List the tenant's routes to check the ID.";
+    /// The event was not found.
     EVENT_NOT_FOUND, NotFound,
-        "The tenant has no such event in the state that was read, or its retention has ended.",
-        "Read at least the token that acknowledged it, or linearizably; attempts outlive their event.";
-    /// The delivery is not dead, or there is none.
+        "The tenant has no event with this ID, the event's retention period has ended, or this node has not received \
+         it yet.",
+        "For a new event, read with its publish token or with linearizable consistency. For an old event, list its \
+         attempts, which can be kept longer.";
+    /// The delivery does not exist, or is not a dead letter.
     DEAD_LETTER_NOT_FOUND, NotFound,
-        "The tenant has no such dead letter in the state that was read: the delivery is not dead, or there is none.",
-        "Explain its event; or read at least the token of what you wait for, or linearizably.";
-    /// There is no such job.
+        "The delivery does not exist, or is not a dead letter in the state that this node read.",
+        "Explain the event to see the delivery's state. If it changed recently, read with a consistency token or \
+         with linearizable consistency.";
+    /// The job was not found.
     JOB_NOT_FOUND, NotFound,
-        "The tenant has no such job: it never had, or it ended a hundred jobs or 30 days ago.",
-        "List its jobs.";
-    /// There is no such kind.
+        "The tenant has no job with this ID. The last 100 jobs are kept for 30 days.",
+        "List the tenant's jobs to check the ID.";
+    /// The destination type is unknown.
     KIND_NOT_FOUND, NotFound,
-        "This version knows no such kind of destination.",
-        "Look at the kinds.";
-    /// Another request made an object of this id.
+        "This version of Pushrail has no destination type with this name.",
+        "List the destination types to check the name.";
+    /// The ID is already in use.
     ALREADY_EXISTS, AlreadyExists,
-        "Another request made an object of this id, or the request id came with another content within the last 24 h.",
-        "Choose another id, or look at the one that is there.";
-    /// The idempotency key came with another content.
+        "An object with this ID already exists, or the request ID was used for a different request in the last 24 \
+         hours.",
+        "Choose a different ID, or use the existing object.";
+    /// The idempotency key was used for a different event.
     IDEMPOTENCY_KEY_CONFLICT, AlreadyExists,
-        "The idempotency key came with another type, content type or payload, and is still remembered (24 h, or as the tenant's retention says).",
-        "Give each event a key of its own; the metadata names the event that holds this one.";
-    /// A bound of the state is reached.
+        "The idempotency key was already used for an event with a different type, payload or other field. Keys are \
+         remembered for 24 hours by default.",
+        "Use a unique key for each event. The error's metadata identifies the event that has this key.";
+    /// A limit on the number of objects was reached.
     LIMIT_REACHED, ResourceExhausted,
-        "A limit of the state, or that of backups at a time, is reached; the metadata says which.",
-        "Remove what is no longer needed, or spread it over several tenants; earlier credentials end by a rotation without overlap. A backup that nobody reads ends after a minute.";
-    /// The object has changed in between.
+        "A limit on the number of objects or concurrent backups was reached. The error's metadata names the limit.",
+        "Delete objects that you no longer need, or spread them over several tenants. To remove previous \
+         credentials, rotate with an overlap of zero. An unused backup ends after a minute.";
+    /// The object has changed since the expected version.
     VERSION_MOVED, Aborted,
-        "The object has changed since the version that was given.",
-        "Read it again and decide anew.";
-    /// What still has something in it is not removed.
+        "The object has changed since the version that the request specified.",
+        "Read the object again, and retry with its current version if the change still applies.";
+    /// The tenant cannot be deleted because it is not empty.
     NOT_EMPTY, FailedPrecondition,
         "The tenant still has destinations or routes.",
-        "Remove them first.";
-    /// It was carried out, and its object has been removed since.
+        "Delete them first.";
+    /// The request succeeded earlier, but its object has since been deleted.
     REMOVED_SINCE, NotFound,
-        "A repeat of a request that was carried out, and whose object has been removed since.",
-        "Nothing; to make it again, use another request id.";
-    /// A credential cannot be read here.
+        "This request already succeeded earlier, but its object has since been deleted.",
+        "No action is needed. To create the object again, use a new request ID.";
+    /// This node cannot decrypt or encrypt a credential.
     CREDENTIAL_LOCKED, Unavailable,
-        "This node has not got the key by which a credential is sealed, or another one under its id, or has no key while other \
-         nodes seal credentials.",
-        "Ask another node; give this one the key (credentials.keys_file). Where the key is lost, rotate the credential with an overlap of zero, and name every field that it is to have.";
-    /// The cluster stands already, with other members.
+        "This node lacks the key that encrypts the credential, has a different key with the same ID, or has no key \
+         ring although other nodes have one.",
+        "Try another node, and add the key to this node's key ring (`credentials.keys_file`). If the key is lost, \
+         rotate the credential with an overlap of zero and provide all its fields.";
+    /// The cluster was already formed with different members.
     CLUSTER_EXISTS, FailedPrecondition,
-        "The cluster has been formed already, with other members.",
-        "Look at its status.";
-    /// A member of a cluster to form is absent, or is another's.
+        "The cluster was already formed with different members.",
+        "Check its members with `pushrail cluster status`.";
+    /// A proposed member is unreachable, or belongs to another cluster.
     MEMBERS_UNFIT, FailedPrecondition,
-        "A node that is to be a member does not answer at one of its addresses, is another node than was said, or belongs to another cluster; nothing was changed. PreconditionFailure names each one, and what it answered.",
-        "Start it, correct its number and addresses, and ask again.";
-    /// A change of the members would leave no majority.
+        "A proposed member does not respond at one of its addresses, has a different node ID, or belongs to another \
+         cluster. Nothing was changed. The `PreconditionFailure` detail lists each such node and its response.",
+        "Start the node, check its ID and addresses, and try again.";
+    /// A membership change would leave no reachable majority.
     QUORUM_AT_RISK, FailedPrecondition,
-        "The members that would remain have no majority that is heard from, and nothing would be accepted any more; nothing was changed. PreconditionFailure names the silent ones.",
-        "Start those, or replace them first.";
-    /// A member does not read the next format of the data.
+        "No majority of the remaining members is reachable, so the cluster would stop accepting writes. Nothing was \
+         changed. The `PreconditionFailure` detail lists the unreachable members.",
+        "Start or replace the unreachable members first.";
+    /// A member does not support the next data format.
     MEMBERS_OUTDATED, FailedPrecondition,
-        "A member does not read a newer format of the data than they have, or has not been heard from; nothing was changed. PreconditionFailure names each one.",
-        "Start every member on the new version, and raise the format again.";
-    /// No other node could take over.
+        "A member is unreachable, or does not support a newer data format than the current one. Nothing was changed. \
+         The `PreconditionFailure` detail lists each such member.",
+        "Run the new version on every member, and then raise the format again.";
+    /// No other node can take over.
     LAST_NODE_IN_SERVICE, FailedPrecondition,
-        "No other node could take over from one that was to be drained; nothing was changed. PreconditionFailure names each one, and what keeps it.",
-        "Start the other nodes or resume them, and drain this one then.";
-    /// An id needs a newer format of the data.
+        "The node cannot be drained, because no other node can take over. Nothing was changed. The \
+         `PreconditionFailure` detail lists the other nodes and why each is unavailable.",
+        "Start or resume the other nodes, and then drain this one.";
+    /// The request needs a newer data format.
     FORMAT_NEEDED, FailedPrecondition,
-        "An id is longer than 64 characters, or has others than a-z, 0-9 and -, a member is to join, move or leave, or attempts are to be followed: that needs a newer format of the cluster's data than they have. The metadata says which.",
-        "Finish the upgrade: start every node on the new version, then run `pushrail cluster raise-format`.";
+        "The request uses a feature, an ID or a destination setting that needs a newer [data \
+         format](upgrades.md#formats) than the cluster has. The error's metadata names the required format.",
+        "Finish the upgrade: run the new version on every node, and then run `pushrail cluster raise-format`.";
     /// The cluster has not been formed.
     CLUSTER_NOT_FORMED, Unavailable,
-        "The node runs, but its cluster has not been formed yet, or has not taken it in.",
-        "Form it, once, through any of its nodes; have a cluster that runs take the node in with `pushrail cluster add`.";
-    /// No majority answered in time.
+        "The node is running, but its cluster has not been formed or has not added it yet.",
+        "Form a new cluster with `pushrail cluster init`, or add the node to an existing one with `pushrail cluster \
+         add`.";
+    /// No majority responded in time.
     NO_QUORUM, Unavailable,
-        "No majority of the nodes answered in time, or their clocks differ too far; the message says which. `accepted` says \
-         whether a write may have happened all the same.",
-        "Try again, through any node; where `accepted` is `unknown`, only with the same idempotency key or request id. \
-         `pushrail cluster status` shows nodes and clocks.";
-    /// The tenant's routes kept moving.
+        "No majority of the nodes responded in time, or their clocks differ too much. The message tells you which. \
+         After a write, `accepted` shows whether it may have taken effect.",
+        "Retry on any node. If `accepted` is `unknown`, use the same idempotency key or request ID. `pushrail \
+         cluster status` shows the nodes and their clocks.";
+    /// The tenant's routes kept changing.
     ROUTING_UNSETTLED, Unavailable,
-        "The tenant's routes changed again and again while the event was being routed; it was not accepted.",
+        "The tenant's routes kept changing while the event was being routed. The event was not accepted.",
         "Try again.";
-    /// The state has not come far enough.
+    /// This node has not caught up.
     STATE_BEHIND, Unavailable,
-        "This node's state did not reach the token that was asked for in time. After a write: the change was made, and \
-         could not be read back.",
-        "Try again, or ask another node; repeat a write only with the same request id.";
-    /// The owner has not reported a fence.
+        "This node did not catch up to the requested consistency token in time. After a write, this means that the \
+         change was made but could not be read back.",
+        "Try again, or use another node. Retry a write only with the same request ID.";
+    /// The shard's owner has not confirmed the change.
     FENCE_PENDING, Unavailable,
-        "The change stands, but the node that delivers has not yet said that it follows it.",
-        "Repeat the request with the same request id: it waits again.";
-    /// Too much waits here.
+        "The change is saved, but the node that delivers to the destination has not yet confirmed that it applied \
+         it.",
+        "Retry with the same request ID to wait for the confirmation.";
+    /// This node is at capacity.
     NODE_BUSY, Unavailable,
-        "This node, or the tenant's share of it, has no room for more requests, events, queries, destination tests, previews or long polls. The message says which. Nothing was done.",
-        "Try again a little later, or ask another node.";
-    /// The tenant publishes more than its quota allows.
+        "This node, or the tenant's share of it, is at its limit for requests, events, queries, destination tests, \
+         previews or long polls. The message names the limit. The request had no effect.",
+        "Try again shortly, or use another node.";
+    /// The tenant has exceeded a quota.
     QUOTA_EXCEEDED, ResourceExhausted,
-        "The tenant's quota is used up: events or bytes a second, or deliveries that wait. The event was not accepted.",
-        "Wait for as long as RetryInfo says (over HTTP: Retry-After); an operator can raise the quota.";
+        "The tenant has exceeded its quota of events per second, bytes per second or waiting deliveries. The event \
+         was not accepted.",
+        "Retry after the delay in `RetryInfo` (`Retry-After` over HTTP), or ask an operator to raise the quota.";
     /// The disks are nearly full.
     DISK_RESERVE, ResourceExhausted,
-        "The nodes with more free disk space than their reserve (disk.reserve) are no majority. The event was not accepted; deliveries and retention go on.",
-        "Try again later. An operator can enlarge the disks or shorten the retention; `pushrail doctor` names the nodes.";
-    /// A restored cluster is not resumed yet.
+        "Fewer than a majority of the nodes have more free disk space than their reserve (`disk.reserve`). The event \
+         was not accepted. Deliveries and the deletion of expired data continue.",
+        "Try again later. An operator can enlarge the disks or shorten the retention periods. `pushrail doctor` \
+         shows which nodes are affected.";
+    /// A restored cluster has not been resumed yet.
     CLUSTER_RESTORED, FailedPrecondition,
-        "The cluster was restored, and neither accepts events nor tests destinations until it is resumed.",
-        "Use the live cluster. If this one is to replace it, run `pushrail cluster resume`.";
-    /// This node has no such backup in progress.
+        "The cluster was restored from a backup. It does not accept events or test destinations until it is resumed.",
+        "Use the live cluster. If this cluster is meant to replace it, run `pushrail cluster resume`.";
+    /// The backup is not in progress on this node.
     BACKUP_NOT_FOUND, NotFound,
-        "This node has no such backup in progress: another node began it, the node was restarted, an erasure removed its files, or nobody read them for a minute.",
-        "Begin the backup again, at the address of one node and not through a load balancer.";
+        "The backup is not in progress on this node. Another node started it, this node restarted, an erasure \
+         deleted its files, or they were not read for a minute.",
+        "Start the backup again, and connect directly to one node instead of a load balancer.";
     /// The call needs an API key.
     API_KEY_REQUIRED, Unauthenticated,
-        "This node lets nobody in without an API key, and the call had none.",
-        "Send one as `authorization: Bearer …`; on the command line set PUSHRAIL_API_KEY.";
-    /// The API key does not count.
+        "This node requires an API key, and the request had none.",
+        "Send a key as `authorization: Bearer …`. For the command line, set `PUSHRAIL_API_KEY`.";
+    /// The API key is not valid.
     API_KEY_INVALID, Unauthenticated,
-        "There is no such API key, it was revoked, or its time is over.",
-        "Ask an administrator for another one.";
-    /// The API key does not allow this.
+        "The API key does not exist, was revoked, or has expired.",
+        "Ask an administrator for a new key.";
+    /// The API key does not allow this call.
     NOT_ALLOWED, PermissionDenied,
-        "The API key does not allow this call, or not for this tenant. Whether there is such a tenant is not said.",
-        "Use a key whose role allows it.";
-    /// The node cannot tell whether a key still counts.
+        "The API key does not allow this call, or is limited to another tenant. The error does not reveal whether \
+         the tenant exists.",
+        "Use a key with the required role and tenant.";
+    /// The node cannot confirm that the API key is still valid.
     API_KEYS_UNCONFIRMED, Unavailable,
-        "This node has no lease of a leader, and might let somebody in whose API key was revoked.",
-        "Ask another node, or try again a little later.";
-    /// There is no such API key.
+        "This node has lost contact with the leader or is catching up, so it cannot confirm that the API key has not \
+         been revoked.",
+        "Use another node, or try again shortly.";
+    /// The API key does not exist.
     API_KEY_NOT_FOUND, NotFound,
-        "There is no such API key.",
-        "Look at the keys.";
-    /// The node is stopping.
+        "No API key has this ID.",
+        "List the API keys to check the ID.";
+    /// The node is shutting down.
     NODE_STOPPING, Unavailable,
-        "This node is on its way down.",
-        "Ask another node.";
-    /// The port takes TLS alone.
+        "This node is shutting down.",
+        "Use another node.";
+    /// The port requires TLS.
     TLS_REQUIRED, Unavailable,
-        "The call came in plain text, and this port takes TLS alone. Nothing was done.",
-        "Use `https://` and the same address; where a private authority has signed the node's certificate, give its own, too.";
-    /// The node could not read its own state.
+        "The request was sent in plaintext, but this port requires TLS. The request had no effect.",
+        "Use `https://` with the same address. If a private certificate authority signed the node's certificate, \
+         configure the client to trust that authority.";
+    /// The node could not read its own data.
     STATE_UNREADABLE, Internal,
-        "This node could not read its own state; its log says more.",
-        "Ask another node, and look after this one.";
+        "This node could not read its own data.",
+        "Use another node, and check this node's log for the cause.";
 }
 
 impl Reason {
@@ -219,40 +243,41 @@ impl Reason {
 const INTRODUCTION: &str = "\
 # Errors
 
-A failed call carries a `google.rpc.Status`. Its `ErrorInfo` has the domain `pushrail` and one of the reasons below. A
-reason is never renamed: match on it, not on the message.
+A failed call returns a `google.rpc.Status`. Its `ErrorInfo` has the domain `pushrail` and one of the reasons below.
+Over HTTP, the reason is in the response's `reason` field. Reasons are never renamed, so match on the reason and not on
+the message.
 
-## When to repeat a write
+## When to retry a write
 
-Give every event an idempotency key and every change a request id. Repeat the call with the same one until it is
-answered, also after a lost connection or a missed deadline: within 24 hours the write takes effect once. (A tenant can
-choose another time for its idempotency keys.) A node answers a write within 5 seconds, even without a majority of the
-nodes.
+Give every event an idempotency key, and every change a request ID. Retry with the same key or ID until you get a
+response, including after a lost connection or a timeout. Within 24 hours, the write takes effect only once. A tenant
+can have a different period for its idempotency keys. A node responds to a write within 5 seconds, even if no majority
+of the nodes is available.
 
-Without a key, read `accepted` in the metadata of `ErrorInfo`:
+If the write had no key, check `accepted` in the metadata of `ErrorInfo`:
 
-| `accepted` | the write | a repeat without a key |
+| `accepted` | The write | A retry without a key |
 | --- | --- | --- |
-| `no` | was not accepted | is safe |
-| `unknown` | may have been accepted | may take effect twice |
-| no `ErrorInfo` | may have been accepted: no node answered | may take effect twice |
+| `no` | Was not accepted | Is safe |
+| `unknown` | May have been accepted | May take effect twice |
+| No `ErrorInfo`, because no node responded | May have been accepted | May take effect twice |
 
-`RetryInfo` says after how long to repeat a call. An answer has none where a repeat could publish an event twice, make a
-second object, rotate a credential again or replay dead letters again. Such an answer has the trailer
-`grpc-retry-pushback-ms: -1` instead, which stops the retries that gRPC libraries make by themselves. Nothing stops these
-after a lost connection: configure them only for calls that always have a key.
+`RetryInfo` tells you how long to wait before you retry. It is omitted if a retry could publish an event twice, create a
+second object, rotate a credential again or replay dead letters again. Such a response has the trailer
+`grpc-retry-pushback-ms: -1` instead, which stops the automatic retries of gRPC libraries. The trailer cannot stop them
+after a lost connection, so enable automatic retries only for calls that always have a key.
 
-In the answer to `PublishBatch` each refused event has a `google.rpc.Status` of its own, to which the same applies.
+In the response to `PublishBatch`, each failed event has its own `google.rpc.Status`, and the same rules apply to it.
 
 ## Reasons
 
-<!-- Printed from node/api/src/reasons.rs: UPDATE=1 and its test write this page. -->
+<!-- Generated from node/api/src/reasons.rs. To update this page, run that file's tests with UPDATE=1. -->
 
-| reason | code | means | what helps |
+| Reason | Code | Meaning | What to do |
 | --- | --- | --- | --- |
 ";
 
-/// Prints the page of the docs.
+/// Renders `node/docs/errors.md`.
 pub fn page() -> String {
     let mut page = String::from(INTRODUCTION);
     for reason in ALL {
