@@ -1,7 +1,10 @@
 //! Compiles the `.proto` files without protoc: generates Rust types and services, and the descriptor set for
-//! reflection and the compatibility test. The set has no comments, so that a better comment is no change; they lie beside
-//! it, for `/openapi.json`.
-#![allow(clippy::print_stdout, reason = "how a build script speaks to cargo")]
+//! reflection and the compatibility test. The set omits comments, so that editing one does not change it. They are
+//! written to a separate file for `/openapi.json`.
+#![allow(
+    clippy::print_stdout,
+    reason = "build scripts send instructions to cargo on stdout"
+)]
 
 use std::path::PathBuf;
 use std::{env, fs};
@@ -34,7 +37,7 @@ const FILES: [&str; 21] = [
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("cargo:rerun-if-changed=proto");
-    // Complete, with the API's own options, which prost would drop.
+    // Encode the set with protox, because prost would drop the API's custom options.
     let mut bare = protox::Compiler::new(["proto"])?;
     bare.include_imports(true).include_source_info(false);
     let descriptor = bare.open_files(FILES)?.encode_file_descriptor_set();
@@ -56,7 +59,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     Ok(())
 }
 
-/// A line for each commented element of the contract: its full name, a tab, and its comment.
+/// Returns one line for each commented element of the API: its full name, a tab, and its comment.
 fn comments(files: &FileDescriptorSet) -> String {
     let own = files.file.iter().filter(|file| file.package() == "pushrail.v1");
     let located = own.flat_map(|file| {
@@ -72,7 +75,7 @@ fn comments(files: &FileDescriptorSet) -> String {
     lines.collect()
 }
 
-/// The name of the element at a path, whose parts are the numbers of fields in `descriptor.proto` and places in lists.
+/// Returns the name of the element at a source path, which consists of `descriptor.proto` field numbers and indexes.
 fn element(file: &FileDescriptorProto, path: &[i32]) -> Option<String> {
     let (&[kind, at], rest) = path.split_first_chunk::<2>()?;
     let at = usize::try_from(at).ok()?;

@@ -1,4 +1,4 @@
-//! Who may call which method, as the contract says it (`access.proto`), and which tenants a request is about.
+//! Looks up the permission that each method requires (`access.proto`), and finds the tenants that a request names.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::LazyLock;
@@ -9,16 +9,16 @@ use prost_reflect::{Kind, MessageDescriptor, MethodDescriptor};
 use crate::json::pool;
 use crate::v1::Access;
 
-/// What the contract says of a method.
+/// A method's properties, as declared in the `.proto` files.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Method {
-    /// What it does.
+    /// The permission that it requires.
     pub access: Access,
     /// Its request message.
     pub input: MessageDescriptor,
     /// Whether its request can carry a sample event.
     pub has_sample: bool,
-    /// The numbers of the fields that lead to its tenant; `None`: it is about no tenant.
+    /// The path of field numbers to the request's tenant, or `None` if it has no tenant field.
     tenant: Option<Vec<u32>>,
 }
 
@@ -67,15 +67,16 @@ fn path_to_tenant(input: &MessageDescriptor) -> Option<Vec<u32>> {
     })
 }
 
-/// What the contract says of the method at this path, such as `/pushrail.v1.Events/Get`.
+/// Returns the method at this gRPC path, such as `/pushrail.v1.Events/Get`.
 pub fn method(path: &str) -> Option<&'static Method> {
     METHODS.get(path)
 }
 
 impl Method {
-    /// Returns the distinct tenants of an encoded request, with an empty string for a missing one. `None`: it is invalid.
+    /// Returns the distinct tenants of an encoded request, or `None` if it is malformed. A missing tenant is returned
+    /// as an empty string.
     ///
-    /// Invariant: no tenant is left out that a service could find in it, whichever of repeated fields counts there.
+    /// Invariant: the result includes every tenant that a service could decode, even if a field occurs several times.
     pub fn tenants(&self, request: &[u8]) -> Option<Vec<String>> {
         let mut tenants = BTreeSet::new();
         if let Some(way) = &self.tenant {
@@ -153,7 +154,7 @@ mod tests {
             tenant: "acme".to_owned(),
             consistency: None,
         };
-        // The last one counts for the service, and both are found.
+        // The service uses the last value, but both must be found.
         let twice = [get.encode_to_vec(), vec![10, 1, b'x']].concat();
 
         let named = |path: &str, request: &[u8]| method(path).unwrap().tenants(request);

@@ -2,7 +2,7 @@
 
 use xxhash_rust::xxh3::xxh3_128;
 
-/// Bytes of a file that one call reads.
+/// The number of bytes that one call reads.
 pub const PIECE_BYTES: u64 = 1024 * 1024;
 
 /// Returns the checksum of a piece.

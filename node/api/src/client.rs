@@ -1,6 +1,7 @@
-//! A client of the whole cluster: it tries several nodes in turn and stays with the one that answers. Invariant: it
-//! repeats a call only if that is safe: a read, a write with a request id or an idempotency key, or a write that
-//! was certainly not accepted.
+//! A cluster client that tries the nodes in turn, and keeps using the one that responds.
+//!
+//! Invariant: a call is retried only if that is safe. It must be a read, a write with a request ID or an idempotency
+//! key, or a write that was definitely not accepted.
 
 mod attempt;
 mod calls;
@@ -21,7 +22,7 @@ pub use trust::{TlsProblem, Trust};
 
 /// Interval of keepalive pings during a call.
 const PING: Duration = Duration::from_secs(1);
-/// Time limit of a ping's answer, which even a busy node keeps.
+/// The timeout for a ping's response. It is long enough for a busy node.
 const PONG: Duration = Duration::from_millis(1_500);
 
 /// Schemes that mean plain text.
@@ -29,7 +30,7 @@ const PLAIN_SCHEMES: [&str; 4] = ["http", "grpc", "h2c", "tcp"];
 /// Schemes that mean TLS.
 const TLS_SCHEMES: [&str; 3] = ["https", "grpcs", "tls"];
 
-/// Time limit of a handshake, in multiples of that for connecting: it takes several exchanges, and a busy node.
+/// The TLS handshake timeout as a multiple of the connect timeout. It allows for several round trips to a busy node.
 const HANDSHAKE_SHARE: u32 = 3;
 
 /// The time limits of a client.
@@ -37,9 +38,9 @@ const HANDSHAKE_SHARE: u32 = 3;
 pub struct ClientOptions {
     /// Time limit for connecting.
     pub connect: Duration,
-    /// Time limit for one node's answer. A node answers within 5 s even without a quorum.
+    /// Time limit for one node's response. A node responds within 5 s even without a quorum.
     pub answer: Duration,
-    /// Time limit of a whole call, including repeats and pauses.
+    /// Time limit of a whole call, including retries and the delays between them.
     pub deadline: Duration,
     /// Whether to use the whole deadline.
     pub patience: Patience,
@@ -56,14 +57,13 @@ impl Default for ClientOptions {
     }
 }
 
-/// How long to keep trying without an answer.
+/// How long to keep trying if no node responds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Patience {
-    /// At most three rounds over the nodes, only one if no node listens, and no new round after a third of the
-    /// deadline: a node that has waited in vain for a majority, for almost half of the usual 10 s, is not worth
-    /// another call.
+    /// Tries each node up to three times, or once if no node is listening. No new round starts after a third of the
+    /// deadline, so a node that has already waited almost 5 s for a majority is not called again.
     Brief,
-    /// Until the deadline, to wait for starting nodes.
+    /// Keeps trying until the deadline, for example while nodes are starting.
     Whole,
 }
 
@@ -71,12 +71,12 @@ pub enum Patience {
 #[derive(Clone, Debug)]
 pub struct Client {
     nodes: Arc<[Node]>,
-    // The node that answered last; it only affects the order of tries.
+    // The node that responded last. It only affects the order of tries.
     current: Arc<AtomicUsize>,
     options: ClientOptions,
     actor: Option<Actor>,
     authorization: Option<AsciiMetadataValue>,
-    // Gives a node all remaining time, because it waits for other nodes itself; pings find a silent one.
+    // Whether one node gets all the remaining time, because it waits for other nodes. Pings detect if it has failed.
     full_answer_time: bool,
 }
 
@@ -92,7 +92,7 @@ enum Actor {
 struct Node {
     address: String,
     channel: Channel,
-    // Whether it ever answered; a server that only hangs up may be no node.
+    // Whether it has ever responded. A server that always closes the connection may not be a node.
     spoke: AtomicBool,
 }
 
@@ -104,7 +104,7 @@ impl Client {
         Self::with_options(addresses, ClientOptions::default())
     }
 
-    /// The same, with other time limits.
+    /// Like [`Client::new`], with custom time limits.
     pub fn with_options<A: AsRef<str>>(
         addresses: impl IntoIterator<Item = A>,
         options: ClientOptions,
@@ -112,7 +112,7 @@ impl Client {
         Self::with_trust(addresses, options, &Trust::public())
     }
 
-    /// The same, with other authorities for the `https://` addresses.
+    /// Like [`Client::with_options`], with custom certificate authorities for the `https://` addresses.
     pub fn with_trust<A: AsRef<str>>(
         addresses: impl IntoIterator<Item = A>,
         options: ClientOptions,
@@ -135,8 +135,8 @@ impl Client {
         })
     }
 
-    /// Returns a client for calls in which a node waits for others: a node gets at least this long for its answer,
-    /// and the call twice that, unless it has its own deadline.
+    /// Returns a client for calls in which a node waits for other nodes. Each node gets at least this long to respond.
+    /// With [`Patience::Brief`], the whole call gets at least twice as long.
     #[must_use]
     pub fn waiting(&self, answer: Duration) -> Self {
         let mut options = self.options;
@@ -163,7 +163,7 @@ impl Client {
         self
     }
 
-    /// Sends this API key with every call; `None`: it cannot be one.
+    /// Sends this API key with every call. Returns `None` if it is not a valid header value.
     #[must_use]
     pub fn with_api_key(mut self, key: &str) -> Option<Self> {
         let mut value = AsciiMetadataValue::try_from(format!("Bearer {key}")).ok()?;
@@ -172,7 +172,7 @@ impl Client {
         Some(self)
     }
 
-    /// Returns a client for each other node, which is tried first there.
+    /// Returns one client for each of the other nodes, which tries that node first.
     pub fn others(&self) -> impl Iterator<Item = Self> + '_ {
         let first = self.current.load(Ordering::Relaxed);
         (1..self.nodes.len()).map(move |step| Self {
@@ -201,27 +201,27 @@ impl Node {
             (_, true) => "https",
             (false, false) => {
                 return Err(bad(&format!(
-                    "{scheme}:// is not supported: write http://host:port, or https://host:port for TLS"
+                    "{scheme}:// is not supported; use http://host:port, or https://host:port for TLS"
                 )));
             }
         };
         let url = format!("{scheme}://{rest}");
-        let endpoint = Endpoint::from_shared(url).map_err(|_| bad("it is not host:port"))?;
+        let endpoint = Endpoint::from_shared(url).map_err(|_| bad("expected host:port"))?;
         if endpoint.uri().host().is_none_or(str::is_empty) {
-            return Err(bad("it has no host"));
+            return Err(bad("the host is missing"));
         }
-        // Without a port, port 80 would be used, which is never meant.
+        // Without a port, port 80 would be used, which is never intended.
         if endpoint.uri().port_u16().is_none_or(|port| port == 0) {
-            return Err(bad("it has no port"));
+            return Err(bad("the port is missing or invalid"));
         }
         let connect = options.connect.min(options.deadline / 2);
         let endpoint = match scheme {
             "https" => endpoint
                 .tls_config(trust.config(connect * HANDSHAKE_SHARE))
-                .map_err(|error| bad(&format!("TLS cannot be used with it ({error})")))?,
+                .map_err(|error| bad(&format!("cannot configure TLS ({error})")))?,
             _ => endpoint,
         };
-        // Pings find a node that vanished or froze during a call, so that the next node is tried early.
+        // Pings detect a node that crashed or froze during a call, so that the next node is tried early.
         let endpoint = endpoint
             .connect_timeout(connect)
             .tcp_nodelay(true)

@@ -6,7 +6,7 @@ use pushrail_model::time::{self, Span};
 
 use crate::v1;
 
-/// Converts a time of the state.
+/// Converts a stored timestamp to its API form.
 pub fn moment(moment: time::Timestamp) -> Option<Timestamp> {
     Some(Timestamp {
         seconds: i64::try_from(moment.0 / 1_000_000).unwrap_or(i64::MAX),
@@ -27,7 +27,7 @@ pub fn moment_of(moment: &Timestamp) -> time::Timestamp {
     time::Timestamp(seconds.saturating_mul(1_000_000).saturating_add(nanos / 1000))
 }
 
-/// Converts a duration of the state.
+/// Converts a stored duration to its API form.
 pub fn span(span: Span) -> Option<Duration> {
     length(span.as_duration())
 }

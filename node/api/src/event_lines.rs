@@ -36,25 +36,25 @@ pub struct Numbered {
     pub event: NewEvent,
 }
 
-/// The values of keys that an event leaves out.
+/// The defaults for keys that an event omits.
 #[derive(Clone, Copy, Debug)]
 pub struct Defaults<'a> {
     /// The tenant.
     pub tenant: Option<&'a str>,
     /// The content type of the payload.
     pub content_type: &'a str,
-    /// The idempotency key, which the event's number follows: `KEY.17`.
+    /// The prefix of idempotency keys. The event's number is appended, as in `KEY.17`.
     pub key: Option<&'a str>,
 }
 
-/// What cannot be read.
+/// A parse error.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fault {
-    /// The event, such as "line 3"; `None` for the whole.
+    /// The position, such as "line 3", or `None` if the error concerns the whole file.
     pub place: Option<String>,
     /// What is wrong.
     pub wrong: String,
-    /// Whether these are no JSON objects at all, rather than an event with a wrong key.
+    /// Whether the file's overall format is invalid, as opposed to a field of one event.
     pub is_form: bool,
 }
 
@@ -112,7 +112,7 @@ pub fn read(text: &str, defaults: Defaults<'_>) -> Result<Batch, Fault> {
     if objects.is_empty() {
         return Err(Fault {
             place: None,
-            wrong: "it has no events".to_owned(),
+            wrong: "no events were found".to_owned(),
             is_form: true,
         });
     }
@@ -143,15 +143,15 @@ pub fn read(text: &str, defaults: Defaults<'_>) -> Result<Batch, Fault> {
     Ok(Batch { unit, events })
 }
 
-/// Refuses a payload that is too large for every node before anything is sent.
+/// Rejects a payload that exceeds the highest configurable limit, so that it is never sent.
 pub fn fits(payload_bytes: usize) -> Result<(), String> {
     let (most, usual) = (limits::PAYLOAD_BYTES_HARD_MAX, limits::PAYLOAD_BYTES_DEFAULT);
     if payload_bytes <= most {
         return Ok(());
     }
     Err(format!(
-        "the payload has {payload_bytes} bytes; no node takes more than {most} ({usual} unless its configuration \
-         allows more); nothing was sent, it was not accepted"
+        "the payload is {payload_bytes} bytes, but the limit is {usual} bytes by default and {most} at most; \
+         the event was not sent and not accepted"
     ))
 }
 
@@ -166,19 +166,17 @@ fn event(json: &str, defaults: Defaults<'_>) -> Result<NewEvent, String> {
         (None, None, Some(base64)) => STANDARD
             .decode(base64)
             .map_err(|error| format!("base64: {error}"))?,
-        _ => return Err("exactly one of data, text and base64 is needed".to_owned()),
+        _ => return Err("exactly one of data, text and base64 is required".to_owned()),
     };
     fits(payload.len())?;
     let idempotency_key = string("idempotency_key", parts.idempotency_key)?;
     if idempotency_key.as_deref() == Some("") {
-        return Err(
-            "idempotency_key must not be empty; leave it out, or give at least one letter".to_owned(),
-        );
+        return Err("idempotency_key must not be empty; omit it to publish without your own key".to_owned());
     }
     let tenant = string("tenant", parts.tenant)?.or_else(|| defaults.tenant.map(str::to_owned));
     Ok(NewEvent {
-        tenant: tenant.ok_or("a tenant is needed, in the event or as --tenant")?,
-        event_type: string("type", parts.event_type)?.ok_or("type is needed, such as order.paid")?,
+        tenant: tenant.ok_or("a tenant is required; set it in the event or with --tenant")?,
+        event_type: string("type", parts.event_type)?.ok_or("type is required, such as order.paid")?,
         content_type: string("content_type", parts.content_type)?
             .unwrap_or_else(|| defaults.content_type.to_owned()),
         payload: payload.into(),
@@ -194,7 +192,10 @@ fn event(json: &str, defaults: Defaults<'_>) -> Result<NewEvent, String> {
 fn attributes(object: &RawValue) -> Result<BTreeMap<String, String>, String> {
     let count = json::length(object.get().as_bytes());
     if count > limits::JSON_MEMBERS_MAX {
-        return Err(format!("{count} attributes; at most {}", limits::TEXTS_MAX));
+        return Err(format!(
+            "the event has {count} attributes; the limit is {}",
+            limits::TEXTS_MAX
+        ));
     }
     serde_json::from_str(object.get()).map_err(|error| format!("attributes: {}", without_place(&error)))
 }
@@ -204,7 +205,7 @@ fn moment(key: &str, json: Option<&RawValue>) -> Result<Option<prost_types::Time
     let Some(text) = string(key, json)? else {
         return Ok(None);
     };
-    let wrong = |_| format!("{key} is {text}: it must be a time such as 2026-11-24T10:00:00Z");
+    let wrong = |_| format!("{key} must be an RFC 3339 time such as 2026-11-24T10:00:00Z, but is {text}");
     text.parse().map(Some).map_err(wrong)
 }
 
@@ -215,7 +216,7 @@ fn string(key: &str, json: Option<&RawValue>) -> Result<Option<String>, String> 
     };
     serde_json::from_str(json.get()).map_err(|_| {
         let shown: String = json.get().chars().take(40).collect();
-        format!("{key} is {shown}: it must be a string")
+        format!("{key} must be a string, but is {shown}")
     })
 }
 
@@ -269,11 +270,11 @@ mod tests {
             ("[]", "no events"),
             ("\n[\"a.b\",null,null,null,1]", "line 2"),
             ("{},{}", "line 1: expected value"),
-            ("\n{\"type\":5,\"data\":1}", "type is 5: it must be a string"),
-            ("{\"data\":1}", "type is needed"),
+            ("\n{\"type\":5,\"data\":1}", "type must be a string, but is 5"),
+            ("{\"data\":1}", "type is required"),
             (
                 "{\"type\":\"a\",\"data\":1,\"deliver_at\":\"soon\"}",
-                "deliver_at is soon: it must be a time",
+                "deliver_at must be an RFC 3339 time",
             ),
             (
                 "{\"type\":\"a\",\"text\":null}",

@@ -18,9 +18,9 @@ pub const ACCEPTED: &str = "accepted";
 /// Whether a failed write may have taken effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Accepted {
-    /// Certainly not: repeating it is safe.
+    /// The write had no effect, so it is safe to retry.
     No,
-    /// Perhaps: only a repeat with the same key is safe.
+    /// The write may have taken effect, so it is safe to retry only with the same key.
     Unknown,
 }
 
@@ -107,7 +107,7 @@ pub fn refused_by(status: &Status) -> Option<u64> {
     node.parse().ok().filter(|_| is_ours)
 }
 
-/// Returns the HTTP status that stands for a gRPC code.
+/// Returns the HTTP status that corresponds to a gRPC code.
 pub fn http_status(code: Code) -> StatusCode {
     match code {
         Code::Ok => StatusCode::OK,
@@ -152,7 +152,7 @@ mod tests {
 
     #[test]
     fn a_foreign_error_has_no_reason() {
-        let status = Status::unavailable("a proxy's words");
+        let status = Status::unavailable("error from a proxy");
 
         assert_eq!(reason(&status), None);
         assert_eq!(accepted(&status), None);

@@ -1,5 +1,5 @@
-//! How the API's methods are reached over HTTP: by the bindings that stand in the contract (`google.api.http`). A new method
-//! with a binding is there at once.
+//! Maps HTTP requests to API methods, using the `google.api.http` options in the `.proto` files. A new method with
+//! that option needs no further code.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -14,20 +14,20 @@ use serde_json::{Map, Value as Json};
 use crate::json::read::{self, Unreadable};
 use crate::json::{of_message, pool};
 
-/// A method's way over HTTP.
+/// An HTTP endpoint of a method.
 #[derive(Debug)]
 pub struct Binding {
-    /// `GET`, …
+    /// The HTTP method, such as `GET`.
     pub method: &'static str,
-    /// As the contract has it: `/v1/tenants/{tenant}/destinations/{destination}:pause`.
+    /// The path template, such as `/v1/tenants/{tenant}/destinations/{destination}:pause`.
     pub path: String,
-    /// Whether the request's fields stand in its body; otherwise they stand in the query.
+    /// Whether the request's fields are in its body instead of the query string.
     pub has_body: bool,
     /// The method's path over gRPC.
     pub grpc_path: String,
     /// The method itself.
     pub descriptor: MethodDescriptor,
-    /// Which of the method's ways this is, from 0.
+    /// The index of this endpoint among those of the method.
     pub(crate) way: usize,
     segments: Vec<Segment>,
     verb: String,
@@ -39,13 +39,13 @@ enum Segment {
     Field(String),
 }
 
-/// What a method and a path lead to.
+/// The result of looking up an HTTP method and path.
 pub enum Found<'a> {
     /// A method, and the fields that the path names.
     Method(&'static Binding, Vec<(&'static str, String)>),
-    /// The path is known with these methods.
+    /// The path exists, but only for these HTTP methods.
     Others(Vec<&'a str>),
-    /// Nothing.
+    /// The path does not exist.
     Nothing,
 }
 
@@ -75,7 +75,7 @@ static BINDINGS: LazyLock<Vec<Binding>> = LazyLock::new(|| {
     bindings.collect()
 });
 
-/// All of them.
+/// Returns all endpoints.
 pub fn bindings() -> &'static [Binding] {
     &BINDINGS
 }
@@ -144,13 +144,13 @@ impl Binding {
         })
     }
 
-    /// What the method takes.
+    /// The method's request message.
     pub fn input(&self) -> MessageDescriptor {
         self.descriptor.input()
     }
 
-    /// The request of a body, a query, and the fields that path and headers name, encoded. Names with dots stand for fields
-    /// of fields.
+    /// Builds the encoded request from the body, the query, and the fields from the path and headers. A name with dots
+    /// refers to a nested field.
     pub fn request<'a>(
         &self,
         body: Map<String, Json>,
@@ -164,7 +164,7 @@ impl Binding {
         }
         for (name, text) in fields {
             let place = place(&mut all, name)?;
-            // Path and headers may repeat what is said already.
+            // The path and headers may repeat a value from the body or the query.
             if *place != text {
                 add(place, text);
             }
@@ -173,7 +173,7 @@ impl Binding {
         Ok(message.encode_to_vec().into())
     }
 
-    /// The answer as JSON.
+    /// Converts an encoded response to JSON.
     pub fn response(&self, encoded: &[u8]) -> Option<Json> {
         let message = DynamicMessage::decode(self.descriptor.output(), encoded).ok()?;
         Some(of_message(&message))
@@ -186,7 +186,7 @@ pub fn check_query(query: &[(String, String)]) -> Result<(), Unreadable> {
         return Err(Unreadable {
             field: String::new(),
             why: format!(
-                "the query has {} parameters; at most {QUERY_PARAMETERS_MAX}",
+                "the query has {} parameters; the limit is {QUERY_PARAMETERS_MAX}",
                 query.len()
             ),
         });
@@ -204,7 +204,7 @@ fn name_parts(name: &str) -> Result<Vec<&str>, Unreadable> {
         return Err(Unreadable {
             field: name.to_owned(),
             why: format!(
-                "the name has {} parts; at most {QUERY_NAME_PARTS_MAX}",
+                "the name has {} parts; the limit is {QUERY_NAME_PARTS_MAX}",
                 parts.len()
             ),
         });
@@ -212,7 +212,7 @@ fn name_parts(name: &str) -> Result<Vec<&str>, Unreadable> {
     Ok(parts)
 }
 
-/// Where a field stands. `labels[team]` is the same as `labels.team`.
+/// Returns the slot for a field's value, and creates it if necessary. `labels[team]` is the same as `labels.team`.
 fn place<'a>(all: &'a mut Json, name: &str) -> Result<&'a mut Json, Unreadable> {
     let mut place = all;
     for part in name_parts(name)? {
@@ -222,7 +222,7 @@ fn place<'a>(all: &'a mut Json, name: &str) -> Result<&'a mut Json, Unreadable> 
         let Json::Object(object) = place else {
             return Err(Unreadable {
                 field: name.to_owned(),
-                why: "the field that it is a part of has a value already".to_owned(),
+                why: "cannot be set, because its parent field already has a value".to_owned(),
             });
         };
         place = object.entry(part).or_insert(Json::Null);
@@ -230,7 +230,7 @@ fn place<'a>(all: &'a mut Json, name: &str) -> Result<&'a mut Json, Unreadable> 
     Ok(place)
 }
 
-/// A field that is named again becomes a list, which is refused where it is none.
+/// Adds a value. A repeated name produces a list, which is later rejected unless the field is a list.
 fn add(place: &mut Json, text: String) {
     match place {
         Json::Null => *place = Json::String(text),
@@ -249,7 +249,7 @@ pub fn find(method: &str, path: &str) -> Found<'static> {
             .decode_utf8()
             .map(|text| text.into_owned())
     };
-    // A colon that is written out is part of an id; ids have none.
+    // Split before decoding: a percent-encoded colon belongs to the ID, and does not start a verb.
     let (bare, verb) = path.rsplit_once(':').unwrap_or((path, ""));
     let segments = bare
         .trim_matches('/')
@@ -297,7 +297,7 @@ mod tests {
             .collect();
 
         assert_eq!(reached.len(), methods);
-        assert_eq!(ways.len(), bindings().len(), "no way leads to two methods");
+        assert_eq!(ways.len(), bindings().len(), "no endpoint maps to two methods");
         for binding in bindings() {
             for segment in &binding.segments {
                 if let Segment::Field(field) = segment {
@@ -370,13 +370,13 @@ mod tests {
 
         assert_eq!(
             why(&".".repeat(16_000), 1),
-            "the name has 16001 parts; at most 16"
+            "the name has 16001 parts; the limit is 16"
         );
         assert_eq!(
             why(&"[]".repeat(16_000), 1),
-            "the name has 16001 parts; at most 16"
+            "the name has 16001 parts; the limit is 16"
         );
-        assert_eq!(why("a", 513), "the query has 513 parameters; at most 512");
+        assert_eq!(why("a", 513), "the query has 513 parameters; the limit is 512");
     }
 
     #[test]

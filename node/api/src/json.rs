@@ -59,7 +59,7 @@ fn of_choice(choice: &EnumDescriptor, number: i32) -> Json {
     json!(short_name(choice, value.name()))
 }
 
-/// A value's name without that of its enum, with which all begin, as the unspecified one does.
+/// Returns an enum value's name in lowercase, without the prefix that it shares with the `UNSPECIFIED` value.
 pub(crate) fn short_name(choice: &EnumDescriptor, name: &str) -> String {
     let none = choice.get_value(0);
     let prefix = none
@@ -107,7 +107,7 @@ pub(crate) fn of_message(message: &DynamicMessage) -> Json {
     Json::Object(object)
 }
 
-/// The error of an event in a batch reads as a call's does over HTTP.
+/// Converts the error of an event in a batch to the same form as an HTTP error.
 fn of_error(status: &Status) -> Json {
     let code = || format!("{:?}", status.code()).to_uppercase();
     let mut error = json!({
@@ -156,7 +156,7 @@ fn of_oneof(message: &DynamicMessage, choice: &OneofDescriptor) -> Json {
     json!({ field.name(): value })
 }
 
-/// How the contract wants this field to read.
+/// Returns the JSON representation that the field's option selects.
 pub(crate) fn form(field: &FieldDescriptor) -> v1::Json {
     let options = field.options();
     let option = options.get_extension(&CONTRACT.option).as_enum_number();

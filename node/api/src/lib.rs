@@ -37,7 +37,7 @@ pub mod v1 {
         clippy::allow_attributes_without_reason,
         clippy::clone_on_ref_ptr,
         clippy::wildcard_enum_match_arm,
-        reason = "generated; the .proto files bear the comments"
+        reason = "generated code, which is documented in the .proto files"
     )]
     tonic::include_proto!("pushrail.v1");
 }

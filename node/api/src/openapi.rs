@@ -1,5 +1,4 @@
-//! The HTTP API described in OpenAPI 3.1, from the contract and its comments: generators of clients, browsers of APIs and fuzzers read
-//! it.
+//! Generates the OpenAPI 3.1 document of the HTTP API from the `.proto` files and their comments.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -20,7 +19,7 @@ const PROBLEM: &str = "Problem";
 
 static DOCUMENT: LazyLock<String> = LazyLock::new(|| document().to_string());
 
-/// The document.
+/// Returns the document as JSON.
 pub fn text() -> &'static str {
     &DOCUMENT
 }
@@ -48,11 +47,11 @@ fn document() -> Json {
             "title": "Pushrail",
             "version": env!("CARGO_PKG_VERSION"),
             "description": "Delivers a product's events to its customers' systems.",
-            "license": { "name": "see the project", "identifier": "LicenseRef-Pushrail" },
+            "license": { "name": env!("CARGO_PKG_LICENSE"), "identifier": env!("CARGO_PKG_LICENSE") },
         },
         "servers": [{ "url": "/" }],
         "paths": paths,
-        // Nodes that let callers in without a key take calls without one.
+        // The empty entry makes the key optional, because a node can be configured not to require one.
         "security": [{}, { "api_key": [] }],
         "components": {
             "schemas": schemas.all(),
@@ -61,7 +60,7 @@ fn document() -> Json {
     })
 }
 
-/// The path with the last names of its fields: `{event.tenant}` reads `{tenant}`.
+/// Returns the path with shortened field names, so that `{event.tenant}` becomes `{tenant}`.
 fn public_path(binding: &Binding) -> String {
     let mut path = binding.path.clone();
     for field in binding.path_fields() {
@@ -113,7 +112,7 @@ fn operation(schemas: &mut Schemas, binding: &Binding) -> Json {
     operation
 }
 
-/// The parameters of a field: of a choice one for its name alone, and one for each value.
+/// Returns a field's query parameters. A `oneof` has one for its empty variants, and one for each variant with a value.
 fn query(schemas: &mut Schemas, field: &FieldDescriptor) -> Vec<Json> {
     let parameter = |field: &FieldDescriptor, name: String, schema: Json| {
         let what = comment(field.full_name());
@@ -152,7 +151,7 @@ fn idempotency_key() -> Json {
     json!({
         "name": "Idempotency-Key",
         "in": "header",
-        "description": "Makes a repeat harmless.",
+        "description": "Makes the request safe to retry. Send the same key with each retry.",
         "schema": { "type": "string", "pattern": "^[!-~]{1,128}$" },
     })
 }
@@ -160,7 +159,7 @@ fn idempotency_key() -> Json {
 fn responses(answer: &Json) -> Json {
     let problem = json!({ "$ref": format!("#/components/schemas/{PROBLEM}") });
     json!({
-        "200": { "description": "Done", "content": { "application/json": { "schema": answer } } },
+        "200": { "description": "Success", "content": { "application/json": { "schema": answer } } },
         "default": {
             "description": "An error",
             "content": { "application/problem+json": { "schema": problem } },
@@ -177,7 +176,7 @@ fn problem() -> Json {
     problem
 }
 
-/// The method's name; each further way to it has a number.
+/// Returns the operation ID. A method's additional endpoints get a numeric suffix.
 fn operation_id(binding: &Binding) -> String {
     let (service, method) = (binding.descriptor.parent_service(), binding.descriptor.name());
     match binding.way {

@@ -8,8 +8,8 @@ use url::{Host, Url};
 /// No origin with a DNS name is longer. Parsing an international name takes many times its size in memory.
 const ORIGIN_BYTES_MAX: usize = 512;
 
-/// Refuses a request of a page of another origin, and on a port of this machine alone one for another host: its name was
-/// made to point here.
+/// Rejects requests from web pages of other origins. On a loopback port, it also rejects host names other than
+/// `localhost`, because they indicate DNS rebinding.
 pub fn check(headers: &HeaderMap, uri: &Uri, is_local: bool) -> Result<(), &'static str> {
     let text = |name| headers.get(name).and_then(|value| value.to_str().ok());
     let host = uri.authority().map(|authority| authority.as_str()).or(text(HOST));
@@ -21,13 +21,13 @@ pub fn check(headers: &HeaderMap, uri: &Uri, is_local: bool) -> Result<(), &'sta
             .filter_map(|scheme| parse(&format!("{scheme}://{host}")));
         let same = origin.is_some_and(|origin| own.into_iter().any(|own| own.origin() == origin.origin()));
         if !same {
-            return Err("requests of web pages of other origins are refused");
+            return Err("cross-origin requests are not allowed");
         }
     }
     if is_local && !host.is_empty() && !is_this_machine(host) {
         return Err(
-            "this node listens on its machine alone, and answers to localhost and to addresses, not to other names: \
-             otherwise web pages could reach it",
+            "this node listens only on a loopback address, and rejects other host names to prevent DNS rebinding; \
+             use localhost or an IP address",
         );
     }
     Ok(())

@@ -2,7 +2,7 @@
 //! can unwrap this key, and the cluster holds it while it delivers the event. The same key decrypts any data that is
 //! encrypted for the event later.
 
-#![allow(deprecated, reason = "X25519 is what every implementation of age opens")]
+#![allow(deprecated, reason = "every implementation of age supports X25519")]
 
 use std::cell::Cell;
 use std::collections::HashSet;
@@ -16,9 +16,9 @@ use bytes::Bytes;
 use pushrail_model::limits;
 use pushrail_model::payload::{Encoding, Payload};
 
-/// What stands in place of an error that is sealed.
+/// The placeholder for an error message that is encrypted.
 pub const SEALED: &str = "sealed";
-/// The stanza that wraps a file's key by its event's key. Other implementations pass it by.
+/// The stanza that wraps a file's key with its event's key. Other implementations of age ignore it.
 const STANZA: &str = "pushrail-event";
 const SALT_BYTES: usize = 16;
 
@@ -26,19 +26,24 @@ const SALT_BYTES: usize = 16;
 #[derive(Clone, Copy)]
 pub struct EventKey(pub [u8; FILE_KEY_BYTES]);
 
-/// Checks recipients, and returns each once, as age writes them. An error repeats no secret key.
+/// Validates recipients, and returns them in canonical form without duplicates. Errors never contain a secret key.
 pub fn recipients(given: &[String]) -> Result<Vec<String>, String> {
     if given.len() > limits::RECIPIENTS_MAX {
-        return Err(format!("{}; at most {}", given.len(), limits::RECIPIENTS_MAX));
+        return Err(format!(
+            "{} recipients were given; at most {} are allowed",
+            given.len(),
+            limits::RECIPIENTS_MAX
+        ));
     }
     let mut recipients = Vec::new();
     for text in given.iter().map(|text| text.trim()) {
         if text.to_ascii_uppercase().contains("AGE-SECRET-KEY") {
             return Err(
-                "that is a secret key; give its public key, which `age-keygen -y FILE` prints".to_owned(),
+                "this is a secret key; use its public key, which `age-keygen -y FILE` prints".to_owned(),
             );
         }
-        let invalid = || format!("`{text:.70}` is no X25519 recipient of age: `age1` and 58 more characters");
+        let invalid =
+            || format!("`{text:.70}` is not an age X25519 recipient; expected `age1` and 58 more characters");
         let recipient = text
             .parse::<x25519::Recipient>()
             .map_err(|_| invalid())?
@@ -56,14 +61,14 @@ pub fn recipients(given: &[String]) -> Result<Vec<String>, String> {
     Ok(recipients)
 }
 
-/// Seals an event's payload, and returns its key; `None` if a recipient is invalid.
+/// Encrypts an event's payload, and returns it with its key. Returns `None` if a recipient is invalid.
 pub fn seal_payload(recipients: &[String], plain: &[u8]) -> Option<(Payload, EventKey)> {
     let taken = TakeKey::default();
     let sealed = seal(recipients, &taken, plain)?;
     Some((sealed, taken.key.get()?))
 }
 
-/// Opens an age file; `None` if it is not sealed for this identity, or is damaged.
+/// Decrypts an age file. Returns `None` if it is not encrypted for this identity, or is damaged.
 pub fn open(sealed: &[u8], identity: &dyn Identity) -> Option<Bytes> {
     let mut reader = Decryptor::new_buffered(sealed)
         .ok()?
@@ -75,7 +80,7 @@ pub fn open(sealed: &[u8], identity: &dyn Identity) -> Option<Bytes> {
 }
 
 impl EventKey {
-    /// Unwraps the key of a sealed payload.
+    /// Unwraps the key of an encrypted payload.
     pub fn of(payload: &[u8], identity: &dyn Identity) -> Option<Self> {
         let taken = TakeKey {
             identity: Some(identity),
@@ -84,12 +89,12 @@ impl EventKey {
         open(payload, &taken).and(taken.key.get())
     }
 
-    /// Seals something that belongs to this event.
+    /// Encrypts data that belongs to this event.
     pub fn seal(&self, recipients: &[String], plain: &[u8]) -> Option<Payload> {
         seal(recipients, self, plain)
     }
 
-    /// Wraps or unwraps a file key. The file's header has a MAC, which proves the result.
+    /// Wraps or unwraps a file key. The file's header has a MAC, which verifies the result.
     fn mask(&self, salt: &[u8], key: &[u8; FILE_KEY_BYTES]) -> [u8; FILE_KEY_BYTES] {
         let pad = hkdf(salt, STANZA.as_bytes(), &self.0);
         std::array::from_fn(|at| key[at] ^ pad[at])
@@ -142,7 +147,7 @@ fn seal(recipients: &[String], beside: &dyn Recipient, plain: &[u8]) -> Option<P
     })
 }
 
-/// Learns the key of a file while that is sealed, or while an identity opens it.
+/// Captures a file's key while the file is encrypted, or while an identity decrypts it.
 #[derive(Default)]
 struct TakeKey<'a> {
     identity: Option<&'a dyn Identity>,

@@ -21,7 +21,7 @@ pub struct TooMany {
 
 /// Checks an encoded message. Malformed bytes pass, because the decoder stops at the same place.
 pub fn check_message(descriptor: &MessageDescriptor, message: &[u8]) -> Result<(), TooMany> {
-    // Each entry takes at least two bytes.
+    // Each entry occupies at least two bytes.
     if message.len() <= 2 * ENTRIES_MAX {
         return Ok(());
     }
@@ -96,9 +96,9 @@ fn take_value<'a>(number: u32, wire_type: WireType, message: &mut &'a [u8]) -> O
 
 fn too_many_entries(field: &str) -> TooMany {
     let limit = match field {
-        "attributes" | "labels" => format!("; at most {TEXTS_MAX}"),
-        "events" => format!("; at most {PUBLISH_BATCH_EVENTS_MAX}"),
-        _ => ", which no list may have".to_owned(),
+        "attributes" | "labels" => format!("; at most {TEXTS_MAX} are allowed"),
+        "events" => format!("; at most {PUBLISH_BATCH_EVENTS_MAX} are allowed"),
+        _ => ", which exceeds the limit for all lists".to_owned(),
     };
     TooMany {
         field: field.to_owned(),
@@ -143,11 +143,11 @@ mod tests {
         assert_eq!(check_batch(&[TEXTS_MAX; PUBLISH_BATCH_EVENTS_MAX]), Ok(()));
         assert_eq!(
             check_batch(&[1, 1001]).unwrap_err(),
-            "events[1].attributes: more than 1000 entries; at most 32"
+            "events[1].attributes: more than 1000 entries; at most 32 are allowed"
         );
         assert_eq!(
             check_batch(&[0; 1001]).unwrap_err(),
-            "events: more than 1000 entries; at most 500"
+            "events: more than 1000 entries; at most 500 are allowed"
         );
         assert!(
             check_batch(&[1000; 101])

@@ -1,4 +1,4 @@
-//! Makes one call over several nodes: chooses the next node, its time and when to stop. The deadline covers the
+//! Retries one call across the nodes: chooses the next node, its timeout, and when to stop. The deadline covers the
 //! whole call.
 
 use std::sync::atomic::Ordering;
@@ -23,7 +23,7 @@ const ROUNDS_BRIEF: u32 = 3;
 const REQUEST_BYTES_MAX: usize = 5 * 1024 * 1024;
 
 impl Client {
-    /// Sends `request` until a node gives a final answer, or the time is over.
+    /// Sends `request` until a node returns a final response, or the deadline passes.
     pub(super) async fn call<Req, Res, F>(
         &self,
         repeat: Repeat,
@@ -108,8 +108,8 @@ impl Client {
     }
 }
 
-/// Returns the time limit of one try: it leaves time for the other nodes, but a node that waits for a majority, 5 s
-/// of the usual 10 s, can still answer.
+/// Returns the timeout of one try. It leaves time for the other nodes, but with the default deadline of 10 s, a node
+/// that waits 5 s for a majority can still respond.
 fn share(left: Duration, nodes_after: usize) -> Duration {
     if nodes_after == 0 { left } else { left * 3 / 5 }
 }
@@ -126,7 +126,7 @@ where
 {
     match timeout(time, send(node.channel.clone(), request)).await {
         Ok(answer) => answer.map(Response::into_inner),
-        Err(_) => Err(Status::deadline_exceeded("no answer in time")),
+        Err(_) => Err(Status::deadline_exceeded("the node did not respond in time")),
     }
 }
 
@@ -134,7 +134,7 @@ where
 struct FailedTries {
     repeat: Repeat,
     tried: Vec<Try>,
-    // The last answer of a node, with the number of its try.
+    // The last response from a node, with the index of its try.
     answer: Option<(usize, Box<Status>)>,
     lost: Option<Lost>,
     perhaps: bool,
@@ -155,9 +155,9 @@ impl FailedTries {
         self.perhaps |= outcome::accepted(&status) == Accepted::Unknown;
         let outcome = Outcome::of(&status);
         let mut why = outcome::describe(&status);
-        // An HTTP/1 port hangs up on gRPC without an answer.
+        // An HTTP/1 server closes a gRPC connection without responding.
         if outcome == Outcome::Lost(Lost::Connection) && !node.spoke.load(Ordering::Relaxed) {
-            why.push_str("; if it always is, this is not the client port of a node");
+            why.push_str("; if this keeps happening, the address is probably not the client port of a node");
         }
         self.tried.push(Try {
             address: node.address.clone(),
@@ -178,8 +178,8 @@ impl FailedTries {
         failure::retry_after(&self.answer.as_ref()?.1)
     }
 
-    /// Returns the final error. A node's answer says more than a later silence, but a silent node may have accepted
-    /// the write.
+    /// Returns the final error. A node's response is more informative than a later timeout, but the node that timed
+    /// out may still have accepted the write.
     fn over(mut self) -> ClientError {
         let accepted = match (self.repeat, self.perhaps) {
             (Repeat::Read, _) => None,

@@ -19,7 +19,7 @@ use crate::v1::stats_client::StatsClient;
 use crate::v1::tenants_client::TenantsClient;
 use crate::v1::*;
 
-/// Largest answer: more than a page.
+/// The maximum size of a response. It exceeds that of a full page.
 const ANSWER_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 macro_rules! calls {
@@ -56,10 +56,10 @@ calls! {
     /// Removes a tenant.
     delete_tenant = TenantsClient.delete(DeleteTenantRequest) -> DeleteTenantResponse,
         |request| named(&mut request.request_id);
-    /// Begins to erase a tenant's payloads.
+    /// Starts erasing a tenant's payloads.
     expunge_tenant = TenantsClient.expunge(ExpungeTenantRequest) -> ExpungeTenantResponse,
         |request| named(&mut request.request_id);
-    /// Returns how far that has come.
+    /// Returns the progress of a tenant's erasure.
     get_expunge = TenantsClient.get_expunge(GetExpungeRequest) -> GetExpungeResponse, |_| Repeat::Read;
     /// Lists tenants.
     list_tenants = TenantsClient.list(ListTenantsRequest) -> ListTenantsResponse, |_| Repeat::Read;
@@ -88,7 +88,7 @@ calls! {
     resume_destination = DestinationsClient.resume(ResumeDestinationRequest) -> ResumeDestinationResponse,
         |request| named(&mut request.request_id);
 
-    /// Tries a transform.
+    /// Previews a transform.
     preview_transform = DestinationsClient.preview(PreviewTransformRequest) -> PreviewTransformResponse,
         |_| Repeat::Read;
     /// Tests a destination. The client does not repeat the call: each test sends a request to the receiver.
@@ -104,7 +104,7 @@ calls! {
     /// Removes a route.
     delete_route = RoutesClient.delete(DeleteRouteRequest) -> DeleteRouteResponse,
         |request| named(&mut request.request_id);
-    /// Tries a route.
+    /// Tests a route.
     test_route = RoutesClient.test(TestRouteRequest) -> TestRouteResponse, |_| Repeat::Read;
     /// Returns a route.
     get_route = RoutesClient.get(GetRouteRequest) -> GetRouteResponse, |_| Repeat::Read;
@@ -113,7 +113,7 @@ calls! {
 
     /// Returns an event.
     get_event = EventsClient.get(GetEventRequest) -> GetEventResponse, |_| Repeat::Read;
-    /// Lists a tenant's events. One that waits needs a client that does: [`Client::waiting`].
+    /// Lists a tenant's events. For a request with `wait`, use [`Client::waiting`].
     list_events = EventsClient.list(ListEventsRequest) -> ListEventsResponse, |_| Repeat::Read;
     /// Explains an event.
     explain_event = EventsClient.explain(ExplainEventRequest) -> ExplainEventResponse, |_| Repeat::Read;
@@ -124,23 +124,23 @@ calls! {
     replay_event = EventsClient.replay(ReplayEventRequest) -> ReplayEventResponse,
         |request| named(&mut request.request_id);
 
-    /// Sends deliveries that wait for a retry at once.
+    /// Retries waiting deliveries immediately.
     retry_deliveries = DeliveriesClient.retry(RetryDeliveriesRequest) -> RetryDeliveriesResponse,
         |request| named(&mut request.request_id);
-    /// Starts a job that sends all waiting deliveries of a destination at once.
+    /// Starts a job that immediately retries all of a destination's waiting deliveries.
     retry_all_deliveries = DeliveriesClient.retry_all(RetryAllDeliveriesRequest) -> RetryAllDeliveriesResponse,
         |request| named(&mut request.request_id);
-    /// Counts what a replay of a span of time would send.
+    /// Counts what a replay of a time range would send.
     count_replay = DeliveriesClient.count_replay(CountReplayRequest) -> CountReplayResponse, |_| Repeat::Read;
-    /// Starts a job that sends the events of a span of time again.
+    /// Starts a job that replays the events of a time range.
     replay_deliveries = DeliveriesClient.replay(ReplayDeliveriesRequest) -> ReplayDeliveriesResponse,
         |request| named(&mut request.request_id);
     /// Lists deliveries.
     list_deliveries = DeliveriesClient.list(ListDeliveriesRequest) -> ListDeliveriesResponse, |_| Repeat::Read;
-    /// Lists changes of settings.
+    /// Lists the change log.
     list_changes = ChangesClient.list(ListChangesRequest) -> ListChangesResponse, |_| Repeat::Read;
 
-    /// Counts what came of attempts.
+    /// Returns delivery statistics.
     get_stats = StatsClient.get(GetStatsRequest) -> GetStatsResponse, |_| Repeat::Read;
 
     /// Lists attempts.
@@ -152,7 +152,7 @@ calls! {
     /// Counts dead letters by cause.
     list_dead_letter_causes = DeadLettersClient.list_causes(ListDeadLetterCausesRequest)
         -> ListDeadLetterCausesResponse, |_| Repeat::Read;
-    /// Counts dead letters by the time of their deaths.
+    /// Counts dead letters by when they failed.
     count_dead_letters = DeadLettersClient.count(CountDeadLettersRequest) -> CountDeadLettersResponse,
         |_| Repeat::Read;
     /// Explains a dead letter.
@@ -182,9 +182,9 @@ calls! {
     replay_dead_letters = DeadLettersClient.replay(ReplayDeadLettersRequest) -> ReplayDeadLettersResponse,
         |request| named(&mut request.request_id);
 
-    /// Returns a kind of destination.
+    /// Returns a destination type.
     get_kind = KindsClient.get(GetKindRequest) -> GetKindResponse, |_| Repeat::Read;
-    /// Lists all kinds of destinations.
+    /// Lists all destination types.
     list_kinds = KindsClient.list(ListKindsRequest) -> ListKindsResponse, |_| Repeat::Read;
 
     /// Forms the cluster.
@@ -195,14 +195,14 @@ calls! {
     raise_format = ClusterClient.raise_format(RaiseFormatRequest) -> RaiseFormatResponse, |_| Repeat::Harmless;
     /// Adds a member.
     add_member = ClusterClient.add_member(AddMemberRequest) -> AddMemberResponse, |_| Repeat::Harmless;
-    /// Removes a member for good.
+    /// Permanently removes a member.
     remove_member = ClusterClient.remove_member(RemoveMemberRequest) -> RemoveMemberResponse, |_| Repeat::Harmless;
-    /// Replaces a member by a new node.
+    /// Replaces a member with a new node.
     replace_member = ClusterClient.replace_member(ReplaceMemberRequest) -> ReplaceMemberResponse, |_| Repeat::Harmless;
     /// Updates a member's addresses.
     update_member = ClusterClient.update_member(UpdateMemberRequest) -> UpdateMemberResponse, |_| Repeat::Harmless;
 
-    /// Creates an API key. The client repeats the call only if the key was certainly not created: its secret is shown once.
+    /// Creates an API key. Its secret is shown once, so the call is retried only if the key was definitely not created.
     create_api_key = ApiKeysClient.create(CreateApiKeyRequest) -> CreateApiKeyResponse, |_| Repeat::Harmful;
     /// Returns an API key without its secret.
     get_api_key = ApiKeysClient.get(GetApiKeyRequest) -> GetApiKeyResponse, |_| Repeat::Read;
@@ -210,13 +210,13 @@ calls! {
     list_api_keys = ApiKeysClient.list(ListApiKeysRequest) -> ListApiKeysResponse, |_| Repeat::Read;
     /// Revokes an API key.
     revoke_api_key = ApiKeysClient.revoke(RevokeApiKeyRequest) -> RevokeApiKeyResponse, |_| Repeat::Harmless;
-    /// Makes a portal link. Nothing is stored, so the call is repeated like a read.
+    /// Creates a portal link. Nothing is stored, so the call is repeated like a read.
     create_portal_link = ApiKeysClient.create_portal_link(CreatePortalLinkRequest) -> CreatePortalLinkResponse,
         |_| Repeat::Read;
-    /// Lists refused calls.
+    /// Lists denied requests.
     list_denied = ApiKeysClient.list_denied(ListDeniedRequest) -> ListDeniedResponse, |_| Repeat::Read;
 
-    /// Begins a backup on the node that answers.
+    /// Starts a backup on the node that responds.
     start_backup = MaintenanceClient.start_backup(StartBackupRequest) -> StartBackupResponse, |_| Repeat::Read;
     /// Reads a piece of a backup.
     read_backup = MaintenanceClient.read_backup(ReadBackupRequest) -> ReadBackupResponse, |_| Repeat::Read;
@@ -226,7 +226,7 @@ calls! {
     preview_resume = MaintenanceClient.preview_resume(PreviewResumeRequest) -> PreviewResumeResponse, |_| Repeat::Read;
     /// Resumes a restored cluster.
     resume_cluster = MaintenanceClient.resume(ResumeClusterRequest) -> ResumeClusterResponse, |_| Repeat::Harmless;
-    /// Begins a comparison of the nodes' states.
+    /// Starts a comparison of the nodes' states.
     verify_cluster = MaintenanceClient.verify(VerifyClusterRequest) -> VerifyClusterResponse, |_| Repeat::Harmless;
     /// Returns the latest comparison.
     get_verification = MaintenanceClient.get_verification(GetVerificationRequest) -> GetVerificationResponse,
@@ -240,8 +240,8 @@ calls! {
 
 impl Client {
     /// Publishes a batch. The client repeats the call only if all events have an idempotency key, or if certainly
-    /// none was accepted. If no event was accepted, for a reason that another node may not have, the call fails
-    /// with it.
+    /// none was accepted. If every event fails with an error that another node might not return, the whole
+    /// call is treated as failed.
     pub async fn publish_batch(
         &self,
         request: PublishBatchRequest,

@@ -1,4 +1,4 @@
-//! Errors of calls: which nodes were tried, what each answered, and whether a write may have taken effect.
+//! Errors of calls: which nodes were tried, how each failed, and whether a write may have taken effect.
 
 use std::fmt;
 
@@ -14,7 +14,7 @@ pub struct Try {
     pub address: String,
     /// Why it failed.
     pub why: String,
-    /// Why there was no connection with TLS, if that was it.
+    /// The TLS problem, if that was the cause.
     pub tls: Option<TlsProblem>,
 }
 
@@ -24,7 +24,7 @@ impl fmt::Display for Try {
     }
 }
 
-/// Why a sent call has no answer.
+/// Why a call that was sent got no response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lost {
     /// The connection broke.
@@ -37,24 +37,24 @@ pub enum Lost {
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
     /// No address was given.
-    #[error("no address of a node was given")]
+    #[error("no node address was given")]
     NoAddress,
     /// An address is invalid.
-    #[error("`{address}` is not the address of a node, such as 127.0.0.1:7400: {why}")]
+    #[error("invalid node address `{address}`: {why} (example: 127.0.0.1:7400)")]
     BadAddress {
         /// The address.
         address: String,
         /// Why it is invalid.
         why: String,
     },
-    /// The authorities to trust cannot be used.
-    #[error("the authorities to trust are not certificates in PEM: {why}")]
+    /// The CA certificates are invalid.
+    #[error("the CA certificates are not valid PEM: {why}")]
     BadAuthorities {
-        /// Why not.
+        /// Why they are invalid.
         why: String,
     },
     /// The request is too large for every node; nothing was sent.
-    #[error("the request has {bytes} bytes; a node takes {bytes_max} at most")]
+    #[error("the request is {bytes} bytes, which exceeds the limit of {bytes_max} bytes")]
     TooLarge {
         /// Its size.
         bytes: usize,
@@ -67,8 +67,8 @@ pub enum ClientError {
         /// The failed tries, in order.
         tried: Vec<Try>,
     },
-    /// The call was sent, but no node answered.
-    #[error("no answer came ({})", trail(tried))]
+    /// The call was sent, but no node responded.
+    #[error("no node responded ({})", trail(tried))]
     Unanswered {
         /// How the last sent try ended.
         lost: Lost,
@@ -77,7 +77,7 @@ pub enum ClientError {
         /// The failed tries, in order.
         tried: Vec<Try>,
     },
-    /// A node answered with an error.
+    /// A node responded with an error.
     #[error("{address}: {}", status.message())]
     Refused {
         /// The node's address.
@@ -92,7 +92,7 @@ pub enum ClientError {
 }
 
 impl ClientError {
-    /// Returns the node's error, if one answered.
+    /// Returns the node's error, if a node responded.
     pub fn status(&self) -> Option<&Status> {
         match self {
             Self::Refused { status, .. } => Some(status),
@@ -105,7 +105,7 @@ impl ClientError {
         }
     }
 
-    /// Returns the failed tries, without the one that was answered.
+    /// Returns the failed tries, except the one that got the returned error.
     pub fn tried(&self) -> &[Try] {
         match self {
             Self::Refused { tried, .. } | Self::Unanswered { tried, .. } | Self::Unreachable { tried } => {

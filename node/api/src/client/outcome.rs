@@ -1,4 +1,4 @@
-//! Classifies a failed try: nothing was sent, no answer came, or a node refused.
+//! Classifies a failed try: nothing was sent, no response arrived, or a node returned an error.
 
 use std::error::Error;
 
@@ -24,12 +24,12 @@ pub(super) enum Repeat {
 /// The result of a failed try.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
-    /// No node read the call: there was no connection, the node stopped before, or the server does not know the
-    /// call.
+    /// No node read the call: there was no connection, the node stopped first, or the server does not implement the
+    /// method.
     NotTaken,
-    /// The call was sent, but no answer came.
+    /// The call was sent, but no response arrived.
     Lost(Lost),
-    /// A node answered.
+    /// A node responded.
     Answered,
 }
 
@@ -67,8 +67,8 @@ pub(super) fn again(repeat: Repeat, status: &Status) -> bool {
     }
 }
 
-/// Whether this address will answer only once the caller or the node is configured in another way: one of them speaks
-/// TLS, and the other does not, or not with this certificate.
+/// Whether calls to this address will fail until the client or the node is reconfigured. This is the case if only one
+/// of them uses TLS, or if the client rejects the certificate.
 pub(super) fn needs_change(status: &Status) -> bool {
     let certificate_or_plain_text =
         TlsProblem::of(status).is_some_and(|problem| problem != TlsProblem::Other);
@@ -89,8 +89,8 @@ pub(super) fn accepted(status: &Status) -> Accepted {
     }
 }
 
-/// Returns the error of a batch if every event failed for a reason that another node may not have: the least
-/// certain one.
+/// Returns an error for the whole batch if every event failed and another node might succeed. An error whose outcome
+/// is unknown takes precedence.
 pub(super) fn stuck(results: &[PublishResult]) -> Option<Status> {
     let mut stuck = None;
     for result in results {
@@ -115,10 +115,10 @@ pub(super) fn describe(status: &Status) -> String {
     }
     match Outcome::of(status) {
         Outcome::NotTaken if status.code() == Code::Unimplemented => {
-            "it does not know this call: this is not the client port of a node, or the node is older than its caller"
+            "unknown method: this is not the client port of a node, or the node is older than the client"
                 .to_owned()
         }
-        Outcome::Lost(Lost::Time) => "it did not answer in time".to_owned(),
+        Outcome::Lost(Lost::Time) => "the node did not respond in time".to_owned(),
         Outcome::Lost(Lost::Connection) => format!("the connection was lost ({})", innermost(status)),
         Outcome::NotTaken | Outcome::Answered => innermost(status),
     }
@@ -228,7 +228,7 @@ mod tests {
         let table = [
             (broken(), Accepted::Unknown),
             (Status::cancelled("Timeout expired"), Accepted::Unknown),
-            (Status::unknown("a proxy's words"), Accepted::Unknown),
+            (Status::unknown("error from a proxy"), Accepted::Unknown),
             (unavailable("unknown"), Accepted::Unknown),
             (unavailable("no"), Accepted::No),
             (Status::unimplemented(""), Accepted::No),
@@ -262,7 +262,7 @@ mod tests {
         assert_eq!(describe(&broken()), "the connection was lost (broken pipe)");
         assert_eq!(
             describe(&Status::cancelled("Timeout expired")),
-            "it did not answer in time"
+            "the node did not respond in time"
         );
         assert!(describe(&Status::unimplemented("")).contains("not the client port"));
         assert_eq!(describe(&unavailable("no")), "no quorum");

@@ -1,4 +1,4 @@
-//! TLS of the client: which authorities it trusts, and what a failed handshake means.
+//! Configures the certificate authorities that the client trusts, and explains failed TLS handshakes.
 
 use std::error::Error;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use super::ClientError;
 /// The authorities that may have signed the certificates of nodes at `https://` addresses.
 #[derive(Clone, Debug, Default)]
 pub struct Trust {
-    // `None`: the public ones.
+    // `None` means the public authorities.
     authorities: Option<Vec<u8>>,
 }
 
@@ -33,7 +33,7 @@ impl Trust {
             store.add(one).map_err(|error| refused(error.to_string()))?;
         }
         match store.is_empty() {
-            true => Err(refused("there is no certificate in it".to_owned())),
+            true => Err(refused("no certificate was found".to_owned())),
             false => Ok(Self {
                 authorities: Some(pem.to_vec()),
             }),
@@ -49,14 +49,14 @@ impl Trust {
     }
 }
 
-/// Why there is no connection with TLS.
+/// Why a TLS connection failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TlsProblem {
-    /// The other side speaks plain text.
+    /// The server does not use TLS.
     PlainText,
     /// No trusted authority has signed the node's certificate.
     UnknownAuthority,
-    /// The node's certificate is for other names.
+    /// The node's certificate does not match the address.
     OtherName,
     /// Anything else.
     Other,
@@ -78,12 +78,14 @@ impl TlsProblem {
         None
     }
 
-    /// Describes it.
+    /// Returns a message for users, or `None` if the underlying error should be shown.
     pub(super) fn describe(self) -> Option<&'static str> {
         match self {
-            Self::PlainText => Some("it speaks no TLS: use http:// instead of https://"),
-            Self::UnknownAuthority => Some("no authority that is trusted here has signed its certificate"),
-            Self::OtherName => Some("its certificate is for other names than this address"),
+            Self::PlainText => Some("the server does not use TLS; use http:// instead of https://"),
+            Self::UnknownAuthority => {
+                Some("the server's certificate is not signed by a trusted certificate authority")
+            }
+            Self::OtherName => Some("the server's certificate is not valid for this address"),
             Self::Other => None,
         }
     }

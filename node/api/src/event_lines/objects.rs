@@ -36,7 +36,7 @@ pub(crate) fn objects(text: &str) -> Result<Vec<Object<'_>>, Fault> {
         line += text.get(counted..start).unwrap_or_default().matches('\n').count();
         counted = start;
         if !json.starts_with('{') {
-            let wrong = "it is not a JSON object".to_owned();
+            let wrong = "the value is not a JSON object".to_owned();
             return Err(Fault { line, wrong });
         }
         objects.push(Object { line, json });
@@ -57,7 +57,7 @@ fn not_json(error: &Error) -> Fault {
         // The parser reports a missing end on the next line.
         0 => Fault {
             line: error.line().saturating_sub(1).max(1),
-            wrong: format!("{wrong}, at its end"),
+            wrong: format!("{wrong}, at the end of the line"),
         },
         column => Fault {
             line: error.line(),
@@ -98,7 +98,11 @@ mod tests {
             ("{},\n{}", 1, "expected value, at column 3"),
             ("[{},\n{}", 2, "EOF while parsing a list"),
             ("{}\n{\"a\":1,}", 2, "at column 8"),
-            ("{\"a\":1\n", 1, "EOF while parsing an object, at its end"),
+            (
+                "{\"a\":1\n",
+                1,
+                "EOF while parsing an object, at the end of the line",
+            ),
             ("{}\n{\"a\":\"b}\n{}", 2, "while parsing a string, at column 8"),
             ("type,data\na.b,1", 1, "at column 2"),
         ] {

@@ -1,4 +1,5 @@
-//! Reads JSON as the API's messages, by their descriptors: what [`super::of`] prints, and what people write by hand.
+//! Parses JSON into API messages, using their descriptors. It accepts the output of [`super::of`], and shorter forms
+//! that are convenient to write by hand.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -9,11 +10,11 @@ use prost_reflect::{
 };
 use serde_json::{Map, Value as Json};
 
-/// A part that cannot be read.
+/// A field that cannot be parsed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{field}: {why}")]
 pub struct Unreadable {
-    /// Its path, such as `retry.window`; empty: the whole.
+    /// Its path, such as `retry.window`. It is empty if the error concerns the whole message.
     pub field: String,
     /// What is wrong.
     pub why: String,
@@ -57,13 +58,13 @@ fn of_message(descriptor: &MessageDescriptor, json: &Json, path: &str) -> Read<D
                 descriptor,
                 length.as_ref(),
                 path,
-                "a length of time in seconds such as 1.5s",
+                "a duration in seconds, such as 1.5s",
             );
         }
         _ => {}
     }
     let mut message = DynamicMessage::new(descriptor.clone());
-    // A message that is only a list, a map or a choice reads as that.
+    // A message that contains only a list, a map or a `oneof` can be written as that value.
     if let Some(choice) = super::is_choice(descriptor) {
         let fields = choice.fields().collect::<Vec<_>>();
         set_choice(&mut message, &fields, json, path)?;
@@ -126,7 +127,7 @@ fn set_fields(message: &mut DynamicMessage, object: &Map<String, Json>, path: &s
     Ok(())
 }
 
-/// In a change, null puts a field back to its default, and an absent one stays.
+/// Resets a field to its default, which is what null means in an update request.
 fn reset(message: &mut DynamicMessage, field: &FieldDescriptor) {
     let flag = format!("{}_reset", field.name());
     if message.get_field_by_name(&flag).is_some() {
@@ -136,7 +137,7 @@ fn reset(message: &mut DynamicMessage, field: &FieldDescriptor) {
     }
 }
 
-/// `"settle"`, or `{"retry": {…}}`.
+/// Sets a `oneof` from a value such as `"settle"` or `{"retry": {…}}`.
 fn set_choice(message: &mut DynamicMessage, fields: &[FieldDescriptor], json: &Json, path: &str) -> Read<()> {
     let find = |name: &str| fields.iter().find(|field| field.name() == name);
     let (name, json) = match json {
@@ -163,7 +164,7 @@ fn field(descriptor: &FieldDescriptor, json: &Json, path: &str) -> Read<Value> {
             return wrong(path, "must be an object");
         };
         let Some(entry) = kind.as_message() else {
-            return wrong(path, "is no map");
+            return wrong(path, "is not a map");
         };
         let of = entry.map_entry_value_field().kind();
         let members = members.iter().map(|(name, json)| {
@@ -175,7 +176,7 @@ fn field(descriptor: &FieldDescriptor, json: &Json, path: &str) -> Read<Value> {
         return Ok(Value::Map(members.collect::<Read<_>>()?));
     }
     if descriptor.is_list() {
-        // One alone may stand for a list of one, as in a URL.
+        // A single value is accepted as a list of one, which query strings need.
         let single = std::slice::from_ref(json);
         let items = json.as_array().map_or(single, Vec::as_slice);
         let items = items.iter().map(|json| value(&kind, json, path));
@@ -187,9 +188,9 @@ fn field(descriptor: &FieldDescriptor, json: &Json, path: &str) -> Read<Value> {
 fn value(kind: &Kind, json: &Json, path: &str) -> Read<Value> {
     let only = kind.as_message().and_then(only_field);
     if json.is_array() && !only.is_some_and(|only| only.is_list()) {
-        return wrong(path, "takes one value, not several");
+        return wrong(path, "must be a single value, not a list");
     }
-    // URLs have texts alone.
+    // Query strings contain only strings, so every scalar is parsed from its string form.
     let text = match json {
         Json::String(text) => Some(text.clone()),
         Json::Number(number) => Some(number.to_string()),
@@ -199,16 +200,20 @@ fn value(kind: &Kind, json: &Json, path: &str) -> Read<Value> {
     fn parsed<T: std::str::FromStr>(text: Option<&String>) -> Option<T> {
         text.and_then(|text| text.parse().ok())
     }
-    let number =
-        |value: Option<Value>| value.map_or_else(|| wrong(path, "must be a whole number that fits"), Ok);
+    let number = |value: Option<Value>| {
+        value.map_or_else(
+            || wrong(path, "must be a whole number within the field's range"),
+            Ok,
+        )
+    };
     match kind {
         Kind::Message(descriptor) => Ok(Value::Message(of_message(descriptor, json, path)?)),
         Kind::Enum(choice) => of_choice(choice, text.as_deref().unwrap_or_default(), path),
         Kind::String => match (json, text) {
-            // Settings and credentials are objects, and travel as texts.
+            // Settings and credentials are JSON objects that are sent in string fields.
             (Json::Object(_), _) => Ok(Value::String(json.to_string())),
             (_, Some(text)) => Ok(Value::String(text)),
-            (_, None) => wrong(path, "must be a text"),
+            (_, None) => wrong(path, "must be a string"),
         },
         Kind::Bytes => of_bytes(json, path),
         Kind::Bool => {
@@ -224,7 +229,7 @@ fn value(kind: &Kind, json: &Json, path: &str) -> Read<Value> {
     }
 }
 
-/// `dead` for `DELIVERY_STATE_DEAD`, which is taken, too.
+/// Parses an enum value from its short name (`dead`) or its full name (`DELIVERY_STATE_DEAD`).
 fn of_choice(choice: &EnumDescriptor, text: &str, path: &str) -> Read<Value> {
     let names = choice.values().filter(|value| value.number() != 0);
     let names: Vec<(String, i32)> = names
@@ -242,9 +247,9 @@ fn of_choice(choice: &EnumDescriptor, text: &str, path: &str) -> Read<Value> {
     }
 }
 
-/// A text stands for its own bytes; others are `{"base64": "…"}`.
+/// Parses bytes from a string, which is used as UTF-8, or from an object with `base64` or `text`.
 fn of_bytes(json: &Json, path: &str) -> Read<Value> {
-    let form = "must be a text, or an object with `base64` or `text`";
+    let form = "must be a string, or an object with `base64` or `text`";
     let bytes = match json {
         Json::String(text) => Bytes::from(text.clone()),
         Json::Object(object) => match (object.get("base64"), object.get("text")) {
@@ -349,15 +354,15 @@ mod tests {
             ),
             (
                 json!({ "retry": { "window": "soon" } }),
-                "retry.window: must be a length of time",
+                "retry.window: must be a duration",
             ),
             (
                 json!({ "retry": { "window": ["1s", "1s"] }, "labels": {} }),
-                "retry.window: takes one value",
+                "retry.window: must be a single value",
             ),
             (
                 json!({ "labels": { "team": ["a"] } }),
-                "labels.team: takes one value",
+                "labels.team: must be a single value",
             ),
             (json!([1]), ": must be an object"),
         ] {

@@ -1,4 +1,4 @@
-//! The schemas of the contract's messages, by name.
+//! Generates JSON schemas for the API's messages.
 
 use std::collections::BTreeMap;
 
@@ -9,18 +9,19 @@ use crate::json::{is_choice, is_list, short_name};
 use crate::openapi::comments::comment;
 use crate::v1;
 
-/// Requests may leave out what answers always have.
+/// Whether a schema describes a request or a response. Requests may omit fields that responses always have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Side {
     Request,
     Answer,
 }
 
-/// The schemas of all messages that were met, by name.
+/// The schemas that have been generated so far, by name.
 #[derive(Default)]
 pub(super) struct Schemas(BTreeMap<String, Json>);
 
-/// A text of a request, by its field's name: a name means the same everywhere. Nodes check them again.
+/// Returns the schema of a request's string field. Fields with the same name have the same limits in all requests.
+/// Nodes validate them independently of this schema.
 pub(super) fn limited(name: &str) -> Json {
     let (pattern, example) = match name {
         "tenant" => ("^[A-Za-z0-9_.-]{0,128}$", "acme"),
@@ -41,7 +42,7 @@ pub(super) fn limited(name: &str) -> Json {
     json!({ "type": "string", "pattern": pattern, "examples": [example] })
 }
 
-/// Why an event of a batch was refused; a call's error has these, too.
+/// Returns the schema of an event's error in a batch. The error of a whole call also has these fields.
 pub(super) fn event_error() -> Json {
     let violation = json!({
         "type": "object",
@@ -50,46 +51,46 @@ pub(super) fn event_error() -> Json {
     });
     json!({
         "type": "object",
-        "description": "Why an event was refused.",
+        "description": "Why an event was rejected.",
         "required": ["detail", "reason"],
         "properties": {
             "detail": { "type": "string" },
-            "reason": { "type": "string", "description": "Stable: what programs decide by." },
+            "reason": { "type": "string", "description": "A stable error code that programs can match on." },
             "violations": { "type": "array", "items": violation },
             "accepted": {
                 "type": "string",
                 "enum": ["no", "unknown"],
-                "description": "Whether a write took effect.",
+                "description": "`no` if the write had no effect, or `unknown` if it may have taken effect.",
             },
         },
     })
 }
 
 impl Schemas {
-    /// All of them.
+    /// Returns all schemas.
     pub(super) fn all(self) -> BTreeMap<String, Json> {
         self.0
     }
 
-    /// Adds one, and refers to it.
+    /// Adds a schema, and returns a reference to it.
     pub(super) fn insert(&mut self, name: &str, schema: Json) -> Json {
         self.0.insert(name.to_owned(), schema);
         json!({ "$ref": format!("#/components/schemas/{name}") })
     }
 
-    /// A message of an answer by its full name.
+    /// Returns a reference to the response schema of the message with this full name.
     pub(super) fn reference(&mut self, full_name: &str) -> Json {
         let message = crate::json::descriptor(full_name);
         message.map_or(json!({}), |message| self.message(&message, Side::Answer))
     }
 
-    /// A request's body: what does not stand in the path.
+    /// Returns the schema of a request's body, which has the fields that are not in the path.
     pub(super) fn body(&mut self, input: &MessageDescriptor, in_path: &[&str]) -> Json {
         let body = self.object(input, Side::Request, in_path);
         self.insert(input.name(), body)
     }
 
-    /// A message by its name; its schema is made at the first time.
+    /// Returns a reference to a message's schema, which is generated on first use.
     pub(super) fn message(&mut self, message: &MessageDescriptor, side: Side) -> Json {
         match message.full_name() {
             "google.protobuf.Timestamp" => return json!({ "type": "string", "format": "date-time" }),
@@ -104,7 +105,7 @@ impl Schemas {
             Side::Answer => short(message.full_name()),
         };
         if !self.0.contains_key(&name) {
-            // Messages may hold themselves.
+            // Insert a placeholder first, because a message can contain itself.
             self.0.insert(name.clone(), Json::Null);
             let schema = match (is_choice(message), is_list(message)) {
                 (Some(choice), _) => self.choice(&name, choice.fields(), side),
@@ -118,7 +119,7 @@ impl Schemas {
 
     fn object(&mut self, message: &MessageDescriptor, side: Side, without: &[&str]) -> Json {
         let mut properties = Map::new();
-        // The path may name a field of a field.
+        // If the path names a nested field, its parent stays in the body.
         let outer = |field: &FieldDescriptor| !without.contains(&field.name());
         for field in message.fields().filter(outer) {
             let choice = field.containing_oneof().filter(|choice| !choice.is_synthetic());
@@ -157,7 +158,7 @@ impl Schemas {
         schema
     }
 
-    /// `"settle"`, or `{"retry": {…}}`; or nothing of that.
+    /// Returns the schema of a `oneof`, whose values look like `"settle"`, `{"retry": {…}}` or null.
     fn choice(&mut self, of: &str, options: impl Iterator<Item = FieldDescriptor>, side: Side) -> Json {
         let mut forms = Vec::new();
         let mut names = Vec::new();
@@ -186,7 +187,7 @@ impl Schemas {
     pub(super) fn field(&mut self, field: &FieldDescriptor, side: Side) -> Json {
         let form = crate::json::form(field);
         let schema = match form {
-            v1::Json::Parsed if side == Side::Answer => return json!({ "description": "JSON of any form" }),
+            v1::Json::Parsed if side == Side::Answer => return json!({ "description": "Any JSON value." }),
             v1::Json::Text if side == Side::Answer => json!({ "type": "string" }),
             v1::Json::Text
             | v1::Json::Unspecified
@@ -239,7 +240,7 @@ impl Schemas {
                         "properties": { "base64": base64, "text": { "type": ["string", "null"] } },
                     }),
                     Side::Request => json!({ "anyOf": [
-                        { "type": "string", "description": "stands for its own bytes" },
+                        { "type": "string", "description": "A string, which is encoded as UTF-8." },
                         { "type": "object", "required": ["base64"], "properties": { "base64": base64 } },
                     ] }),
                 }
@@ -253,7 +254,7 @@ fn short(full_name: &str) -> String {
     full_name.trim_start_matches("pushrail.v1.").replace('.', "_")
 }
 
-/// In a change, null puts a field back to its default (see [`crate::json::read`]).
+/// Whether null resets this field to its default, as it does in update requests (see [`crate::json::read`]).
 fn can_be_reset(message: &MessageDescriptor, field: &FieldDescriptor) -> bool {
     let has_flag = message
         .get_field_by_name(&format!("{}_reset", field.name()))
@@ -266,7 +267,7 @@ fn names(choice: &EnumDescriptor) -> Vec<String> {
     values.map(|value| short_name(choice, value.name())).collect()
 }
 
-/// Whether a message says all by being there.
+/// Whether this is a message without fields.
 pub(super) fn is_empty(kind: &Kind) -> bool {
     kind.as_message()
         .is_some_and(|message| message.fields().len() == 0)

@@ -1,4 +1,4 @@
-//! Calls against listeners that are absent, mute or hang up.
+//! Tests calls to servers that are not listening, never respond, or close the connection.
 
 use std::collections::HashMap;
 
@@ -24,7 +24,7 @@ fn client(addresses: &[String], millis: u64, patience: Patience) -> Client {
     Client::with_options(addresses, options).unwrap()
 }
 
-/// Takes connections and never says a word.
+/// Accepts connections and never responds.
 async fn mute() -> (String, tokio::task::JoinHandle<()>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
@@ -37,7 +37,7 @@ async fn mute() -> (String, tokio::task::JoinHandle<()>) {
     (address, task)
 }
 
-/// Takes connections, waits until a call has come, and hangs up.
+/// Accepts connections, and closes each one when a call arrives.
 async fn hanging_up() -> (String, tokio::task::JoinHandle<()>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
@@ -50,12 +50,12 @@ async fn hanging_up() -> (String, tokio::task::JoinHandle<()>) {
     (address, task)
 }
 
-/// Whether these bytes, a connection's first in HTTP/2, reach to the headers of a call.
+/// Whether these first bytes of an HTTP/2 connection include the headers of a call.
 fn holds_a_call(said: &[u8]) -> bool {
     const PREFACE: usize = 24;
     const HEADERS: u8 = 1;
     let mut rest = said.get(PREFACE..).unwrap_or_default();
-    // Each frame: its length in three bytes, its type, and five more before what it carries.
+    // A frame's header has a three-byte length, a type, and five more bytes.
     while let [high, middle, low, kind, ..] = *rest {
         if kind == HEADERS {
             return true;
@@ -123,7 +123,7 @@ async fn a_mute_node_leaves_it_open_whether_a_write_happened_and_the_deadline_ho
     assert_eq!((lost, accepted), (Lost::Time, Some(Accepted::Unknown)));
     assert_eq!(
         tried[0].to_string(),
-        format!("{address}: it did not answer in time")
+        format!("{address}: the node did not respond in time")
     );
     assert!(begun.elapsed() < Duration::from_secs(5), "{:?}", begun.elapsed());
     node.abort();
@@ -207,7 +207,7 @@ fn a_silent_node_leaves_time_for_the_others() {
     assert_eq!(share(seconds(10), 0), seconds(10));
 }
 
-/// A node that answers every batch alike.
+/// A node that returns the same result for every event of a batch.
 struct Publisher(PublishResult);
 
 #[tonic::async_trait]
@@ -254,7 +254,7 @@ async fn a_batch_of_which_no_event_got_through_goes_to_another_node() {
     let refused = Client::new([alone]).unwrap().publish_batch(batch()).await;
 
     assert_eq!(taken.results.len(), 3);
-    assert_eq!(client.address(), well, "it is asked first from now on");
+    assert_eq!(client.address(), well, "it is tried first from now on");
     assert!(refused.unwrap_err().certainly_not_accepted());
     first.abort();
     second.abort();
