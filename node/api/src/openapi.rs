@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use prost_reflect::FieldDescriptor;
+use pushrail_model::limits::{IDEMPOTENCY_KEY_BYTES_MAX, REQUEST_ID_BYTES_MAX};
 use serde_json::{Map, Value as Json, json};
 
 use crate::http::{Binding, bindings};
@@ -98,8 +99,10 @@ fn operation(schemas: &mut Schemas, binding: &Binding) -> Json {
         operation["description"] = json!(rest);
     }
     if binding.has_body {
-        if input.get_field_by_name("request_id").is_some() || input.get_field_by_name("event").is_some() {
-            parameters.push(idempotency_key());
+        if input.get_field_by_name("request_id").is_some() {
+            parameters.push(idempotency_key(REQUEST_ID_BYTES_MAX));
+        } else if input.get_field_by_name("event").is_some() {
+            parameters.push(idempotency_key(IDEMPOTENCY_KEY_BYTES_MAX));
         }
         let body = schemas.body(&input, &in_path);
         operation["requestBody"] = json!({ "content": { "application/json": { "schema": body } } });
@@ -147,12 +150,13 @@ fn tenant() -> Json {
     json!({ "name": "tenant", "in": "path", "required": true, "schema": limited("tenant") })
 }
 
-fn idempotency_key() -> Json {
+/// Describes the header. Its limit depends on whether it sets a request ID or an event's idempotency key.
+fn idempotency_key(bytes_max: usize) -> Json {
     json!({
         "name": "Idempotency-Key",
         "in": "header",
         "description": "Makes the request safe to retry. Send the same key with each retry.",
-        "schema": { "type": "string", "pattern": "^[!-~]{1,128}$" },
+        "schema": { "type": "string", "pattern": format!("^[!-~]{{1,{bytes_max}}}$") },
     })
 }
 
@@ -221,5 +225,30 @@ mod tests {
         assert_eq!(destination["labels"]["additionalProperties"]["type"], "string");
         let pause = &document["paths"]["/v1/tenants/{tenant}/destinations/{destination}:pause"]["post"];
         assert_eq!(pause["parameters"][1]["name"], "destination");
+    }
+
+    #[test]
+    fn parameters_have_the_limits_that_nodes_enforce() {
+        let document = document();
+        let schema = |path: &str, name: &str| {
+            let parameters = document["paths"][path]["post"]["parameters"].as_array().unwrap();
+            let parameter = parameters.iter().find(|one| one["name"] == name);
+            parameter.unwrap()["schema"].clone()
+        };
+
+        let event_type = schema("/v1/tenants/{tenant}/events", "type");
+        assert_eq!(
+            event_type["pattern"],
+            r"^([A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+){0,15})?$"
+        );
+        assert_eq!(event_type["maxLength"], 256);
+        for (path, pattern) in [
+            ("/v1/tenants/{tenant}/events", "^[!-~]{1,256}$"),
+            ("/v1/tenants/{tenant}/events:batch", "^[!-~]{1,256}$"),
+            ("/v1/tenants/{tenant}/events:publish", "^[!-~]{1,256}$"),
+            ("/v1/tenants", "^[!-~]{1,128}$"),
+        ] {
+            assert_eq!(schema(path, "Idempotency-Key")["pattern"], pattern, "{path}");
+        }
     }
 }

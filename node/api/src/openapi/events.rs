@@ -1,5 +1,6 @@
 //! Describes the two publishing endpoints whose bodies are not API messages: a raw payload, and lines of JSON.
 
+use pushrail_model::limits::IDEMPOTENCY_KEY_BYTES_MAX;
 use serde_json::{Value as Json, json};
 
 use crate::openapi::schemas::limited;
@@ -28,7 +29,7 @@ pub(super) fn payload(receipt: &Json) -> Json {
                 "description": "Name-value pairs that describe the event, such as `attribute[source]=shop`.",
                 "schema": { "type": "object", "additionalProperties": { "type": "string" } },
             },
-            idempotency_key(),
+            idempotency_key(IDEMPOTENCY_KEY_BYTES_MAX),
         ],
         "requestBody": { "required": true, "content": {
             "application/json": { "schema": {}, "example": { "total": 12 } },
@@ -65,8 +66,8 @@ pub(super) fn lines() -> Json {
                         `idempotency_key`, `attributes`, `ordering_key`, `time`, `deliver_at` and `expires_at`. If \
                         any line cannot be parsed, nothing is published. With the `Idempotency-Key` header, each \
                         event without its own key gets the header's value followed by its line number, so the whole \
-                        batch is safe to retry.",
-        "parameters": [tenant(), idempotency_key()],
+                        batch is safe to retry. The resulting keys must not exceed 256 bytes.",
+        "parameters": [tenant(), idempotency_key(IDEMPOTENCY_KEY_BYTES_MAX)],
         "requestBody": { "required": true, "content": content(events) },
         "responses": responses,
     })

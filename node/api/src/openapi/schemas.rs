@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use prost_reflect::{EnumDescriptor, FieldDescriptor, Kind, MessageDescriptor};
+use pushrail_model::limits::EVENT_TYPE_BYTES_MAX;
 use serde_json::{Map, Value as Json, json};
 
 use crate::json::{is_choice, is_list, short_name};
@@ -28,10 +29,14 @@ pub(super) fn limited(name: &str) -> Json {
         "destination" => ("^[A-Za-z0-9_.-]{0,128}$", "orders"),
         "route" => ("^[A-Za-z0-9_.-]{0,128}$", "paid"),
         "event" => ("^evt_[0-9a-z]{23}$", "evt_00r001k39zm9jm9x0000000"),
-        "event_type" => (
-            r"^([A-Za-z0-9_-]{1,15}(\.[A-Za-z0-9_-]{1,15}){0,15})?$",
-            "order.paid",
-        ),
+        "event_type" => {
+            return json!({
+                "type": "string",
+                "pattern": r"^([A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+){0,15})?$",
+                "maxLength": EVENT_TYPE_BYTES_MAX,
+                "examples": ["order.paid"],
+            });
+        }
         "pattern" => (r"^[A-Za-z0-9_*-]+(\.[A-Za-z0-9_*-]+){0,15}$", "order.*"),
         "request_id" | "ordering_key" => ("^.{0,128}$", "order-17"),
         "idempotency_key" => ("^.{0,256}$", "order-17-paid"),
