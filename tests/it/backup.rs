@@ -61,7 +61,7 @@ async fn a_fifth_backup_at_a_time_is_refused_with_the_limit() {
     let (status, problem) = post_json(address, "/v1/backups", "{}").await.unwrap();
 
     assert_eq!(status, 429, "{problem}");
-    has(&problem, "the limit of 4 backups at a time is reached");
+    has(&problem, "limit reached: at most 4 backups at a time");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -75,13 +75,16 @@ async fn neither_backup_nor_restore_writes_over_anything_else() {
     for (line, words) in [
         (
             format!("{BACKUP} --server {}", other.addresses(1).client),
-            "holds a backup of cluster",
+            "contains a backup of cluster",
         ),
         (format!("flock backup/backup.lock {BACKUP}"), "another process"),
-        ("pushrail cluster backup --to node-1".to_owned(), "and no backup"),
+        (
+            "pushrail cluster backup --to node-1".to_owned(),
+            "and is not a backup",
+        ),
         (
             format!("{restore} --from backup --data-dir node-1"),
-            "name an empty directory",
+            "use an empty directory",
         ),
         (
             format!("{restore} --from node-1 --data-dir new"),
@@ -112,7 +115,7 @@ async fn a_cluster_of_the_first_release_is_backed_up_through_its_first_new_node(
     let before = live.publish("1");
 
     assert_eq!(live.json(BACKUP)["format"], 1);
-    has(&live.exits(5, "pushrail cluster verify"), "needs format 2");
+    has(&live.exits(5, "pushrail cluster verify"), "needs data format 2");
     let after = live.publish("2");
     world.cluster.check();
     let mut restored = Cluster::unformed(Shape::three().nodes(1)).await;

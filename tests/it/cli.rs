@@ -251,7 +251,7 @@ async fn without_a_quorum_the_deadline_holds_and_the_error_says_what_is_known() 
     assert!(usual < Duration::from_secs(12), "{usual:?}");
     // A node answers before its caller gives up, because a silence would not say why.
     assert!(
-        hasty.contains("no majority") && hasty.contains("it is unknown whether"),
+        hasty.contains("a majority of the nodes did not respond") && hasty.contains("it is unknown whether"),
         "{hasty}"
     );
     assert!(short < Duration::from_secs(4), "{short:?}");
@@ -277,12 +277,12 @@ async fn a_frozen_node_is_passed_over_and_alone_it_leaves_a_key_for_the_repeat()
 
     for part in [
         "it is unknown whether it was accepted",
-        "did not answer",
+        "the node did not respond in time",
         "--idempotency-key cli-",
     ] {
         assert!(said.contains(part), "{said}");
     }
-    assert!(!said.contains("answered by"), "{said}");
+    assert!(!said.contains("response from 127.0.0.1"), "{said}");
     assert!(passed < Duration::from_secs(4), "{passed:?}");
     assert_eq!(receipt["duplicate"], false, "{receipt}");
     world.cluster.thaw(frozen);
@@ -307,7 +307,10 @@ async fn a_port_that_is_no_clients_is_called_so() {
         assert!(said.contains("not the client port of a node"), "{port}: {said}");
     }
     let (_, said) = shell.at("localhost").fails("tenants list", 2);
-    assert!(said.contains("`localhost`") && said.contains("no port"), "{said}");
+    assert!(
+        said.contains("`localhost`") && said.contains("the port is missing"),
+        "{said}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -353,7 +353,7 @@ async fn without_the_key_deliveries_wait_in_sight_and_nothing_is_lost() {
     eventually("the owner's log says so", SOON, || async {
         let said = logs.iter().any(|log| {
             let text = fs::read_to_string(log).unwrap();
-            text.contains("credential cannot be read here, its deliveries wait")
+            text.contains("cannot decrypt the credential on this node; its deliveries are waiting")
                 && text.contains("key `first`")
         });
         said.then_some(()).ok_or("not said".to_owned())

@@ -84,7 +84,7 @@ async fn a_node_on_damaged_data_names_the_file_and_ends() {
             assert_eq!(output.status.code(), Some(DAMAGE), "{ending}: {said}");
             assert!(said.contains(&*name), "{name} is not named: {said}");
             assert!(
-                said.contains("start the node on an empty one"),
+                said.contains("start the node with an empty one"),
                 "{ending}: {said}"
             );
         }
@@ -97,7 +97,7 @@ async fn a_node_on_damaged_data_names_the_file_and_ends() {
     fs::write(&identity, whole).unwrap();
     let said = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(DAMAGE), "no identity: {said}");
-    assert!(said.contains("its file `identity` is gone"), "{said}");
+    assert!(said.contains("its file `identity` is missing"), "{said}");
 
     cluster.restart(1);
     cluster.ready().await;
@@ -120,7 +120,7 @@ async fn a_state_of_another_cluster_is_not_served() {
 
     let said = String::from_utf8_lossy(&output.stderr) + String::from_utf8_lossy(&output.stdout);
     assert_eq!(output.status.code(), Some(DAMAGE), "{said}");
-    assert!(said.contains("is of cluster"), "{said}");
+    assert!(said.contains("belongs to cluster"), "{said}");
     fs::remove_dir_all(&state).unwrap();
     fs::rename(&aside, &state).unwrap();
     ours.restart(1);

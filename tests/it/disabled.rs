@@ -63,7 +63,7 @@ async fn a_destination_at_which_nothing_arrives_is_disabled_by_itself() {
     eventually("the destination is disabled", SOON, || async {
         let gone = api.destination("acme", "gone").await.unwrap();
         let disabled = gone.state() == v1::DestinationState::Disabled
-            && gone.disabled_why == "nothing arrived for 5h: target not found (404)";
+            && gone.disabled_why == "no successful delivery for 5h: target not found (404)";
         disabled.then_some(()).ok_or(format!("{gone:?}"))
     })
     .await;

@@ -65,7 +65,7 @@ async fn a_disk_that_refuses_a_write_stops_the_node_at_once_and_loses_nothing_ac
 
     let said = tail(&log, 40);
     assert_eq!(ended.code(), DISK, "{said}");
-    assert!(said.contains("the disk failed"), "{said}");
+    assert!(said.contains("disk failure"), "{said}");
     assert!(said.contains("File too large"), "{said}");
     assert!(acknowledged.len() > 5, "{}", acknowledged.len());
     drop(process);
@@ -107,7 +107,7 @@ async fn a_disk_that_refuses_an_fsync_stops_the_node_at_once_and_the_others_go_o
     tracer.wait().unwrap();
     let said = cluster.node(leader).tail();
     assert_eq!(ended.code(), DISK, "{said}");
-    assert!(said.contains("the disk failed"), "{said}");
+    assert!(said.contains("disk failure"), "{said}");
     assert!(said.contains("Input/output error"), "{said}");
     cluster.kill(leader);
     cluster.ready().await;

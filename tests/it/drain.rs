@@ -113,7 +113,7 @@ async fn the_last_node_in_service_is_not_drained() {
         "{said}"
     );
     assert!(
-        said.contains("node 2 at") && said.contains("not been heard from"),
+        said.contains("node 2 at") && said.contains("is not responding"),
         "{said}"
     );
     assert!(!member(&world, 3).await.drained);

@@ -15,7 +15,7 @@ use crate::replicas::same_state_everywhere;
 use crate::world::{SOON, World};
 
 const QUICK: &str = "raft.erase_within=2s";
-const PASS_DONE: &str = "erased data has left the disk";
+const PASS_DONE: &str = "erased data was removed from the disk";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn expunged_payloads_leave_all_disks_also_that_of_a_node_that_was_down() {

@@ -75,7 +75,7 @@ async fn an_event_that_waits_for_a_retry_expires_on_time_and_is_no_failure_of_it
 
     has(
         &terminal.story_says(&event, "⇒ dead").await,
-        "`expires_at` had passed",
+        "`expires_at` has passed",
     );
     let health = world
         .api()

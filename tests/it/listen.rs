@@ -44,7 +44,7 @@ impl Terminal {
         let screen = home.join(name);
         let process = Process::spawn(&pushrail(), &args, Outlives::Nothing, &screen).unwrap();
         let terminal = Self { process, screen };
-        terminal.shows("forwarding events of acme").await;
+        terminal.shows("forwarding events of tenant acme").await;
         terminal
     }
 

@@ -208,7 +208,7 @@ async fn a_token_of_another_filter_is_refused_and_says_so() {
     assert!(
         refused
             .message()
-            .contains("not given by this list with this filter"),
+            .contains("belongs to a different list or filter"),
         "{refused:?}"
     );
 }

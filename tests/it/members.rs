@@ -132,7 +132,7 @@ async fn a_node_that_was_removed_while_it_was_away_ends_and_stays_away() {
     std::fs::remove_dir_all(cluster.node(3).data_dir()).unwrap();
     cluster.restart(3);
     let refused = add(&cluster, &api, 3).await.unwrap_err();
-    assert!(refused.message().contains("never used again"), "{refused:?}");
+    assert!(refused.message().contains("cannot be reused"), "{refused:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -71,7 +71,7 @@ async fn a_private_payload_is_delivered_retried_and_replayed_and_nowhere_in_plai
     terminal.story_says(&odd, "⇒ dead").await;
     has(
         &terminal.story_says(&event, "⇒ dead").await,
-        "answer: sealed; to open it",
+        "response: sealed; to decrypt it",
     );
     terminal.runs(&format!("pushrail events replay {event}"));
     terminal.story_says(&event, "⇒ delivered").await;
@@ -163,7 +163,7 @@ async fn payloads_are_expunged_on_record_and_the_facts_of_their_attempts_stay() 
     let (_world, terminal) = with_hook(Behaviour::always(400)).await;
     let events = ["1", "2"].map(|payload| terminal.publish(payload));
     for event in &events {
-        terminal.story_says(event, "answer: answered 400").await;
+        terminal.story_says(event, "response: answered 400").await;
     }
 
     terminal.runs(&format!("pushrail events expunge {} --yes", events[0]));
@@ -171,10 +171,10 @@ async fn payloads_are_expunged_on_record_and_the_facts_of_their_attempts_stay() 
 
     for event in &events {
         let story = terminal.story_says(event, "⇒ discarded").await;
-        assert!(story.contains(" 400 ") && !story.contains("answer:"), "{story}");
+        assert!(story.contains(" 400 ") && !story.contains("response:"), "{story}");
         has(
             &terminal.fails(&format!("pushrail events get {event} --payload")),
-            "expunged",
+            "was erased",
         );
     }
     let changes = terminal.runs("pushrail changes list");

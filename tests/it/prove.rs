@@ -124,12 +124,7 @@ fn an_acknowledgement_before_the_commit_is_found() {
 
 #[test]
 fn an_acknowledgement_before_the_fsync_is_found() {
-    finds(
-        "ack-before-fsync",
-        "power",
-        "30s",
-        &["what was acknowledged is gone"],
-    );
+    finds("ack-before-fsync", "power", "30s", &["acknowledged data is lost"]);
 }
 
 #[test]

@@ -276,7 +276,7 @@ async fn a_restore_asks_for_the_credential_keys_and_old_api_keys_wait_for_the_re
     has(&live.exits(0, &line), "warning: credential keys are missing");
     let terminal = start_restored(&mut keyless).await;
     terminal
-        .says("pushrail doctor || true", "credential key node 1 lacks: 1")
+        .says("pushrail doctor || true", "credentials node 1 cannot decrypt: 1")
         .await;
     let both = format!(
         "pushrail doctor --server $PUSHRAIL_SERVER,{} || true",
@@ -288,7 +288,7 @@ async fn a_restore_asks_for_the_credential_keys_and_old_api_keys_wait_for_the_re
 
     has(
         &terminal.exits(4, &format!("{ann} cluster resume --yes")),
-        "no old API key",
+        "rejects old API keys",
     );
     let bob = create(&terminal, "bob --role operator");
     terminal.runs(&format!("{bob} doctor"));

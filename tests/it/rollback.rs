@@ -62,7 +62,7 @@ async fn is_rejected_until_replaced(cluster: &mut Cluster, node: u64) {
         assert_eq!(ended(cluster, node).await, UNUSABLE, "start {start}");
         let log = cluster.node(node).tail();
         has(&log, "outdated copy");
-        has(&log, "start the node on an empty one");
+        has(&log, "start the node with an empty one");
     }
 
     fs::remove_dir_all(&data).unwrap();

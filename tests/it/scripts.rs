@@ -23,7 +23,7 @@ async fn a_filter_selects_events_and_what_it_cannot_judge_is_a_dead_letter() {
     );
     has(
         &terminal.fails(&format!("{update} '{{total: 5}}'")),
-        "true of every event",
+        "would match every event",
     );
     terminal.runs(&format!("{update} 'data.order.total > 100'"));
 
@@ -32,7 +32,7 @@ async fn a_filter_selects_events_and_what_it_cannot_judge_is_a_dead_letter() {
     let odd = terminal.publish("{}");
 
     terminal.story_says(&big, "⇒ delivered").await;
-    terminal.story_says(&small, "its filter gave false").await;
+    terminal.story_says(&small, "its filter returned false").await;
     has(&terminal.story_says(&odd, "⇒ dead").await, "TypeError");
     assert_eq!(world.receiver.count("/acme/hook"), 1);
     let tried = terminal.runs(&format!(

@@ -497,5 +497,5 @@ async fn an_update_changes_what_it_names_and_its_repeat_is_known_whatever_others
         let waits = stands.retry.unwrap().waits.unwrap();
         assert_eq!(waits, Waits::Explicit(v1::ExplicitWaits::default()));
     }
-    assert!(part.message().contains("its waits do not grow"), "{part}");
+    assert!(part.message().contains("an explicit list of waits"), "{part}");
 }

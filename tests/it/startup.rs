@@ -251,7 +251,7 @@ async fn a_cluster_with_an_absent_member_is_not_formed_and_the_member_is_named()
     .await;
 
     let words = refused.message();
-    assert!(words.contains("nothing was formed: node 3 at"), "{words}");
+    assert!(words.contains("the cluster was not formed: node 3 at"), "{words}");
     cluster.restart(3);
     cluster.form().await;
     cluster.ready().await;
@@ -286,11 +286,11 @@ async fn a_cluster_is_not_formed_of_members_at_addresses_of_others() {
         (
             swapped,
             [
-                "is node 3: correct the number or the address for clients",
+                "is node 3: correct the node id or the client address",
                 "is node 2",
             ],
         ),
-        (nowhere, ["refused", "correct its address for HTTP"]),
+        (nowhere, ["refused", "correct its HTTP address"]),
         (
             crossed,
             [

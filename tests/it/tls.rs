@@ -173,7 +173,7 @@ async fn restarted(world: &mut World, id: u64) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn another_authority_takes_over_by_files_alone_without_a_failed_publish() {
-    const APPLIED: &str = "new certificates are in use";
+    const APPLIED: &str = "certificates reloaded";
     let (directory, certificates) = certificates();
     let (_next_directory, next) = self::certificates();
     let read = |path: &Path| fs::read(path).unwrap();
@@ -192,7 +192,7 @@ async fn another_authority_takes_over_by_files_alone_without_a_failed_publish() 
 
     // A broken file changes nothing.
     replace(&certificates.authority(), b"no certificate");
-    logged(&mut world, "new certificates cannot be used", 1).await;
+    logged(&mut world, "failed to reload certificates", 1).await;
     // Everybody trusts both authorities before anybody shows a certificate of the new one.
     replace(&certificates.authority(), &read(&both));
     logged(&mut world, APPLIED, 1).await;
@@ -243,7 +243,7 @@ async fn a_node_keeps_its_certificate_if_its_peers_would_reject_the_new_one() {
 
     for (from, id, why) in [
         (&certificates, 4, "not valid for name"),
-        (&foreign, 1, "no authority in tls.peer_ca_file has signed it"),
+        (&foreign, 1, "it is not signed by any CA in tls.peer_ca_file"),
     ] {
         install(from, id);
 
@@ -251,18 +251,12 @@ async fn a_node_keeps_its_certificate_if_its_peers_would_reject_the_new_one() {
         assert!(certificates.is_answered(peer, Some((&certificates, 2))).await);
         certificates.get(web, "/healthz").await.unwrap();
     }
-    assert!(
-        !world
-            .cluster
-            .node(1)
-            .tail()
-            .contains("new certificates are in use")
-    );
+    assert!(!world.cluster.node(1).tail().contains("certificates reloaded"));
 
     // The running node still has its old certificate, but it could not start with these files.
     let arguments = world.cluster.node(1).args()[1..].join(" ");
     let checked = terminal.exits(2, &format!("pushrail config check {arguments}"));
-    has(&checked, "no authority in tls.peer_ca_file has signed it");
+    has(&checked, "it is not signed by any CA in tls.peer_ca_file");
     install(&certificates, 3);
     for files in ["tls.certificate_file, ", "tls.peer_certificate_file, "] {
         logs(&mut world.cluster, 1, files).await;

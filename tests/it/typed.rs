@@ -111,7 +111,7 @@ async fn events_are_published_as_they_were_typed_or_saved() {
     assert!(text.contains("line 2: not valid JSON"), "{text}");
     std::fs::write(shell.home.join("list"), "[\"orders.paid\",null,null,null,1]\n").unwrap();
     let (_, list) = shell.exits(&["publish", "--batch-file", "list"], 2);
-    assert!(list.contains("one JSON object a line"), "{list}");
+    assert!(list.contains("one JSON object per line"), "{list}");
     let (_, forgotten) = shell.exits(&["publish", "--type", "orders.paid", "--data", "--utc"], 2);
     assert!(
         forgotten.contains("a value is required for '--data"),
@@ -172,19 +172,19 @@ fn quotes_from_an_environment_file_and_unknown_schemes_are_refused() {
         &serve,
         "PUSHRAIL_DATA_DIR",
         "\"data\"",
-        "the quotes are part of the value",
+        "quotes are treated as part of the value",
     );
     refused(
         &list,
         "PUSHRAIL_SERVER",
         "\"127.0.0.1:1\"",
-        "the quotes are part of the value",
+        "quotes are treated as part of the value",
     );
     refused(
         &list,
         "PUSHRAIL_ACTOR",
         "\"ann\"",
-        "the quotes are part of the value",
+        "quotes are treated as part of the value",
     );
     refused(&list, "PUSHRAIL_SERVER", "ftp://127.0.0.1:1", "not supported");
     assert_eq!(std::fs::read_dir(home.path()).unwrap().count(), 0);

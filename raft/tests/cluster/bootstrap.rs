@@ -49,7 +49,7 @@ async fn an_absent_member_is_named_and_nothing_is_formed_until_it_is_there() {
     assert_eq!(refused.len(), 1, "{refused:?}");
     assert_eq!(refused[0].node, NodeId(3));
     assert_eq!(refused[0].address, world.members()[&NodeId(3)].peer);
-    assert!(refused[0].why.contains("does not answer"), "{refused:?}");
+    assert!(refused[0].why.contains("does not respond"), "{refused:?}");
     assert!(unformed(&world));
 
     world.start(3).await;
@@ -162,7 +162,7 @@ async fn a_copied_directory_is_refused_beside_the_node_that_it_was_taken_from() 
         let Some(StartError::Damaged { why, .. }) = refused else {
             panic!("{refused:?}");
         };
-        assert!(why.contains("node 3 runs already at"), "{why}");
+        assert!(why.contains("node 3 is already running at"), "{why}");
     }
 }
 
@@ -191,7 +191,10 @@ async fn of_a_node_and_its_copy_one_alone_goes_on_and_the_other_ends_with_the_re
     let why = tokio::time::timeout(Duration::from_secs(10), failed)
         .await
         .unwrap();
-    assert!(why.why.contains("another process speaks as node 3"), "{why}");
+    assert!(
+        why.why.contains("another process is or was running as node 3"),
+        "{why}"
+    );
     copy.stop().await;
 }
 

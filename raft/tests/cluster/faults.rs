@@ -275,7 +275,7 @@ async fn a_node_whose_history_is_not_that_of_the_others_ends_at_every_start() {
             .await
             .unwrap();
         assert_eq!(failure.cause, Cause::Parted, "{failure}");
-        assert!(failure.why.contains("older copies"), "{failure}");
+        assert!(failure.why.contains("an older copy"), "{failure}");
         world.stop(1).await;
     }
 }

@@ -161,7 +161,10 @@ async fn where_no_two_clocks_agree_nothing_is_accepted_and_all_are_named_until_t
     for node in 1..=3 {
         assert!(why.contains(&format!("node {node} ")), "{why}");
     }
-    assert!(refused.to_string().contains("clocks of the nodes"), "{refused}");
+    assert!(
+        refused.to_string().contains("clocks differ by more than"),
+        "{refused}"
+    );
     for node in [leader, one, other] {
         world.set_wall(node, 0);
     }

@@ -211,7 +211,7 @@ mod tests {
             ("kind", "unknown destination type; valid types: webhook"),
             ("settings.uri", "unknown field; valid fields: url, headers"),
             ("settings.url", "must not be longer than 2048 bytes"),
-            ("settings", "nothing is to change: give what is"),
+            ("settings", "nothing to update: specify at least one field"),
             ("event.event_type", "an empty segment"),
         ] {
             assert_eq!(against(&[(field, said)]), None, "{field}: {said}");

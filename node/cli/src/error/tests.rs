@@ -60,7 +60,7 @@ fn tries_that_came_to_the_same_are_told_once() {
         one("c:1", "mute"),
     ]);
 
-    assert_eq!(lines, ["a:1, b:1: no (3 tries)", "c:1: mute"]);
+    assert_eq!(lines, ["a:1, b:1: no (3 times)", "c:1: mute"]);
 }
 
 #[test]
@@ -170,11 +170,11 @@ fn of_a_change_that_stands_nobody_hears_that_it_is_unknown_whether_it_was_accept
     for (reason, message) in [
         (
             "FENCE_PENDING",
-            "the change stands, but who delivers has not yet said that it follows: node 2",
+            "the change was saved, but not every affected node has confirmed it yet: node 2",
         ),
         (
             "STATE_BEHIND",
-            "the change was accepted and carried out, but could not be read back (cut off)",
+            "the change was accepted and applied, but could not be read back (cut off)",
         ),
     ] {
         let metadata = HashMap::from([(failure::ACCEPTED.to_owned(), "unknown".to_owned())]);

@@ -53,7 +53,7 @@ fn no_time_is_said_before_a_majority_was_heard_and_the_past_is_applied() {
         Err(NoTime::NotYet { why }) => why,
         other => panic!("{other:?}"),
     };
-    assert!(missing(&world).contains("1 of 2"));
+    assert!(missing(&world).contains("1 of the 2"));
 
     world.hear(3, Duration::ZERO);
     assert!(missing(&world).contains("applied"));

@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 fn quotes_blanks_and_variables_that_no_shell_took_away_are_refused_with_the_reason() {
-    let quotes = "the quotes are part of the value here";
+    let quotes = "quotes are treated as part of the value";
     for (name, value, said) in [
         (
             "PUSHRAIL_DATA_DIR",
@@ -14,12 +14,12 @@ fn quotes_blanks_and_variables_that_no_shell_took_away_are_refused_with_the_reas
         (
             "PUSHRAIL_DATA_DIR",
             "/data\r",
-            ["data_dir = `/data\\r`", "line end"],
+            ["data_dir = `/data\\r`", "trailing whitespace"],
         ),
         (
             "PUSHRAIL_DATA_DIR",
             "$HOME/data",
-            ["data_dir = `$HOME/data`", "not replaced"],
+            ["data_dir = `$HOME/data`", "not expanded"],
         ),
         ("PUSHRAIL_NODE_ID", "'1'", ["node_id = `'1'`", quotes]),
         ("PUSHRAIL_LISTEN", "\"127.0.0.1:7400\"", ["listen = `", quotes]),
@@ -37,7 +37,7 @@ fn quotes_blanks_and_variables_that_no_shell_took_away_are_refused_with_the_reas
         (
             "PUSHRAIL_EGRESS__CA_FILE",
             "/ca.pem ",
-            ["egress.ca_file = `/ca.pem `", "a space"],
+            ["egress.ca_file = `/ca.pem `", "trailing whitespace"],
         ),
         (
             "PUSHRAIL_DELIVERY__ALLOWED_NETWORKS",
