@@ -1,4 +1,4 @@
-//! Integration tests on real clusters, one file for each promise, and project rules that no linter checks.
+//! Integration tests on real clusters, one file for each guarantee, and project rules that no linter checks.
 
 #![allow(clippy::unwrap_used, reason = "a test may fail loudly")]
 
@@ -85,6 +85,7 @@ mod settings;
 mod signatures;
 mod sigterm;
 mod snapshots;
+mod start_pages;
 mod startup;
 mod suspended;
 mod systemd;

@@ -1,4 +1,4 @@
-//! `pushrail sandbox`: starts, delivers to its page, answers as chosen, and leaves no files.
+//! `pushrail sandbox`: starts, delivers to its page, sends the selected response, and leaves no files.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -16,7 +16,7 @@ use crate::world::SOON;
 struct Sandbox {
     process: Process,
     about: Value,
-    /// Where its temporary directory is made.
+    /// The parent of its temporary directory.
     around: TempDir,
 }
 
@@ -26,7 +26,7 @@ impl Sandbox {
         let log = around.path().join("said");
         let temporary = around.path().join("tmp");
         fs::create_dir(&temporary).unwrap();
-        // `env` becomes the program: the process id stays the same.
+        // `env` executes the program under the same process ID.
         let mut all = vec![
             format!("TMPDIR={}", temporary.display()),
             pushrail().display().to_string(),
@@ -35,13 +35,13 @@ impl Sandbox {
         ];
         all.extend(args.iter().map(|arg| (*arg).to_owned()));
         let mut process = Process::spawn(Path::new("env"), &all, Outlives::Nothing, &log).unwrap();
-        let about = eventually("the sandbox stands", SOON, || {
+        let about = eventually("the sandbox starts", SOON, || {
             let ended = process.ended();
             let text = tail(&log, 50);
             async move {
                 let line = text.lines().find(|line| line.starts_with('{'));
                 let about = line.and_then(|line| serde_json::from_str(line).ok());
-                about.ok_or(format!("ended: {ended:?}; said: {text}"))
+                about.ok_or(format!("exit status: {ended:?}; output: {text}"))
             }
         })
         .await;
@@ -65,7 +65,7 @@ impl Sandbox {
         PathBuf::from(self.text("directory"))
     }
 
-    /// Runs `pushrail` as the sandbox says one should; what it printed.
+    /// Runs `pushrail` with the variables that the sandbox prints, and returns its stdout.
     fn run(&self, args: &[&str]) -> String {
         let servers: Vec<&str> = self.about["servers"]
             .as_array()
@@ -87,18 +87,8 @@ impl Sandbox {
         self.run(&["publish", "--type", "order.paid", "--data", data, "-o", "name"])
     }
 
-    /// Waits until the page shows this event with this answer, and answers the whole request.
-    async fn arrives(&self, event: &str, answered: u16) -> Value {
-        eventually("it arrives on the page", SOON, || async {
-            let (_, text) = get(self.page(), "/api/requests?since=0").await?;
-            let news: Value = serde_json::from_str(&text).map_err(|error| error.to_string())?;
-            let requests = news["requests"].as_array().ok_or(text.clone())?;
-            let found = requests
-                .iter()
-                .find(|one| one["event"] == event && one["answered"] == answered);
-            found.cloned().ok_or(text.clone())
-        })
-        .await
+    async fn arrives(&self, event: &str, status: u16) -> Value {
+        received(self.page(), event, status).await
     }
 
     async fn interrupt(&mut self) {
@@ -110,6 +100,20 @@ impl Sandbox {
             tail(&self.around.path().join("said"), 50)
         );
     }
+}
+
+/// Waits until the receiver at `page` has responded to this event with this status, and returns the request.
+pub(crate) async fn received(page: SocketAddr, event: &str, status: u16) -> Value {
+    eventually("the page shows the request", SOON, || async {
+        let (_, text) = get(page, "/api/requests?since=0").await?;
+        let news: Value = serde_json::from_str(&text).map_err(|error| error.to_string())?;
+        let requests = news["requests"].as_array().ok_or(text.clone())?;
+        let found = requests
+            .iter()
+            .find(|one| one["event"] == event && one["answered"] == status);
+        found.cloned().ok_or(text.clone())
+    })
+    .await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -154,11 +158,11 @@ async fn the_page_chooses_how_the_receiver_answers_and_nobody_elses_page_does() 
     assert_eq!(chosen.0, 204);
     assert_eq!(of_a_form.0, 415);
     assert_eq!(rebound.0, 421);
-    // It held: the receiver still answers 401, and what it refused is a dead letter. A delivery's id begins as its
-    // event's does.
+    // The receiver still responds with 401, and the rejected event is a dead letter. A delivery's ID starts with the
+    // same characters as its event's.
     let again = sandbox.publish("3");
     sandbox.arrives(&again, 401).await;
-    eventually("what was refused is a dead letter", SOON, || async {
+    eventually("the rejected event is a dead letter", SOON, || async {
         let letters = sandbox.run(&["dlq", "list", "--destination", "receiver"]);
         let delivery = refused.replace("evt_", "dlv_");
         letters.contains(&delivery).then_some(()).ok_or(letters)
@@ -216,7 +220,7 @@ async fn a_kept_sandbox_makes_anew_what_was_removed_from_it_and_no_route_twice()
 
     let said = tail(&second.around.path().join("said"), 100);
     assert!(
-        said.contains("receiver had been removed, and is made anew"),
+        said.contains("receiver had been deleted and was created again"),
         "{said}"
     );
     assert_eq!(routes(&third), "mine");

@@ -1,0 +1,344 @@
+//! Runs the commands of the README and of the manual's Start pages, exactly as they are written there. Every command
+//! must be either run by a test or listed in `SKIPPED`.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::fs;
+use std::net::SocketAddr;
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use harness::eventually::eventually;
+use harness::http::post_json;
+use harness::process::{Outlives, Process, Signal, pushrail, tail};
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::sandbox::received;
+use crate::terminal::has;
+use crate::tidy::root;
+use crate::world::SOON;
+
+const README: &str = "README.md";
+const INSTALL: &str = "node/docs/install.md";
+const FIRST_EVENT: &str = "node/docs/first-event.md";
+const CONCEPTS: &str = "node/docs/concepts.md";
+
+/// The commands that these tests do not run.
+const SKIPPED: &[&str] = &[
+    // These install packages and build Pushrail.
+    ". deploy/build-tools.sh && need_build_tools",
+    "cargo build --release --locked --bin pushrail",
+    "./deploy/demo",
+    "./deploy/prove",
+    "./tests/run",
+    // `application.rs` runs these.
+    "app=~/shop",
+    "python3 -m venv $app/venv",
+    ". $app/venv/bin/activate",
+    "pip install --quiet grpcio grpcio-tools googleapis-common-protos",
+    "python -m grpc_tools.protoc -I node/api/proto --python_out=$app --grpc_python_out=$app \
+     pushrail/v1/publisher.proto",
+];
+
+#[test]
+fn every_start_page_is_tested_and_every_skipped_command_exists() {
+    let index = read("node/docs/README.md");
+    let start = index.split("\n## ").find(|part| part.starts_with("Start\n"));
+
+    let links = start.unwrap().split("](").skip(1);
+    let pages: Vec<String> = links
+        .map(|link| format!("node/docs/{}", link.split_once(')').unwrap().0))
+        .collect();
+
+    assert_eq!(pages, [INSTALL, FIRST_EVENT, CONCEPTS]);
+    let text = [README, INSTALL, FIRST_EVENT, CONCEPTS].map(read).join("\n");
+    for skipped in SKIPPED {
+        assert!(commands(&text).contains(skipped), "no page has `{skipped}`");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_start_pages_work_when_followed_in_order() {
+    let shell = Shell::new();
+
+    let mut page = Page::open(INSTALL);
+    shell.run(&page.command("export PATH="));
+    has(
+        &shell.run(&page.command("pushrail --version")),
+        env!("CARGO_PKG_VERSION"),
+    );
+    page.finish();
+
+    let mut page = Page::open(FIRST_EVENT);
+    let sandbox = Sandbox::start(&shell, &page.command("pushrail sandbox")).await;
+    publish_and_explain(&shell, &sandbox, &mut page).await;
+    fail_and_replay(&shell, &sandbox, &mut page).await;
+    page.finish();
+
+    let mut page = Page::open(CONCEPTS);
+    has(&shell.run(&page.command("pushrail tenants create")), "acme");
+    page.finish();
+
+    sandbox.stop().await;
+}
+
+/// Follows steps 2 and 3 of "Send your first event".
+async fn publish_and_explain(shell: &Shell, sandbox: &Sandbox, page: &mut Page) {
+    let receipt: Value = serde_json::from_str(&shell.run(&page.command("curl"))).unwrap();
+    let shown: Value = serde_json::from_str(blocks(&page.text, "json")[0]).unwrap();
+    let fields = |object: &Value| {
+        object
+            .as_object()
+            .unwrap()
+            .keys()
+            .cloned()
+            .collect::<BTreeSet<_>>()
+    };
+    assert_eq!(fields(&receipt), fields(&shown));
+    assert_eq!(receipt["deliveries"], shown["deliveries"]);
+    assert_eq!(receipt["duplicate"], shown["duplicate"]);
+    let request = received(sandbox.receiver, receipt["event"].as_str().unwrap(), 200).await;
+    has(&page.text, request["body"].as_str().unwrap());
+    has(&request["headers"].to_string(), "webhook-signature");
+
+    shell.run(&page.command("event=$(pushrail publish"));
+    let explain = page.command("pushrail events explain");
+    let explanation = shell.run_until(&explain, "200 delivered").await;
+    for shown in [
+        "routing    1 of 1 route matched",
+        "** → receiver  matched",
+        "→ receiver  (webhook http://127.0.0.1:",
+        "200 delivered, took ",
+    ] {
+        has(&page.text, shown);
+        has(&explanation, shown);
+    }
+}
+
+/// Follows steps 4 and 5 of "Send your first event".
+async fn fail_and_replay(shell: &Shell, sandbox: &Sandbox, page: &mut Page) {
+    sandbox.respond_with(401).await;
+    let receipt = shell.run(&page.command("pushrail publish"));
+    let event = word_starting_with(&receipt, "evt_");
+    let rejected = received(sandbox.receiver, event, 401).await;
+    // A delivery's ID starts with the same characters as its event's.
+    let delivery = event.replace("evt_", "dlv_");
+    shell
+        .run_until(&page.command("pushrail dlq list"), &delivery)
+        .await;
+
+    sandbox.respond_with(200).await;
+    has(&shell.run(&page.command("pushrail dlq replay")), "done");
+    let replayed = received(sandbox.receiver, event, 200).await;
+    assert_eq!(replayed["body"], rejected["body"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_readmes_first_event_is_delivered_and_explained() {
+    let shell = Shell::new();
+    let mut page = Page::open(README);
+    let sandbox = Sandbox::start(&shell, &page.command("target/release/pushrail sandbox")).await;
+
+    let receipt: Value = serde_json::from_str(&shell.run(&page.command("curl"))).unwrap();
+    let event = receipt["event"].as_str().unwrap();
+    let explain = page.command("curl").replace("evt_…", event);
+    let explanation = shell.run_until(&explain, "\"attempts\":[{").await;
+
+    let explanation: Value = serde_json::from_str(&explanation).unwrap();
+    assert_eq!(
+        explanation["decisions"][0]["destination"], "receiver",
+        "{explanation}"
+    );
+    received(sandbox.receiver, event, 200).await;
+    page.finish();
+    sandbox.stop().await;
+}
+
+/// A page, with the commands that a test still has to run.
+struct Page {
+    path: &'static str,
+    text: String,
+    remaining: VecDeque<String>,
+}
+
+impl Page {
+    fn open(path: &'static str) -> Self {
+        let text = read(path);
+        let remaining = commands(&text)
+            .into_iter()
+            .filter(|command| !SKIPPED.contains(command))
+            .map(str::to_owned)
+            .collect();
+        Self {
+            path,
+            text,
+            remaining,
+        }
+    }
+
+    /// Returns the next command, which must start with `prefix`.
+    #[track_caller]
+    fn command(&mut self, prefix: &str) -> String {
+        let command = self.remaining.pop_front().unwrap_or_default();
+        assert!(
+            command.starts_with(prefix),
+            "{}: expected `{prefix}…`, found `{command}`; update the test or `SKIPPED`",
+            self.path
+        );
+        command
+    }
+
+    /// Checks that no command is left.
+    #[track_caller]
+    fn finish(self) {
+        assert!(
+            self.remaining.is_empty(),
+            "{}: run these commands in the test, or add them to `SKIPPED`: {:?}",
+            self.path,
+            self.remaining
+        );
+    }
+}
+
+/// The reader's terminal. Its directory has the binary under test in `target/release`, as if it had just been built.
+struct Shell {
+    directory: TempDir,
+}
+
+impl Shell {
+    fn new() -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        let release = directory.path().join("target/release");
+        fs::create_dir_all(&release).unwrap();
+        symlink(pushrail(), release.join("pushrail")).unwrap();
+        fs::write(directory.path().join("variables"), "").unwrap();
+        Self { directory }
+    }
+
+    /// Runs a command that must succeed, and returns its stdout.
+    #[track_caller]
+    fn run(&self, command: &str) -> String {
+        // Each command has its own process, so a file carries the variables to the next one.
+        let script = r#". ./variables; eval "$1"
+            declare -p $(compgen -v | grep -E '^(PATH$|PUSHRAIL_|[[:lower:]])') >variables"#;
+        let output = Command::new("bash")
+            .args(["-e", "-o", "pipefail", "-c", script, "bash", command])
+            .current_dir(self.directory.path())
+            .env_clear()
+            .env("HOME", self.directory.path())
+            .env("PATH", std::env::var_os("PATH").unwrap())
+            .output()
+            .unwrap();
+        assert!(output.status.success(), "`{command}`: {output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    }
+
+    /// Repeats a command until its stdout contains `expected`, and returns that output.
+    async fn run_until(&self, command: &str, expected: &str) -> String {
+        eventually(command, SOON, || async {
+            let output = self.run(command);
+            if output.contains(expected) {
+                Ok(output)
+            } else {
+                Err(output)
+            }
+        })
+        .await
+    }
+}
+
+/// A sandbox that runs in another terminal.
+struct Sandbox {
+    process: Process,
+    log: PathBuf,
+    receiver: SocketAddr,
+}
+
+impl Sandbox {
+    /// Starts a sandbox with `command`, and pastes the `export` lines that it prints into `shell`.
+    async fn start(shell: &Shell, command: &str) -> Self {
+        let log = shell.directory.path().join("sandbox.log");
+        let directory = shell.directory.path().display().to_string();
+        // `exec` keeps the process ID, so that signals reach the sandbox.
+        let script = r#"cd "$1"; . ./variables; export TMPDIR="$1"; eval "exec $2""#;
+        let args = ["-ec", script, "bash", directory.as_str(), command].map(str::to_owned);
+        let process = Process::spawn(Path::new("bash"), &args, Outlives::Nothing, &log).unwrap();
+        let output = eventually("the sandbox starts", SOON, || async {
+            let output = tail(&log, 100);
+            if output.contains("Ctrl-C") {
+                Ok(output)
+            } else {
+                Err(output)
+            }
+        })
+        .await;
+
+        let printed = exports(&output);
+        let without_digits = |lines: &[&str]| lines.join("\n").replace(char::is_numeric, "");
+        assert_eq!(
+            without_digits(&printed),
+            without_digits(&exports(&read(FIRST_EVENT)))
+        );
+        shell.run(&printed.join("\n"));
+
+        let line = output.lines().find(|line| line.starts_with("  receiver "));
+        let url = word_starting_with(line.unwrap(), "http://");
+        let receiver = url
+            .trim_start_matches("http://")
+            .trim_end_matches('/')
+            .parse()
+            .unwrap();
+        Self {
+            process,
+            log,
+            receiver,
+        }
+    }
+
+    /// Selects a response, as the buttons on the receiver's page do.
+    async fn respond_with(&self, status: u16) {
+        let choice = format!(r#"{{"answer":"{status}"}}"#);
+        let response = post_json(self.receiver, "/api/answer", &choice).await.unwrap();
+        assert_eq!(response.0, 204, "{response:?}");
+    }
+
+    /// Presses Ctrl-C.
+    async fn stop(mut self) {
+        self.process.signal(Signal::Int);
+        let status = self.process.end(SOON).await.unwrap();
+        assert!(status.success(), "{status}: {}", tail(&self.log, 50));
+    }
+}
+
+fn read(path: &str) -> String {
+    fs::read_to_string(root().join(path)).unwrap()
+}
+
+/// Returns the lines of all shell blocks, without comments.
+fn commands(text: &str) -> Vec<&str> {
+    ["sh", "bash", "shell", "console"]
+        .into_iter()
+        .flat_map(|language| blocks(text, language))
+        .flat_map(str::lines)
+        .map(|line| line.split(" #").next().unwrap().trim())
+        .filter(|line| !line.is_empty() && !line.starts_with('#'))
+        .collect()
+}
+
+/// Returns the contents of the code blocks in one language.
+fn blocks<'a>(text: &'a str, language: &str) -> Vec<&'a str> {
+    let all = text.split("```").skip(1).step_by(2);
+    all.filter_map(|block| block.strip_prefix(language)?.strip_prefix('\n'))
+        .collect()
+}
+
+fn exports(text: &str) -> Vec<&str> {
+    let lines = text.lines().map(str::trim);
+    lines.filter(|line| line.starts_with("export ")).collect()
+}
+
+fn word_starting_with<'a>(text: &'a str, prefix: &str) -> &'a str {
+    let word = text.split_whitespace().find(|word| word.starts_with(prefix));
+    word.unwrap_or_else(|| panic!("no `{prefix}…` in:\n{text}"))
+}
