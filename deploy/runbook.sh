@@ -1,4 +1,4 @@
-# The steps that runbook.md repeats. Sourced by bash, in a cluster's folder.
+# Functions for the procedures in runbook.md. Source this file in bash, in the cluster directory.
 set -euo pipefail
 shopt -s inherit_errexit
 umask 077
@@ -8,19 +8,19 @@ stop() {
   exit 1
 }
 
-# The file nodes/N has the host of node N.
+# The file nodes/N contains the host name of node N.
 nodes() { ls -v nodes; }
-host() { cat "nodes/$1" 2>/dev/null || stop "this folder knows no node $1"; }
+host() { cat "nodes/$1" 2>/dev/null || stop "node $1 is not listed in the directory nodes"; }
 member() { echo "$1=$(host "$1"):7401,$(host "$1"):7400,$(host "$1"):7402"; }
 
-# on_host HOST COMMAND, on N COMMAND: run a command there as root, through sudo where the login is another user.
+# on_host HOST COMMAND, on N COMMAND: run a command as root on a host or node. Other users need sudo.
 on_host() {
   local quote="'\\''"
   ssh -o ConnectTimeout=10 "$1" "cd / && \$([ \$(id -u) = 0 ] || echo sudo) bash -ec '${2//\'/"$quote"}'"
 }
 on() { host "$1" >/dev/null && on_host "$(host "$1")" "$2"; }
 
-# The command line, for this folder's cluster whatever the environment says. Uses first-key while there is one.
+# Runs pushrail against this directory's cluster, regardless of the environment. Uses first-key if that file exists.
 pushrail() {
   local key=admin.key
   [ ! -e first-key ] || key=first-key
@@ -28,20 +28,20 @@ pushrail() {
     PUSHRAIL_SERVER="$(sed 's|.*|https://&:7400|' nodes/* | paste -sd ,)" pushrail "$@"
 }
 
-# prepare N HOST: makes HOST node N, with package, configuration, certificate and keys. Does not start it.
+# prepare N HOST: installs the package, configuration, certificate and keys of node N on HOST. Does not start it.
 prepare() {
   local found
-  [[ $1 =~ ^[1-9][0-9]*$ ]] || stop "'$1' is no number of a node"
-  [ ! -e "certs/node-$1.crt" ] || grep -sqxF "$2" "nodes/$1" || stop "the number $1 is used; take a new one"
+  [[ $1 =~ ^[1-9][0-9]*$ ]] || stop "invalid node ID '$1'; expected a positive integer"
+  [ ! -e "certs/node-$1.crt" ] || grep -sqxF "$2" "nodes/$1" || stop "node ID $1 has already been used; choose another"
   found=$(on_host "$2" '[ ! -e /var/lib/pushrail/data ] || cat /etc/pushrail/secrets/node.crt')
-  [ -z "$found" ] || [ "$found" = "$(cat "certs/node-$1.crt" 2>/dev/null)" ] || stop "$2 has the data of another node"
+  [ -z "$found" ] || [ "$found" = "$(cat "certs/node-$1.crt" 2>/dev/null)" ] || stop "$2 has another node's data"
   echo "$2" >"nodes/$1"
   install_package "$1" pushrail.deb
   on "$1" "echo PUSHRAIL_NODE_ID=$1 >/etc/pushrail/environment"
   configure "$1"
 }
 
-# install_package N FILE: a running node keeps its version until it is restarted.
+# install_package N FILE: installs a package on node N. A running node keeps its version until it is restarted.
 install_package() {
   on "$1" 'cat >/var/cache/pushrail.deb
     DEBIAN_FRONTEND=noninteractive apt-get install -qq --allow-downgrades -o Dpkg::Options::=--force-confold \
@@ -49,7 +49,7 @@ install_package() {
     rm /var/cache/pushrail.deb' <"$2"
 }
 
-# configure N: sends this folder's configuration, certificate and keys. A configuration with a mistake is not installed.
+# configure N: copies the configuration, certificate and keys to node N. An invalid configuration is not installed.
 configure() {
   local files=(credential-keys certs/ca.crt "certs/node-$1".{crt,key})
   [ ! -e first-key ] || files+=(first-key)
@@ -63,7 +63,7 @@ configure() {
 start() { on "$1" 'systemctl enable --now pushrail'; }
 readiness() { curl -sS --fail-with-body --max-time 5 --cacert certs/ca.crt "https://$(host "$1"):7402/readyz" 2>&1; }
 
-# wait_ready N…: waits until these nodes are ready, and says why they are not.
+# wait_ready N…: waits until these nodes are ready, and prints the reason while one is not.
 wait_ready() {
   local n why before=
   for n; do
@@ -76,21 +76,21 @@ wait_ready() {
   done
 }
 
-# others_ready N: stops unless all other nodes are ready, so that the cluster can do without node N.
+# others_ready N: exits unless all other nodes are ready, so that node N can be stopped safely.
 others_ready() {
   local n
   for n in $(nodes); do
     [ "$n" != "$1" ] || continue
-    # An election takes a moment.
+    # Allow time for an election.
     for _ in {1..6}; do
       readiness "$n" >/dev/null && continue 2
       sleep 0.5
     done
-    stop "node $n is not ready, so the cluster needs node $1"
+    stop "node $n is not ready, so it is not safe to stop node $1"
   done
 }
 
-# Stops if a node is ready: then a majority runs.
+# Exits if any node is ready, because that means that a majority is running.
 no_majority() {
   local n
   for n in $(nodes); do
@@ -98,7 +98,7 @@ no_majority() {
   done
 }
 
-# restart N: restarts a node that the cluster can do without, and waits for it.
+# restart N: restarts node N if all other nodes are ready, and waits until it is ready again.
 restart() {
   others_ready "$1"
   on "$1" 'systemctl restart pushrail'
@@ -110,16 +110,16 @@ put_aside() {
   on "$1" 'systemctl stop pushrail; cd /var/lib/pushrail; [ ! -e data ] || mv -vT data "aside-$(date +%FT%T)"'
 }
 
-# restore N FROM TO: makes the data of a new cluster of node N alone. Both directories are in /var/lib/pushrail.
+# restore N FROM TO: restores FROM into TO, as a new cluster of only node N. Both are directories in /var/lib/pushrail.
 restore() {
   on "$1" "cd /var/lib/pushrail; runuser -u pushrail -- pushrail cluster restore --from $2 --data-dir $3 \
     --member $(member "$1") --keys-file /etc/pushrail/secrets/credential-keys"
 }
 
-# create_key NAME ROLE: makes an API key, and writes its secret to NAME.key.
+# create_key NAME ROLE: creates an API key, and writes its secret to NAME.key.
 create_key() { pushrail keys create "$1" --role "$2" -o json | sed -n 's/.*"secret": *"\([^"]*\)".*/\1/p' >"$1.key"; }
 
-# Deletes the first key everywhere, once admin.key is seen to work.
+# Checks that admin.key works, and then deletes the bootstrap key here and on all nodes.
 delete_first_key() {
   local n
   pushrail keys list --api-key-file admin.key
@@ -127,4 +127,4 @@ delete_first_key() {
   rm -f first-key
 }
 
-[ -d nodes ] || stop "$PWD is not the folder of a cluster"
+[ -d nodes ] || stop "$PWD is not a cluster directory"

@@ -92,7 +92,7 @@ def add_a_node(book: Runbook) -> None:
     book.servers[4].shell("""useradd --create-home --password '*' ann; mv .ssh ~ann; chown -R ann ~ann
         echo 'ann ALL=NOPASSWD: ALL' >/etc/sudoers.d/ann""")
     book.admin.shell(f"printf 'Host {host}\\nUser ann\\n' >>.ssh/config")
-    assert "is used" in fails(lambda: book.paste("Add a node", answers=f"2 {host}"))
+    assert "already been used" in fails(lambda: book.paste("Add a node", answers=f"2 {host}"))
     assert "another node" in fails(lambda: book.paste("Add a node", answers="4 host-2.test"))
     with book.customer.publishing():
         book.paste("Add a node", answers=f"4 {host}")
@@ -200,7 +200,7 @@ def lost_majority(book: Runbook) -> None:
     eventually("the leases end", lambda: book.admin.shell(f"cd {FOLDER}; . {STEPS}; no_majority; echo none"))
     assert "active (running)" in fails(lambda: book.paste("Check the cluster"))
 
-    assert "node 5 does not start" in book.paste("Lost majority")
+    assert "node 5 failed to start" in book.paste("Lost majority")
     assert "log_term" in book.paste("Lost majority", 1, "1 4")
     book.paste("Lost majority", 2, "4 1")
     book.paste("Add a node", answers=f"7 {book.new_hosts(7)}")

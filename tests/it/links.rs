@@ -14,6 +14,13 @@ fn prose(page: &str) -> impl Iterator<Item = &str> {
     })
 }
 
+/// The targets of a page's relative links.
+fn relative_links(page: &str) -> impl Iterator<Item = &str> {
+    let links = prose(page).flat_map(|line| line.split("](").skip(1));
+    let links = links.filter_map(|rest| Some(rest.split_once(')')?.0));
+    links.filter(|link| !link.contains("://"))
+}
+
 /// Whether a heading of the page has this anchor, as GitHub derives it.
 fn has_anchor(page: &str, anchor: &str) -> bool {
     let headings = prose(page).filter(|line| line.starts_with('#'));
@@ -31,9 +38,7 @@ fn has_anchor(page: &str, anchor: &str) -> bool {
 fn every_relative_link_leads_to_a_file_and_heading() {
     let (mut checked, mut broken) = (0, Vec::new());
     for (path, page) in with_extension("md") {
-        let links = prose(&page).flat_map(|line| line.split("](").skip(1));
-        let links = links.filter_map(|rest| Some(rest.split_once(')')?.0));
-        for link in links.filter(|link| !link.contains("://")) {
+        for link in relative_links(&page) {
             let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
             let target = match file {
                 "" => root().join(&path),
@@ -51,4 +56,19 @@ fn every_relative_link_leads_to_a_file_and_heading() {
     }
     assert!(checked > 100, "only {checked} links were found");
     none("broken links", broken);
+}
+
+#[test]
+fn the_runbook_links_only_to_files_in_the_debian_package() {
+    let runbook = fs::read_to_string(root().join("deploy/runbook.md")).unwrap();
+    // `deploy/debian/build` installs these next to the runbook. An empty name is the runbook itself.
+    let installed = ["", "runbook.sh", "config/node.toml"];
+
+    let files = relative_links(&runbook).map(|link| link.split('#').next().unwrap());
+    let missing = files.filter(|file| !installed.contains(file));
+
+    none(
+        "links to files outside the package",
+        missing.map(str::to_owned).collect(),
+    );
 }
