@@ -1,5 +1,5 @@
-# Installs what building Pushrail needs besides Rust: RocksDB is C++, and its bindings are generated with libclang.
-# Sourced by the scripts that build.
+# Installs the build dependencies other than Rust: a C++ compiler for RocksDB, and libclang to generate its bindings.
+# Sourced by the scripts that build Pushrail.
 
 . "$(dirname "${BASH_SOURCE[0]}")/rocksdb.sh"
 
@@ -7,27 +7,27 @@ say() { printf '%s\n' "$*" >&2; }
 
 have_libclang() {
   [ -n "${LIBCLANG_PATH:-}" ] && return 0
-  # By its own names: libclang-cpp.so, which often stands there alone, is another library.
+  # The patterns exclude libclang-cpp.so, a different library that is often installed without libclang.
   local directory name
   for directory in '/usr/lib/llvm-*/lib' '/usr/lib/*' /usr/lib64 /usr/local/lib; do
     for name in 'libclang.so*' 'libclang-[0-9]*.so*'; do
-      # `compgen -G` says whether a pattern finds a file.
+      # `compgen -G` succeeds if a file matches the pattern.
       compgen -G "$directory/$name" >/dev/null && return 0
     done
   done
   return 1
 }
 
-# Installs the Debian packages named, as root or through sudo; where neither is possible, says what is missing.
+# Installs the given Debian packages, as root or through sudo. If that is not possible, lists the missing packages.
 install_packages() {
   local as=()
   if ! command -v apt-get >/dev/null; then
-    say "Missing: $*. This is no Debian: please install what corresponds to these packages, and start again."
+    say "Missing packages: $*. This system has no apt-get. Install your distribution's equivalents, and try again."
     return 1
   fi
   if [ "$(id -u)" -ne 0 ]; then
     if ! command -v sudo >/dev/null; then
-      say "Missing: $*. Please run as root: apt-get install --yes $*"
+      say "Missing packages: $*. To install them, run as root: apt-get install --yes $*"
       return 1
     fi
     as=(sudo)
@@ -51,7 +51,7 @@ need_compilers() {
 
   command -v cargo >/dev/null || PATH="${CARGO_HOME:-$HOME/.cargo}/bin:$PATH"
   if ! command -v cargo >/dev/null; then
-    say 'Missing: a Rust toolchain (cargo). Please install it as https://rustup.rs says, and start again.'
+    say 'cargo was not found. Install a Rust toolchain from https://rustup.rs, and try again.'
     return 1
   fi
 }

@@ -5,7 +5,7 @@
 # Sourced by build-tools.sh. It applies to Linux only; elsewhere cargo builds RocksDB. To link the library from a plain
 # `cargo build`, run `. deploy/build-tools.sh && need_build_tools` in that shell first.
 
-# Source files that are off the paths of reads, writes, flushes and levelled compaction.
+# Source files that reads, writes, flushes and levelled compaction do not use.
 rocksdb_cold_sources=(
   '^(options|test_util|tools|trace_replay|utilities)/'
   '^cache/(clock_|.*secondary_)cache'

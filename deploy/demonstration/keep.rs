@@ -1,5 +1,5 @@
-//! `--keep`: the nodes go on by themselves, a receiver of its own takes over the endpoints, and what to try next is
-//! printed. The receiver writes what it gets into a log.
+//! `--keep`: leaves the nodes running, moves the endpoints to separate receiver processes, and prints commands to try.
+//! Each receiver writes its requests to a log file.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -16,7 +16,7 @@ use harness::receiver::Receiver;
 use crate::out::{bold, say};
 use crate::scene::Scene;
 
-/// Lets everything go on, and says how to use it and how to end it.
+/// Detaches the nodes and receivers, and prints how to use and stop them.
 pub(crate) async fn keep(mut cluster: Cluster, scene: Scene) -> Result<(), String> {
     let leader = cluster.leader().await;
     let servers: Vec<String> = cluster
@@ -43,7 +43,7 @@ pub(crate) async fn keep(mut cluster: Cluster, scene: Scene) -> Result<(), Strin
     let stop = directory.join("stop");
     let script = format!(
         "#!/bin/sh\n\
-         # What was started again since is found by its data directory.\n\
+         # Find restarted nodes by their data directory.\n\
          for process in /proc/[0-9]*; do\n\
          \x20 if tr '\\0' ' ' 2>/dev/null <\"$process/cmdline\" | grep -q 'serve .*--data-dir {directory}/'; then\n\
          \x20   kill -9 \"${{process#/proc/}}\"\n\
@@ -57,7 +57,7 @@ pub(crate) async fn keep(mut cluster: Cluster, scene: Scene) -> Result<(), Strin
     fs::write(&stop, script).map_err(|error| error.to_string())?;
     fs::set_permissions(&stop, fs::Permissions::from_mode(0o755)).map_err(|error| error.to_string())?;
 
-    say(bold("\nThe cluster goes on. Try:"));
+    say(bold("\nThe cluster is still running. Try these commands:"));
     say(format!(
         "  export PUSHRAIL_SERVER={} PUSHRAIL_TENANT=acme",
         servers.join(",")
@@ -75,28 +75,28 @@ pub(crate) async fn keep(mut cluster: Cluster, scene: Scene) -> Result<(), Strin
     ] {
         say(format!("  {command}"));
     }
-    say(bold("Break it:"));
+    say(bold("Kill and restart the leader:"));
     say(format!("  kill -9 {leader_pid}   # node {leader}, the leader"));
     say(format!("  pushrail {restart} >>{} 2>&1 &", leader_log.display()));
-    say(bold("What the endpoints got:"));
+    say(bold("Watch the requests that the endpoints receive:"));
     say(format!(
         "  tail -f {}",
         directory.join("receiver-well.log").display()
     ));
-    say(bold("End it, and remove its files:"));
+    say(bold("Stop the cluster and delete its files:"));
     say(format!("  {}", stop.display()));
     Ok(())
 }
 
-/// Takes over the endpoints on a port: all answer 200, but the one that always refused.
+/// Serves the endpoints on a port. All respond with 200, except `/initech/legacy`, which responds with 401.
 pub(crate) async fn receive(port: u16) -> ExitCode {
     if let Err(error) = std::net::TcpListener::bind((std::net::Ipv4Addr::LOCALHOST, port)) {
-        say(format!("cannot receive on 127.0.0.1:{port}: {error}"));
+        say(format!("cannot listen on 127.0.0.1:{port}: {error}"));
         return ExitCode::FAILURE;
     }
     let receiver = Arc::new(Receiver::on(Port::given(port)).await);
     receiver.script("/initech/legacy", Behaviour::always(401));
-    say(format!("receiving on 127.0.0.1:{port}"));
+    say(format!("listening on 127.0.0.1:{port}"));
     let mut told = 0;
     let mut tick = tokio::time::interval(Duration::from_millis(200));
     loop {

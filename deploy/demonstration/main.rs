@@ -1,6 +1,5 @@
-//! The demo: three real nodes on this machine, customers' endpoints that behave as such endpoints do, 2,000 events,
-//! and a leader killed in the middle. Started by `deploy/demo`; ends with what happened, and non-zero if anything
-//! that was acknowledged is unaccounted for.
+//! The demo that `deploy/demo` runs. It starts three nodes and simulated customer endpoints, and kills the leader while
+//! 2,000 events are published. It prints a report, and fails if any acknowledged event is unaccounted for.
 
 mod keep;
 mod out;
@@ -18,12 +17,12 @@ const USAGE: &str = "\
 Usage: deploy/demo [--keep]
        pushrail-demo receive PORT
 
-Starts three nodes of Pushrail on this machine, publishes 2,000 events through all of
-them, kills the leader in the middle, and shows what became of every delivery.
+Starts three Pushrail nodes on this machine, publishes 2,000 events through them,
+kills the leader halfway through, and reports the outcome of every delivery.
 
-  --keep         leave the nodes and the receiver running, and say what to try next
-  receive PORT   only the receiver: answer webhooks on 127.0.0.1:PORT, and print each
-  --help         this text";
+  --keep         Keep the nodes and receivers running, and print commands to try
+  receive PORT   Run only a webhook receiver on 127.0.0.1:PORT, and print each request
+  --help         Print this help";
 
 enum Wish {
     Show(After),
@@ -31,7 +30,7 @@ enum Wish {
     Help,
 }
 
-/// What becomes of the cluster when the demo is over.
+/// What happens to the cluster when the demo ends.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum After {
     Clean,
@@ -44,7 +43,7 @@ fn wish(args: &[String]) -> Option<Wish> {
         [] => Some(Wish::Show(After::Clean)),
         ["--keep"] => Some(Wish::Show(After::Keep)),
         ["--help" | "-h"] => Some(Wish::Help),
-        // How the demo starts the receiver that goes on after it.
+        // `--keep` also uses this to start the receivers that outlive the demo.
         ["receive", port] => port.parse().ok().filter(|port| *port > 0).map(Wish::Receive),
         _ => None,
     }
@@ -67,14 +66,14 @@ fn main() -> ExitCode {
     }
 }
 
-/// Whatever ends the demo, everything it started is dropped here, and with it killed and removed.
+/// Runs the demo until it ends or a signal arrives. Dropping it kills its processes and deletes their files.
 async fn until_interrupted(after: After) -> ExitCode {
     let mut interrupted = signal(SignalKind::interrupt()).expect("a handler for Ctrl-C");
     let mut terminated = signal(SignalKind::terminate()).expect("a handler for SIGTERM");
     tokio::select! {
         code = show::show(after) => code,
         _ = interrupted.recv() => {
-            say("\ninterrupted; everything that was started is stopped and removed");
+            say("\ninterrupted; stopped all processes and deleted their files");
             ExitCode::from(130)
         }
         _ = terminated.recv() => ExitCode::from(143),

@@ -1,13 +1,13 @@
-//! What the demo prints: lines on stdout, coloured on a terminal, and progress as a bar there or as plain lines.
+//! The demo's output. A terminal gets colours and a progress bar, and any other output gets plain lines.
 
 use std::io::{IsTerminal as _, Write as _};
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
-/// One line.
+/// Prints a line to stdout.
 pub(crate) fn say(line: impl AsRef<str>) {
-    // Nobody is left to tell where stdout is closed.
+    // A closed stdout is not an error.
     drop(writeln!(std::io::stdout(), "{}", line.as_ref()));
 }
 
@@ -23,27 +23,27 @@ fn paint(code: &str, text: &str) -> String {
     }
 }
 
-/// What stands out.
+/// Formats a heading.
 pub(crate) fn bold(text: &str) -> String {
     paint("1", text)
 }
 
-/// What is well.
+/// Formats a success.
 pub(crate) fn green(text: &str) -> String {
     paint("32", text)
 }
 
-/// What is not.
+/// Formats a failure.
 pub(crate) fn red(text: &str) -> String {
     paint("31", text)
 }
 
-/// What is by the way.
+/// Formats a minor detail.
 pub(crate) fn dim(text: &str) -> String {
     paint("2", text)
 }
 
-/// How far something has come.
+/// A progress indicator.
 pub(crate) struct Progress {
     what: &'static str,
     total: usize,
@@ -59,7 +59,7 @@ impl Progress {
                 ProgressDrawTarget::stderr(),
             );
             let style = ProgressStyle::with_template("  {msg:<12} {wide_bar} {pos:>5}/{len} {elapsed:>4}");
-            bar.set_style(style.expect("a template that is right").progress_chars("━━╌"));
+            bar.set_style(style.expect("the template is valid").progress_chars("━━╌"));
             bar.set_message(what);
             bar.enable_steady_tick(Duration::from_millis(100));
             bar
@@ -75,7 +75,7 @@ impl Progress {
     pub(crate) fn at(&mut self, count: usize) {
         match &self.bar {
             Some(bar) => bar.set_position(u64::try_from(count).unwrap_or(u64::MAX)),
-            // Without a terminal: a line for every quarter.
+            // Without a terminal, print a line after every 25%.
             None => {
                 let quarter = count * 4 / self.total.max(1);
                 if quarter > self.said {
@@ -86,7 +86,7 @@ impl Progress {
         }
     }
 
-    /// A line above the bar.
+    /// Prints a line above the bar.
     pub(crate) fn note(&self, line: &str) {
         match &self.bar {
             Some(bar) => bar.suspend(|| say(line)),

@@ -1,4 +1,4 @@
-//! The figures at the end, and the table they are printed in.
+//! Computes the demo's final statistics, and formats them as a table.
 
 use std::time::{Duration, Instant};
 
@@ -8,7 +8,7 @@ use harness::load::longest_pause;
 use crate::scene::{EVENTS, Scene};
 use crate::show::Published;
 
-/// What was counted.
+/// The statistics of a run.
 pub(crate) struct Figures {
     acknowledged: usize,
     repeats: usize,
@@ -22,7 +22,7 @@ pub(crate) struct Figures {
 impl Figures {
     pub(crate) fn of(published: &Published, scene: &Scene, audit: &Audit) -> Self {
         let acknowledged = &published.acknowledged;
-        // The rate while all three nodes ran: the pause has a line of its own.
+        // The rate covers only the time before the leader was killed. The pause is reported separately.
         let before: Vec<Instant> = acknowledged
             .iter()
             .map(|one| one.at)
@@ -55,12 +55,15 @@ impl Figures {
     }
 }
 
-#[allow(clippy::cast_precision_loss, reason = "thousands, for eyes")]
+#[allow(
+    clippy::cast_precision_loss,
+    reason = "the counts are small and only displayed"
+)]
 fn rate(count: usize, took: Duration) -> f64 {
     count as f64 / took.as_secs_f64().max(0.001)
 }
 
-/// The most that fell into any one second.
+/// Returns the highest number of timestamps within any one second.
 fn best_second(mut times: Vec<Instant>) -> f64 {
     times.sort_unstable();
     let within = |first: &Instant| times.partition_point(|at| *at < *first + Duration::from_secs(1));
@@ -78,9 +81,9 @@ pub(crate) fn report(figures: &Figures, audit: &Audit) -> String {
         ("events published", EVENTS.to_string()),
         ("acknowledged", figures.acknowledged.to_string()),
         (
-            "calls repeated",
+            "calls retried",
             format!(
-                "{} ({} events were known already)",
+                "{} ({} events were already stored)",
                 figures.repeats, figures.duplicates_acknowledged
             ),
         ),
@@ -91,7 +94,7 @@ pub(crate) fn report(figures: &Figures, audit: &Audit) -> String {
                 figures.longest_pause.as_secs_f64()
             ),
         ),
-        ("deliveries owed", figures.owed.to_string()),
+        ("deliveries", figures.owed.to_string()),
         ("delivered", audit.delivered.to_string()),
         (
             "retried",
@@ -105,7 +108,7 @@ pub(crate) fn report(figures: &Figures, audit: &Audit) -> String {
     rows.extend([
         (
             "duplicates",
-            format!("{} requests were taken a second time", audit.duplicates),
+            format!("{} events reached an endpoint again", audit.duplicates),
         ),
         (
             "acknowledged/s",
@@ -117,7 +120,7 @@ pub(crate) fn report(figures: &Figures, audit: &Audit) -> String {
         (
             "delivered/s",
             format!(
-                "{:.0} deliveries in the best second",
+                "{:.0} deliveries in the busiest second",
                 figures.delivered_per_second
             ),
         ),

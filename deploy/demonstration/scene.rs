@@ -1,4 +1,4 @@
-//! Who takes part: three customers of a product, their endpoints, and which of their events go where.
+//! The demo's three tenants, with their endpoints and routes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use tonic::Status;
 /// How many events are published.
 pub(crate) const EVENTS: usize = 2000;
 
-/// The customers' endpoints: most are well, one host is away for a while.
+/// The customers' endpoints, on two hosts: `well` is always up, and `away` is down while events are published.
 pub(crate) struct Scene {
     pub(crate) well: Arc<Receiver>,
     pub(crate) away: Arc<Receiver>,
@@ -26,7 +26,7 @@ struct Part {
     pattern: &'static str,
     host: Host,
     behaviour: Behaviour,
-    /// As the table of the cast says it.
+    /// The description of the behaviour that the demo prints.
     manner: &'static str,
 }
 
@@ -46,39 +46,39 @@ fn cast() -> Vec<Part> {
         manner,
     };
     let ok = Behaviour::default;
-    // Every fourth request that comes for the first time fails, and the same event's second one too.
+    // About a quarter of the first attempts fail, and about half of the second attempts.
     let flaky = Behaviour::of(|seen| match seen.of_event {
         0 if seen.of_path % 4 == 0 => Answer::status(500),
         1 if seen.of_path % 2 == 0 => Answer::status(502),
         _ => Answer::status(200),
     });
     vec![
-        part("acme", "shop", "order.*", Host::Well, ok(), "answers 200"),
+        part("acme", "shop", "order.*", Host::Well, ok(), "responds with 200"),
         part(
             "acme",
             "ledger",
             "**",
             Host::Well,
             flaky,
-            "answers 500 now and then, later 200",
+            "sometimes fails with 500 or 502",
         ),
-        part("globex", "crm", "**", Host::Well, ok(), "answers 200"),
+        part("globex", "crm", "**", Host::Well, ok(), "responds with 200"),
         part(
             "globex",
             "warehouse",
             "order.*",
             Host::Away,
             ok(),
-            "is down until all is published",
+            "is down until all events are published",
         ),
-        part("initech", "crm", "order.*", Host::Well, ok(), "answers 200"),
+        part("initech", "crm", "order.*", Host::Well, ok(), "responds with 200"),
         part(
             "initech",
             "legacy",
             "invoice.*",
             Host::Well,
             Behaviour::always(401),
-            "answers 401",
+            "responds with 401",
         ),
     ]
 }
@@ -92,7 +92,7 @@ impl Scene {
         }
     }
 
-    /// Makes tenants, destinations and routes; answers a line about each.
+    /// Creates the tenants, destinations and routes. Returns a line that describes each route.
     pub(crate) async fn set(&mut self, api: &ApiClient) -> Result<Vec<String>, Status> {
         let mut lines = Vec::new();
         for part in cast() {
@@ -123,7 +123,7 @@ impl Scene {
         Ok(lines)
     }
 
-    /// What is published: all customers, four types of event.
+    /// Returns the load to publish: four event types for all three tenants.
     pub(crate) fn plan() -> Plan {
         let all = |names: &[&str]| names.iter().map(|name| String::from(*name)).collect();
         Plan {
@@ -138,7 +138,7 @@ impl Scene {
     }
 }
 
-/// With waits that fit a demo: what takes hours at customers' ends takes seconds here.
+/// Returns a webhook with short retry delays, so that the demo finishes in seconds.
 fn webhook(tenant: &str, destination: &str, url: &str) -> Webhook {
     let mut waits = vec![Duration::from_millis(200), Duration::from_millis(400)];
     waits.extend([Duration::from_millis(800); 38]);

@@ -1,4 +1,4 @@
-//! The demo itself, from the start of the nodes to the verdict.
+//! Runs the demo, from starting the nodes to checking the result.
 
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -15,7 +15,7 @@ use crate::out::{Progress, bold, dim, green, red, say};
 use crate::report::{Figures, report};
 use crate::scene::{EVENTS, Scene};
 
-/// Much longer than anything here should take.
+/// The time limit of each step, far above its usual duration.
 const PATIENCE: Duration = Duration::from_secs(120);
 
 pub(crate) async fn show(after: After) -> ExitCode {
@@ -47,7 +47,7 @@ async fn play(after: After) -> Result<ExitCode, String> {
         ));
     }
     say(dim(&format!(
-        "  formed and ready after {:.1} s",
+        "  cluster ready after {:.1} s",
         started.elapsed().as_secs_f64()
     )));
 
@@ -60,7 +60,9 @@ async fn play(after: After) -> Result<ExitCode, String> {
         say(line);
     }
 
-    say(bold(&format!("\n{EVENTS} events through all three nodes")));
+    say(bold(&format!(
+        "\nPublishing {EVENTS} events through all three nodes"
+    )));
     scene.away.down().await;
     let published = publish(&mut cluster).await?;
     scene.away.up().await;
@@ -73,7 +75,7 @@ async fn play(after: After) -> Result<ExitCode, String> {
 
     let audit = audit(&api, &published.acknowledged, &scene.endpoints).await;
     let figures = Figures::of(&published, &scene, &audit);
-    say(bold("\nWhat happened"));
+    say(bold("\nResults"));
     say(report(&figures, &audit));
     tell_a_story(&mut cluster, &api, &published.acknowledged).await?;
 
@@ -82,12 +84,12 @@ async fn play(after: After) -> Result<ExitCode, String> {
     }
     let code = if audit.faults.is_empty() {
         say(green(&format!(
-            "\n✓ every acknowledged event is accounted for, although node {killed} was killed in the middle"
+            "\n✓ every acknowledged event is accounted for, although node {killed} was killed halfway through"
         )));
         ExitCode::SUCCESS
     } else {
         say(red(&format!(
-            "\n✗ {} things are unaccounted for",
+            "\n✗ the audit found {} problems",
             audit.faults.len()
         )));
         ExitCode::FAILURE
@@ -98,7 +100,7 @@ async fn play(after: After) -> Result<ExitCode, String> {
     Ok(code)
 }
 
-/// What the publishing brought.
+/// The result of the publishing phase.
 pub(crate) struct Published {
     pub(crate) acknowledged: Vec<Acknowledged>,
     pub(crate) began: Instant,
@@ -116,13 +118,13 @@ async fn publish(cluster: &mut Cluster) -> Result<Published, String> {
     cluster.kill(leader);
     let killed_at = Instant::now();
     progress.note(&format!(
-        "  node {leader}, the leader, killed (SIGKILL) at {} acknowledged",
+        "  killed the leader, node {leader}, with SIGKILL after {} acknowledged events",
         load.acknowledged()
     ));
     watch(&load, EVENTS * 3 / 4, &mut progress).await;
     cluster.restart(leader);
     progress.note(&format!(
-        "  node {leader} started again at {} acknowledged",
+        "  restarted node {leader} after {} acknowledged events",
         load.acknowledged()
     ));
     watch(&load, EVENTS, &mut progress).await;
@@ -171,7 +173,7 @@ async fn deliver(api: &ApiClient, scene: &Scene, acknowledged: &[Acknowledged]) 
     result
 }
 
-/// The story of an event that did not arrive at once, as the command line tells it, from a follower's own copy.
+/// Runs `pushrail events explain` against a follower, for an event that needed a retry.
 async fn tell_a_story(
     cluster: &mut Cluster,
     api: &ApiClient,
@@ -204,7 +206,7 @@ async fn tell_a_story(
         &server,
     ];
     say(bold(&format!(
-        "\nOne event's story, read from node {}, a follower",
+        "\nThe history of one event, read from node {}, a follower",
         api.node()
     )));
     say(dim(&format!("  $ pushrail {}", args.join(" "))));

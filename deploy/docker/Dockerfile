@@ -1,4 +1,4 @@
-# From the project's folder: docker build --file deploy/docker/Dockerfile --tag pushrail:0.2.0 .
+# Run in the repository's root directory: docker build --file deploy/docker/Dockerfile --tag pushrail:0.2.0 .
 FROM rust:1.95-bookworm AS build
 SHELL ["/bin/bash", "-euo", "pipefail", "-c"]
 WORKDIR /source
@@ -9,7 +9,7 @@ RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,targe
     && strip --strip-debug -o /pushrail target/release/pushrail
 
 FROM debian:bookworm-slim
-# curl checks health in Compose.
+# The health check in compose.yaml needs curl.
 RUN apt-get update && apt-get install --yes --no-install-recommends curl && rm -rf /var/lib/apt/lists/* \
     && groupadd --gid 7400 pushrail \
     && useradd --uid 7400 --gid 7400 --home-dir /var/lib/pushrail --shell /usr/sbin/nologin pushrail \

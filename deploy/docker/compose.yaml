@@ -1,4 +1,4 @@
-# Three nodes on one machine, with TLS, API keys and sealed credentials. README.md has the commands.
+# Three nodes on one machine, with TLS, API keys and encrypted credentials. See README.md for the commands.
 name: pushrail
 
 x-node: &node
@@ -7,13 +7,13 @@ x-node: &node
   depends_on:
     setup: {condition: service_completed_successfully}
   restart: unless-stopped
-  stop_grace_period: 40s # longer than shutdown.limit
+  stop_grace_period: 40s # must be longer than shutdown.limit
   read_only: true
   tmpfs: [/tmp] # for backup, restore and doctor
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   ulimits: {nofile: 65536}
-  logging: {driver: local} # rotates its files
+  logging: {driver: local} # rotates the log files
   healthcheck:
     test: [CMD, curl, -fsS, --cacert, /etc/pushrail/secrets/ca.crt, "https://localhost:7402/readyz"]
     interval: 5s
@@ -21,7 +21,7 @@ x-node: &node
     start_period: 10m
 
 x-environment: &environment
-  # For `docker compose exec node-1 pushrail …`.
+  # Client settings for `docker compose exec node-1 pushrail …`.
   PUSHRAIL_SERVER: https://node-1:7400,https://node-2:7400,https://node-3:7400
   PUSHRAIL_CA_FILE: /etc/pushrail/secrets/ca.crt
   PUSHRAIL_API_KEY_FILE: /etc/pushrail/secrets/first-key

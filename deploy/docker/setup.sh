@@ -1,4 +1,4 @@
-# The service `setup` of compose.yaml: makes the certificates and keys that are missing, and gives each node its own.
+# The service `setup` of compose.yaml: generates any missing certificates and keys, and copies them for each node.
 set -eu
 umask 077
 mkdir -p /secrets/authority

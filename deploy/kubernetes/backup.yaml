@@ -1,4 +1,4 @@
-# A backup each hour. It fetches what has changed, and replaces the one before.
+# Takes a backup every hour. Each run transfers only what has changed, and replaces the previous backup.
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -57,5 +57,5 @@ metadata:
 spec:
   accessModes: [ReadWriteOnce]
   resources:
-    # Room for the old and the new backup.
+    # Must be large enough for both the previous and the new backup.
     requests: {storage: 200Gi}

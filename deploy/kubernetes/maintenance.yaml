@@ -1,4 +1,4 @@
-# Holds the volume of a stopped node and the backups, for `pushrail cluster restore` and `pushrail doctor --data-dir`.
+# Mounts a stopped node's volume and the backups, for `pushrail cluster restore` and `pushrail doctor --data-dir`.
 apiVersion: v1
 kind: Pod
 metadata:

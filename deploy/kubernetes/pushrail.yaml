@@ -1,4 +1,4 @@
-# Three nodes, with TLS, API keys and sealed credentials, for Kubernetes 1.32 or later. README.md has the commands.
+# Three nodes with TLS, API keys and encrypted credentials, for Kubernetes 1.32 or later. README.md has the commands.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -9,7 +9,7 @@ spec:
   replicas: 3
   # The pod pushrail-1 is node 1.
   ordinals: {start: 1}
-  # No node is ready without a majority, so they start together. Updates still go one by one.
+  # No node is ready without a majority, so the pods must start together. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
   minReadySeconds: 10
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
@@ -22,7 +22,7 @@ spec:
       # Keeps variables such as PUSHRAIL_PORT out of the node's configuration.
       enableServiceLinks: false
       automountServiceAccountToken: false
-      # Longer than preStop and shutdown.limit together.
+      # Must be longer than preStop and shutdown.limit together.
       terminationGracePeriodSeconds: 45
       securityContext:
         runAsNonRoot: true
@@ -51,7 +51,7 @@ spec:
             - name: PUSHRAIL_NODE_ID
               valueFrom:
                 fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}
-            # For `kubectl exec pushrail-1 -- pushrail …`.
+            # Client settings for `kubectl exec pushrail-1 -- pushrail …`.
             - {name: PUSHRAIL_SERVER, value: "https://localhost:7400"}
             - {name: PUSHRAIL_CA_FILE, value: /etc/pushrail/secrets/ca.crt}
             - {name: PUSHRAIL_API_KEY_FILE, value: /etc/pushrail/secrets/first-key}
@@ -59,13 +59,13 @@ spec:
             - {name: grpc, containerPort: 7400}
             - {name: peer, containerPort: 7401}
             - {name: https, containerPort: 7402}
-          # A start reads the whole log.
+          # The node reads its whole Raft log at startup, which can take minutes.
           startupProbe:
             httpGet: {path: /healthz, port: https, scheme: HTTPS}
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 120
-          # Passes without a majority, too: a restart brings none.
+          # Succeeds even without a majority, because a restart would not restore one.
           livenessProbe:
             httpGet: {path: /healthz, port: https, scheme: HTTPS}
             periodSeconds: 10
@@ -77,7 +77,7 @@ spec:
             timeoutSeconds: 2
             failureThreshold: 3
           lifecycle:
-            # Until the Service sends no new callers here.
+            # Waits for the Service to stop sending new connections to this pod.
             preStop:
               sleep: {seconds: 5}
           resources:
@@ -117,7 +117,7 @@ spec:
     - {name: peer, port: 7401, targetPort: peer}
     - {name: https, port: 7402, targetPort: https}
 ---
-# For callers: the nodes that are ready.
+# The address for clients. It forwards only to nodes that are ready.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,4 +1,4 @@
-# Alerts for Prometheus. Each job is one cluster. `critical` needs somebody now, `warning` within the day.
+# Prometheus alerts. Each job is one cluster. Act on a `critical` alert immediately, and on a `warning` within a day.
 groups:
   - name: pushrail
     rules:
@@ -7,7 +7,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "Prometheus knows no node, so no other alert works."
+          summary: "Prometheus has no Pushrail targets, so no other alert can fire."
           runbook: runbook.md#monitor
 
       - alert: PushrailNodeDown
@@ -15,7 +15,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} is down, is cut off from the leader, or refuses the key of Prometheus."
+          summary: "{{ $labels.instance }} is down, cannot reach the leader, or rejects Prometheus's API key."
           runbook: runbook.md#check-the-cluster
 
       - alert: PushrailMajorityDown
@@ -23,7 +23,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "Half of the nodes of {{ $labels.job }} or more do not answer."
+          summary: "At least half of the nodes of {{ $labels.job }} are not responding."
           runbook: runbook.md#lost-majority
 
       - alert: PushrailNoLeader
@@ -32,7 +32,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "No node of {{ $labels.job }} leads a majority."
+          summary: "{{ $labels.job }} has no leader that can reach a majority of the nodes."
           runbook: runbook.md#check-the-cluster
 
       - alert: PushrailLeaderChangesOften
@@ -40,7 +40,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }} keeps electing leaders. Look at network, disks and CPU."
+          summary: "{{ $labels.job }} changes its leader frequently. Check the network, disks and CPU."
           runbook: runbook.md#check-the-cluster
 
       - alert: PushrailNodeBehind
@@ -48,7 +48,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not catch up with the log."
+          summary: "{{ $labels.instance }} is more than 1,000 entries behind in applying the Raft log."
           runbook: runbook.md#check-the-cluster
 
       - alert: PushrailClockWrong
@@ -56,7 +56,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The clock of node {{ $labels.node }} is wrong. With most clocks apart, nothing is accepted."
+          summary: "The clock of node {{ $labels.node }} is off by over 5 s. Writes fail unless most clocks agree."
           runbook: runbook.md#check-the-cluster
 
       - alert: PushrailPublishesFail
@@ -64,7 +64,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.job }} refuses events, since it is overloaded or has no majority."
+          summary: "{{ $labels.job }} is rejecting events because it is overloaded or has no majority."
           runbook: runbook.md#check-the-cluster
 
       - alert: PushrailDeliveriesLate
@@ -72,7 +72,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Deliveries of {{ $labels.instance }} have been due for a quarter of an hour."
+          summary: "Deliveries on {{ $labels.instance }} are more than 15 minutes overdue."
           runbook: runbook.md#check-the-cluster
 
       - alert: PushrailDeadLettersGrow
@@ -80,7 +80,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }} got over 100 dead letters in an hour. See `pushrail dlq --help`."
+          summary: "{{ $labels.job }} has over 100 more dead letters than an hour ago. See `pushrail dlq --help`."
           runbook: runbook.md#check-the-cluster
 
       - alert: PushrailCredentialsLocked
@@ -88,7 +88,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} lacks a key of the key ring, so deliveries wait."
+          summary: "{{ $labels.instance }} cannot decrypt some credentials, which blocks deliveries. Check its key ring."
           runbook: runbook.md#change-the-configuration
 
       - alert: PushrailDiskSlow
@@ -96,7 +96,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The disk of {{ $labels.instance }} takes over 250 ms to sync."
+          summary: "More than 1% of the disk syncs on {{ $labels.instance }} take over 250 ms."
           runbook: runbook.md#replace-a-node
 
       - alert: PushrailDiskFillsUp
@@ -104,32 +104,32 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "The disk of {{ $labels.instance }} reaches its reserve within a day."
+          summary: "Free disk space on {{ $labels.instance }} is predicted to fall below the reserve within a day."
           runbook: runbook.md#full-disk
 
       - alert: PushrailDiskFull
         expr: pushrail_disk_free_bytes < pushrail_disk_reserve_bytes
         labels: {severity: critical}
         annotations:
-          summary: "The disk of {{ $labels.instance }} has less free than its reserve."
+          summary: "Free disk space on {{ $labels.instance }} is below the reserve."
           runbook: runbook.md#full-disk
 
       - alert: PushrailDiskReserveReached
         expr: max by (job) (pushrail_disk_reserve_reached) == 1
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.job }} refuses events until its disks have room."
+          summary: "{{ $labels.job }} is rejecting events until more disk space is free."
           runbook: runbook.md#full-disk
 
       - alert: PushrailStatesDiffer
         expr: max by (job) (pushrail_state_mismatch) == 1
         labels: {severity: critical}
         annotations:
-          summary: "The nodes of {{ $labels.job }} hold different states."
+          summary: "The nodes of {{ $labels.job }} have different data: their state digests do not match."
           runbook: runbook.md#damaged-data
 
       - alert: PushrailBackupOld
-        # A restart sets the metric to 0, so this looks back.
+        # A restart resets the metric to 0, so this uses its maximum over the last 26 hours.
         expr: time() - max by (job) (max_over_time(pushrail_backup_timestamp_seconds[26h])) > 25 * 3600
         for: 1h
         labels: {severity: warning}
@@ -142,7 +142,7 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }} is restored, and sends nothing until it is resumed."
+          summary: "{{ $labels.job }} was restored, and delivers nothing until you resume it."
           runbook: runbook.md#complete-a-restored-cluster
 
       - alert: PushrailCertificateEnds
@@ -150,5 +150,5 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The {{ $labels.kind }} certificate of {{ $labels.instance }} ends within 14 days."
+          summary: "The {{ $labels.kind }} certificate of {{ $labels.instance }} expires within 14 days."
           runbook: runbook.md#renew-certificates

@@ -1,10 +1,10 @@
-# Scrapes one cluster. The section "Monitor" of the runbook makes the files that are named here.
+# Scrapes one cluster. The section "Monitor" of the runbook creates the files that this configuration refers to.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
 rule_files: [alerts.yml]
 scrape_configs:
-  # One job for each cluster. The alerts need its name to begin with `pushrail`.
+  # Use one job for each cluster. The alerts require its name to start with `pushrail`.
   - job_name: pushrail
     scheme: https
     tls_config: {ca_file: ca.crt}
