@@ -107,8 +107,8 @@ impl Totals {
         if locked > 0 && locked != keyring.locked_destinations() {
             error!(
                 destinations = locked,
-                "credentials are sealed by keys that this node has not got; what is owed there waits \
-                 while its shards are here (credentials.keys_file)"
+                "credentials are encrypted with keys that this node does not have (credentials.keys_file); their \
+                 deliveries wait while this node owns their shards"
             );
         }
         keyring.set_conflict(self.credentials.values().any(|(_, conflicts)| *conflicts));

@@ -167,7 +167,11 @@ fn batch(boot: u64, number: u64, lowest_open: u64, id: &str) -> proto::ForwardBa
         lowest_open: BatchNumber(lowest_open),
         commands: vec![tenant(id)],
     });
-    proto::ForwardBatch { number, batch }
+    proto::ForwardBatch {
+        number,
+        batch,
+        can_wait: false,
+    }
 }
 
 fn answers(outcome: &Outcome) -> pushrail_machine::answers::Answers {
@@ -221,7 +225,11 @@ async fn a_batch_that_no_node_could_apply_is_refused_before_it_is_in_the_log() {
         (5, sound.batch.clone()),
     ]
     .into_iter()
-    .map(|(number, batch)| proto::ForwardBatch { number, batch })
+    .map(|(number, batch)| proto::ForwardBatch {
+        number,
+        batch,
+        can_wait: false,
+    })
     .collect();
 
     let outcomes = forward(&world, leader, refused).await;

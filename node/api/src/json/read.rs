@@ -116,7 +116,10 @@ fn set_fields(message: &mut DynamicMessage, object: &Map<String, Json>, path: &s
         }
         let Some(known) = descriptor.get_field_by_name(name) else {
             let names: Vec<String> = descriptor.fields().map(|field| field.name().to_owned()).collect();
-            return wrong(&here, format!("unknown field; known: {}", names.join(", ")));
+            return wrong(
+                &here,
+                format!("unknown field; valid fields: {}", names.join(", ")),
+            );
         };
         if !json.is_null() {
             message.set_field(&known, field(&known, json, &here)?);
@@ -346,7 +349,7 @@ mod tests {
         for (json, said) in [
             (
                 json!({ "retry": { "colour": 1 } }),
-                "retry.colour: unknown field; known:",
+                "retry.colour: unknown field; valid fields:",
             ),
             (
                 json!({ "concurrency": -1 }),

@@ -143,7 +143,10 @@ impl Open {
     pub(super) fn settle(self, number: BatchNumber, answers: Answers, token: Token) {
         let commands: usize = self.commands.iter().sum();
         if answers.responses.len() != commands {
-            let why = format!("{commands} commands received {} responses", answers.responses.len());
+            let why = format!(
+                "{commands} commands received {} responses",
+                answers.responses.len()
+            );
             tracing::error!(batch = %number, why, "the responses do not match the batch");
             self.refuse(&ProposeError::Unknown { why });
             return;
