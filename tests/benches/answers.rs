@@ -1,5 +1,5 @@
-//! Measures how fast a follower answers lists, explanations and pages of the console while others publish and
-//! webhooks are delivered: with few stored attempts, and with `ATTEMPTS` (default: 100,000).
+//! Measures how fast a follower serves lists, explanations and console pages while events are published and delivered.
+//! It runs with few stored attempts, and then with `ATTEMPTS` (default: 100,000).
 
 #![allow(
     clippy::print_stdout,
@@ -21,23 +21,24 @@ use pushrail_api::v1;
 use pushrail_api::v1::stats_client::StatsClient;
 use tonic::Status;
 
-/// Queries of each type.
+/// The number of queries of each type.
 const QUESTIONS: usize = 200;
-/// Requests for each page of the console.
+/// The number of requests for each console page.
 const PAGES: usize = 20;
 const FEW: usize = 10_000;
-/// Destinations of each event: a webhook, and others that take batches, so that millions of attempts take minutes.
+/// The number of destinations of each event. One is a webhook. The others accept batches, so that millions of attempts
+/// take only minutes.
 const DESTINATIONS: usize = 20;
-/// Event types. Each has its own destinations besides the webhook: 210 in all.
+/// The number of event types. Each has its own destinations besides the webhook, which gives 210 in total.
 const TYPES: usize = 11;
-/// Attempts that the load and the receiver remember at a time.
+/// The number of attempts that the load and the receiver keep in memory at a time.
 const PART: usize = 250_000;
 const LONG: Duration = Duration::from_secs(3600);
 
 #[tokio::main]
 async fn main() {
     if std::env::args().any(|argument| argument == "--list") {
-        // Answers a test runner that lists tests: there are none.
+        // A test runner requests the list of tests, and a benchmark has none.
         return;
     }
     let many = std::env::var("ATTEMPTS").map_or(100_000, |number| number.parse().unwrap());
@@ -115,7 +116,7 @@ fn plan(name: &str, events: usize) -> Plan {
     }
 }
 
-/// Publishes events and waits until all are delivered or dead; returns some of them.
+/// Publishes events, waits until all are delivered or dead, and returns some of them.
 async fn fill(cluster: &Cluster, name: &str, attempts: usize) -> Vec<String> {
     let events = attempts / DESTINATIONS;
     let begun = Instant::now();
@@ -151,8 +152,8 @@ async fn fill(cluster: &Cluster, name: &str, attempts: usize) -> Vec<String> {
         .collect()
 }
 
-/// Filling at full speed leaves compactions behind. Those of three nodes take all cores, and the times would be those of
-/// the scheduler.
+/// Waits for the compactions that follow a fill at full speed. On three nodes they use all cores, so the benchmark
+/// would measure the scheduler.
 async fn await_compactions(cluster: &Cluster) {
     eventually("no node compacts", LONG, || async {
         for address in cluster.http_addresses() {
@@ -222,7 +223,8 @@ async fn measure(publisher: ApiClient, api: &ApiClient, console: SocketAddr, eve
     took
 }
 
-/// Publishes 200 events a second. A load without pauses would take all cores, and the times would be those of the scheduler.
+/// Publishes 200 events a second. An unthrottled load would use all cores, so the benchmark would measure the
+/// scheduler.
 async fn publish_steadily(api: ApiClient) {
     let mut ticks = tokio::time::interval(Duration::from_millis(50));
     loop {

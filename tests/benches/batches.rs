@@ -1,6 +1,6 @@
-//! Measures deliveries in batches and by webhooks: `EVENTS` (default: 20,000) wait at a paused destination, and the
-//! time counts from its resumption until all are delivered. One receiver answers both at once with 200, so only
-//! Pushrail is measured.
+//! Compares batched delivery with webhook delivery. `EVENTS` (default: 20,000) events wait at a paused destination, and
+//! the benchmark measures the time from resuming it until all are delivered. One receiver responds to both with 200
+//! immediately, so only Pushrail is measured.
 
 #![allow(
     clippy::print_stdout,
@@ -17,7 +17,7 @@ use pushrail_api::v1;
 const ROUNDS: usize = 3;
 
 fn main() {
-    // Answers a test runner that lists tests: there are none.
+    // A test runner requests the list of tests, and a benchmark has none.
     if std::env::args().any(|argument| argument == "--list") {
         return;
     }

@@ -40,7 +40,7 @@ const WORKLOADS: [(&str, &[&str]); 8] = [
 ];
 
 fn main() {
-    // A test runner asks for the list of tests, and there are none.
+    // A test runner requests the list of tests, and a benchmark has none.
     if std::env::args().any(|argument| argument == "--list") {
         return;
     }
@@ -53,7 +53,7 @@ fn main() {
     {
         let mut runs = [Vec::new(), Vec::new()];
         for turn in 0..2 * rounds {
-            // Each binary is first in every second round.
+            // Each binary runs first in every other round.
             let which = (turn + turn / 2) % 2;
             runs[which].push(measure(&programs[which], arguments));
         }

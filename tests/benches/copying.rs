@@ -1,5 +1,4 @@
-//! Measures how much slower publishing and reading are while a node gets a copy of the state: `STATE_MIB` of it
-//! (default: 512).
+//! Measures how much publishing and reading slow down while a node receives a snapshot of `STATE_MIB` (default: 512).
 
 #![allow(
     clippy::print_stdout,
@@ -19,13 +18,13 @@ use pushrail_api::v1;
 
 const LONG: Duration = Duration::from_secs(900);
 const PAYLOAD: usize = 256 * 1024;
-/// Shortest time of a measurement.
+/// The minimum duration of a measurement.
 const SPAN: Duration = Duration::from_secs(6);
 
 #[tokio::main]
 async fn main() {
     if std::env::args().any(|argument| argument == "--list") {
-        // Answers a test runner that lists tests: there are none.
+        // A test runner requests the list of tests, and a benchmark has none.
         return;
     }
     let mebibytes: usize = std::env::var("STATE_MIB").map_or(512, |number| number.parse().unwrap());
@@ -104,7 +103,7 @@ async fn read(api: ApiClient, reads: Arc<AtomicU64>) {
     }
 }
 
-/// Whether the node is getting a copy of the state.
+/// Whether the node is receiving a snapshot.
 async fn copying(api: &ApiClient, away: u64) -> bool {
     let members = api.status().await.map(|status| status.members);
     members.is_ok_and(|members| {
@@ -114,7 +113,7 @@ async fn copying(api: &ApiClient, away: u64) -> bool {
     })
 }
 
-/// Returns acknowledged events and reads per second, over [`SPAN`] and as long as `goes_on`.
+/// Returns acknowledged events and reads per second. Measures for at least [`SPAN`], and while `goes_on` is true.
 async fn rate<F: Future<Output = bool>>(
     load: &Load,
     reads: &AtomicU64,

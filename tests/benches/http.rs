@@ -1,5 +1,6 @@
-//! Measures publishing over HTTP (the payload as the body) beside gRPC: `EVENTS` (default: 5,000) each way in every round,
-//! through the same three nodes and with as many callers. The ways take turns, so that a busy machine slows both.
+//! Compares publishing over HTTP, with the payload as the body, and over gRPC. In every round, each protocol publishes
+//! `EVENTS` (default: 5,000) events through the same three nodes with the same number of callers. The protocols
+//! alternate, so that a busy machine slows both.
 
 #![allow(
     clippy::print_stdout,
@@ -19,7 +20,7 @@ use reqwest::{Client, StatusCode};
 const ROUNDS: usize = 8;
 const PAYLOAD_BYTES: usize = 300;
 
-/// A way to publish.
+/// The protocol that publishes the events.
 #[derive(Clone)]
 enum Way {
     Http(Client, Vec<SocketAddr>),
@@ -27,7 +28,7 @@ enum Way {
 }
 
 fn main() {
-    // Answers a test runner that lists tests: there are none.
+    // A test runner requests the list of tests, and a benchmark has none.
     if std::env::args().any(|argument| argument == "--list") {
         return;
     }

@@ -22,7 +22,7 @@ const CALL_EVENTS: u64 = 500;
 
 #[tokio::main]
 async fn main() {
-    // A test runner lists the tests of every target.
+    // A test runner requests the list of tests, and a benchmark has none.
     if std::env::args().any(|argument| argument == "--list") {
         return;
     }

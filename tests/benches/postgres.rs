@@ -18,7 +18,7 @@ const ROUNDS: usize = 9;
 
 #[tokio::main]
 async fn main() {
-    // A test runner lists the tests of every target.
+    // A test runner requests the list of tests, and a benchmark has none.
     if std::env::args().any(|argument| argument == "--list") {
         return;
     }
@@ -34,7 +34,7 @@ async fn main() {
         }
         println!("{round:>6} {:>9.0} {:>9.0}", rates[0][round], rates[1][round]);
     }
-    // The machine's speed drifts, so each round is compared with itself.
+    // The machine's speed drifts, so rates are compared only within a round.
     let mut ratios: Vec<f64> = rates[1]
         .iter()
         .zip(&rates[0])

@@ -1,7 +1,8 @@
-//! Measures publishing one by one: plain, with a filter, with a transform, with private payloads, and plain on another binary
-//! (`OTHER`: its path). They take turns with `EVENTS` (default: 2,000) in each of `ROUNDS` (default: 31), so that a busy
-//! machine slows all. `WAYS=plain,filter` measures only those; the first is the one to compare with.
-//! Destinations are paused, unless `DELIVER` is set: then the time counts until all events are delivered.
+//! Measures publishing single events in several variants: plain, with a filter, with a transform, with private
+//! payloads, and plain on the binary at the path `OTHER`. In each of `ROUNDS` (default: 31) rounds, every variant
+//! publishes `EVENTS` (default: 2,000) events, so that a busy machine slows them all. `WAYS=plain,filter` selects
+//! variants, and the first is the baseline. Destinations are paused unless `DELIVER` is set, in which case the time
+//! includes delivery.
 
 #![allow(
     clippy::print_stdout,
@@ -27,7 +28,7 @@ const LONG: Duration = Duration::from_secs(600);
 
 #[tokio::main]
 async fn main() {
-    // Answers a test runner that lists tests: there are none.
+    // A test runner requests the list of tests, and a benchmark has none.
     if std::env::args().any(|argument| argument == "--list") {
         return;
     }
@@ -71,7 +72,7 @@ async fn main() {
     }
 }
 
-/// Runs this binary on the other one's data format, which shows what the rows of a later format cost.
+/// Runs this binary on the other binary's data format, which shows the cost of the rows that a later format adds.
 async fn upgraded(mut cluster: Cluster) -> Cluster {
     cluster.kill_all();
     for id in cluster.ids() {
@@ -91,7 +92,7 @@ async fn set_up(cluster: &Cluster, tenant: &str, receiver: &Receiver) {
         ..Default::default()
     };
     api.tenants().create(request).await.unwrap();
-    // Several, so that all nodes deliver, whichever shards they have.
+    // Use several destinations, so that every node delivers, whichever shards it owns.
     for number in 0..DESTINATIONS {
         let name = format!("hook-{number}");
         let request = v1::CreateDestinationRequest {

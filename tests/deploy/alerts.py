@@ -1,4 +1,4 @@
-"""Each alert fires on series that call for it, is quiet on sound ones, and names a section of the runbook."""
+"""Checks that each alert fires on the right series, is quiet on healthy ones, and names a section of the runbook."""
 
 import json
 from typing import Any
@@ -8,9 +8,9 @@ import yaml
 from commands import CACHE, DEPLOY, SCRATCH, Page, run, step
 
 FILE = DEPLOY / "monitoring/alerts.yml"
-# A value for each minute of two days, in promtool's notation.
+# One value for each minute of two days, in promtool's notation.
 ZERO, ONE = "0x2880", "1x2880"
-# The series of a sound node.
+# The series of a healthy node.
 SOUND = {
     "up": ONE,
     "pushrail_raft_is_leader": ONE,
@@ -34,7 +34,7 @@ SOUND = {
     "pushrail_awaits_resume": ZERO,
     "pushrail_certificate_end_timestamp_seconds": "9000000x2880",
 }
-# What differs from that where an alert has to fire.
+# For each alert, the series that differ from a healthy node's and must make it fire.
 TROUBLE = {
     "NotScraped": {"up": "1x2000"},
     "NodeDown": {"up": ZERO},

@@ -1,4 +1,4 @@
-"""Where things are, and how to run a command, wait for a condition and report a step."""
+"""Common paths, and helpers that run a command, wait for a condition and report a step."""
 
 import os
 import re
@@ -11,14 +11,14 @@ from pathlib import Path
 HERE = Path(__file__).parent
 DEPLOY = HERE.parent.parent / "deploy"
 CACHE = Path(os.environ["DEPLOY_CACHE"])
-# In memory, and seen by this run alone.
+# This directory is in memory, and visible only to this run.
 SCRATCH = CACHE / "scratch"
-# Seconds for anything: loaded machines are slow.
+# The timeout of every operation, in seconds. It is long because loaded machines are slow.
 PATIENCE = int(os.environ.get("DEPLOY_PATIENCE", "180"))
 
 
 class Failed(Exception):
-    """A command or a call failed: which one, and what it said."""
+    """A command or a call failed. The message names it and includes its output."""
 
     def __str__(self) -> str:
         return "\n".join(self.args)
@@ -36,7 +36,7 @@ def run(*command: str | Path, text: str = "") -> str:
 
 
 def fails(action: Callable[[], object]) -> str:
-    """Returns what a command says that has to fail."""
+    """Runs a command that must fail, and returns its error."""
     try:
         output = action()
     except Failed as failure:
@@ -45,7 +45,7 @@ def fails(action: Callable[[], object]) -> str:
 
 
 def eventually(what: str, condition: Callable[[], object]) -> None:
-    """Waits until the condition is true, and raises nothing."""
+    """Waits until the condition is true and raises no exception."""
     end = time.monotonic() + PATIENCE
     while True:
         try:
@@ -59,7 +59,7 @@ def eventually(what: str, condition: Callable[[], object]) -> None:
 
 @contextmanager
 def step(name: str) -> Iterator[None]:
-    """Prints whether what is inside passed."""
+    """Prints whether the enclosed block passed."""
     began, mark = time.monotonic(), "✗"
     try:
         yield

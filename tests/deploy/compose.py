@@ -1,4 +1,4 @@
-"""Runs the commands of deploy/docker/README.md. A stand-in for Compose starts real nodes as compose.yaml says."""
+"""Runs the commands of deploy/docker/README.md. A substitute for Compose starts real nodes from compose.yaml."""
 
 import shlex
 import shutil

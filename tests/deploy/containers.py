@@ -1,4 +1,4 @@
-"""Stands in for a container engine: builds the Dockerfile's last stage around the test binary, and runs containers."""
+"""Emulates a container engine. Builds the Dockerfile's last stage with the test binary, and runs containers."""
 
 import functools
 import json
@@ -70,7 +70,7 @@ class Container(Machine):
         self, name: str, command: list[str], user: str, variables: dict[str, str], mounts: list[Mount], read_only: bool
     ) -> None:
         uid, gid = user.split(":")
-        # The one setting that the tests add: their webhook has no public address.
+        # This is the only setting that the tests add. Their webhook has no public address.
         variables = image().environment | variables | {"PUSHRAIL_DELIVERY__ALLOWED_NETWORKS": NETWORK}
         self.prefix = shlex.split(f"setpriv --reuid {uid} --regid {gid} --clear-groups --no-new-privs env")
         self.prefix += [f"{name}={value}" for name, value in variables.items()]

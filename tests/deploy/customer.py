@@ -1,4 +1,4 @@
-"""An application that publishes over HTTPS, and the webhook that has to get every acknowledged event."""
+"""An application that publishes over HTTPS, and the webhook that must receive every acknowledged event."""
 
 import http.client
 import itertools
@@ -16,14 +16,14 @@ from typing import Any
 from commands import Failed, eventually, fails
 from machines import GATEWAY
 
-# Short at first, and long enough for a slow restore.
+# The retry delays are short at first, and last long enough in total for a slow restore.
 RETRIES = "--retry-floor 2s --retry-waits " + ",".join(["2s"] * 25 + ["20s"] * 25)
 
 _ports = itertools.count(9000)
 
 
 def https(host: str, port: int, path: str, trust: ssl.SSLContext, body: str | None = None, **headers: str) -> str:
-    """Returns the answer to a GET, or to a POST of the body, if it is a success."""
+    """Sends a GET, or a POST if there is a body, and returns the response if it is a success."""
     with closing(http.client.HTTPSConnection(host, port, context=trust, timeout=10)) as connection:
         try:
             connection.request("GET" if body is None else "POST", path, body, headers)
@@ -43,7 +43,7 @@ class Customer:
         self.hosts = hosts
         self.trust = ssl.create_default_context(cafile=authority)
         self.acknowledged: list[str] = []
-        # The events that each address has sent, and those that the webhook took.
+        # The events that each address has sent, and the events that the webhook accepted.
         self.sent: dict[str, set[str]] = {}
         self.taken: set[str] = set()
         self.is_down = False
@@ -94,7 +94,7 @@ class Customer:
 
     @contextmanager
     def publishing(self) -> Iterator[None]:
-        """Publishes while what is inside runs. Nothing may be lost."""
+        """Publishes while the enclosed block runs. No event may be lost."""
         done = threading.Event()
 
         def go_on() -> None:
@@ -117,7 +117,7 @@ class Customer:
         return self.acknowledged[-1]
 
     def check_nothing_lost(self) -> None:
-        """The cluster accepts an event, and all acknowledged ones are delivered and on record."""
+        """Checks that the cluster accepts an event, and that all acknowledged events are delivered and recorded."""
         self.is_down = False
         eventually("a publish", self.publish)
         eventually("all events arrive", lambda: self.taken >= set(self.acknowledged))
@@ -132,7 +132,7 @@ class Customer:
                 return events
 
     def check_protected(self, admin_key: str) -> None:
-        """Callers need a key, all ports have TLS, and the credential is sealed."""
+        """Checks that callers need a key, that all ports use TLS, and that the credential is encrypted."""
         host = self.hosts()[0]
         assert "API_KEY_REQUIRED" in fails(lambda: https(host, 7402, "/v1/tenants", self.trust))
         wanted = ['pushrail_credentials{state="sealed"} 1', 'pushrail_certificate_end_timestamp_seconds{kind="peer"}']

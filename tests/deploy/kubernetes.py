@@ -72,7 +72,7 @@ class Kubernetes:
             if one["kind"] == "Pod":
                 self.pods[name] = self._start(name, one["spec"])
             if one["kind"] == "StatefulSet":
-                # As if the image had changed.
+                # Restart the pods as if the image had changed.
                 for node in reversed(self.nodes):
                     self.stop_node(node)
                     self.start_node(node)
@@ -130,14 +130,14 @@ class Kubernetes:
         get = container[name]["httpGet"]
         ports = {port["name"]: port["containerPort"] for port in container["ports"]}
         assert get["scheme"] == "HTTPS" and self.pods[node].pid()
-        # The kubelet checks no certificate.
+        # The kubelet does not verify certificates.
         return https(self.pods[node].address, ports[get["port"]], get["path"], ssl._create_unverified_context())
 
     def wait(self, node: str, probe: str) -> None:
         eventually(f"{probe} of {node}", lambda: self.probe(node, probe))
 
     def check_objects(self) -> None:
-        """What no schema checks, and the stand-in takes for granted."""
+        """Checks what no schema checks and the substitute for `kubectl` assumes."""
         labels = self.stateful_set["template"]["metadata"]["labels"]
         names = self.objects["service/" + self.stateful_set["serviceName"]]
         assert names["clusterIP"] == "None" and names["publishNotReadyAddresses"]
@@ -185,7 +185,7 @@ def test() -> None:
         customer.check_nothing_lost()
         new.paste(page.block("Backup"))
     with step("kubernetes: lost majority"):
-        # Node 1 is asked first, and has applied what it acknowledges.
+        # The client calls node 1 first, and a node has applied every event that it acknowledges.
         customer.leave_one_waiting()
         for node in (new.nodes.pop(), new.nodes.pop()):
             new.pods.pop(node).power_off()

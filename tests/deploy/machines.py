@@ -1,4 +1,4 @@
-"""Machines made of namespaces: each has its own files, processes and address. Their network has no way out."""
+"""Machines simulated with namespaces. Each has its own files, processes and address, on an isolated network."""
 
 import itertools
 import os
@@ -11,10 +11,10 @@ from pathlib import Path
 from commands import CACHE, HERE, SCRATCH, eventually, run
 
 NETWORK = "10.74.0.0/24"
-# Where machines reach the tests.
+# The address at which the machines reach the tests.
 GATEWAY = "10.74.0.1"
 HOSTS = SCRATCH / "hosts"
-# From outside, to where inside, and whether it is read-only.
+# The path on the host, the path in the machine, and whether the mount is read-only.
 Mount = tuple[Path, str, bool]
 
 _numbers = itertools.count(2)
@@ -22,13 +22,13 @@ _naming = threading.Lock()
 
 
 def set_up() -> None:
-    """Makes the scratch directory and the network."""
+    """Creates the scratch directory and the network."""
     assert os.getpid() == 1, "tests/deploy/run starts this, in namespaces of its own"
     SCRATCH.mkdir(exist_ok=True)
     run("mount", "-t", "tmpfs", "tmpfs", SCRATCH)
     HOSTS.write_text("127.0.0.1 localhost\n")
     run("mount", "--bind", HOSTS, "/etc/hosts")
-    # Without a hardware address of its own, a bridge changes it as machines join, and the others lose the gateway.
+    # Without a fixed MAC address, a bridge changes its address as machines join, and the others lose the gateway.
     bridge = "link add name lan address 02:00:00:00:74:01 up type bridge"
     links = f"link set lo up\n{bridge}\naddress add {GATEWAY}/24 dev lan\n"
     run("ip", "-batch", "-", text=links)
@@ -89,7 +89,7 @@ class Machine:
         )
         run("unshare", flag, "ip", "-batch", "-", text=inside + "link set eth0 up\nlink set lo up\n")
         run("ip", "link", "set", f"port{self.number}", "master", "lan", "up")
-        # In place, since others read the file meanwhile: the name's former line becomes a comment.
+        # Edit the file in place, because other processes are reading it. The name's previous line becomes a comment.
         with _naming, HOSTS.open("r+") as hosts:
             lines = ["#" + line[1:] if line.split()[1] == self.name else line for line in hosts.readlines()]
             hosts.seek(0)
@@ -120,12 +120,12 @@ class Machine:
         eventually(f"{self.name} listens on {port}", listens)
 
     def power_off(self) -> None:
-        """Ends all processes at once. The address answers no more."""
+        """Kills all processes at once. The address no longer responds."""
         run("ip", "link", "set", f"port{self.number}", "down")
         self.crash()
 
     def crash(self) -> None:
-        """Ends all processes at once. The address refuses connections, so nobody waits for it."""
+        """Kills all processes at once. The address refuses connections, so clients do not wait for it."""
         self.process.kill()
         self.process.wait()
 

@@ -1,4 +1,4 @@
-"""Runs the tests that are named, or all, side by side."""
+"""Runs the named tests, or all of them, in parallel."""
 
 import os
 import signal
@@ -28,7 +28,7 @@ def main() -> None:
     names = sys.argv[1:] or list(TESTS)
     if not set(names) <= set(TESTS):
         sys.exit(f"usage: tests/deploy/run [{'|'.join(TESTS)} …]")
-    # This is the first process of its namespace: all others end with it.
+    # This is the first process of its namespace, so all others exit with it.
     signal.signal(signal.SIGINT, lambda *_: os._exit(130))
     machines.set_up()
     # The runbook takes longer than the others together.

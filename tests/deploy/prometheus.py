@@ -1,4 +1,4 @@
-"""A real Prometheus with the runbook's folder `monitoring`, which scrapes each second."""
+"""A real Prometheus that uses the runbook's folder `monitoring` and scrapes every second."""
 
 import http.client
 import json
@@ -41,7 +41,7 @@ def raises(alert: str) -> None:
 
 
 def check_queries() -> None:
-    """The nodes show each metric of the alerts, and each query of the dashboard has a result."""
+    """Checks that the nodes export every metric in the alerts, and that every dashboard query has a result."""
     for rule in alerts.rules():
         for metric in re.findall(r"pushrail_\w+", rule["expr"]):
             shows(metric)

@@ -41,7 +41,7 @@ class Runbook:
         return " ".join(self.servers[number].name for number in numbers)
 
     def check_members(self, *numbers: int) -> None:
-        """The folder and the cluster have the nodes on these hosts."""
+        """Checks that the folder and the cluster both list the nodes on these hosts."""
         status = self.pushrail("cluster status -o json")
         assert self.hosts() == [self.servers[number].name for number in numbers]
         assert {number for number, server in self.servers.items() if server.name in status} == set(numbers), status
@@ -54,7 +54,7 @@ class Runbook:
         run("env", *settings, DEPLOY / "debian/build", self.admin.path(f"{FOLDER}/{name}"), os.environ["PUSHRAIL"])
 
     def running_revision(self, number: int) -> str:
-        """That of the installed package, if the node runs its binary."""
+        """Checks that the node runs the installed binary, and returns the revision of its package."""
         server = self.servers[number]
         assert server.run("readlink", f"/proc/{self.unit(number, 'MainPID')}/exe") == "/usr/bin/pushrail\n"
         return server.run("dpkg-query", "--show", "pushrail").strip().rpartition("-")[2]
@@ -133,7 +133,7 @@ def damaged_data(book: Runbook) -> None:
         fails(lambda: book.servers[4].shell("systemctl start pushrail"))
         assert (book.unit(4, "ExecMainStatus"), book.unit(4, "SubState")) == ("65", "failed")
         prometheus.raises("NodeDown")
-        # No block takes a second node away.
+        # No block of the runbook stops a second node while one is down.
         assert "node 4 is not ready" in fails(lambda: book.paste("Upgrade"))
         assert "node 4 is not ready" in fails(lambda: book.paste("Damaged data", answers="5"))
 
@@ -186,7 +186,7 @@ def backup(book: Runbook) -> None:
 
 
 def lost_majority(book: Runbook) -> None:
-    # Two of four survive, and the best one is not the first.
+    # Two of four nodes survive, and the best one to restore from is not the first.
     book.paste("Add a node", answers=f"6 {book.new_hosts(6)}")
     assert "has a majority" in fails(lambda: book.paste("Lost majority", 1, "4"))
     assert "has a majority" in fails(lambda: book.paste("Lost majority", 2, "4"))

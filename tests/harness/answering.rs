@@ -1,4 +1,4 @@
-//! Sends a scripted answer. The receiver calls it for each request.
+//! Sends a scripted response. The receiver calls this for each request.
 
 use std::time::Duration;
 
@@ -10,7 +10,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::behaviour::Answer;
 
-/// Answers a request. Held requests end when they are released, and all end when the receiver stops.
+/// Responds to a request. A held request completes when it is released, and all requests complete when the receiver
+/// stops.
 pub(crate) async fn respond(
     answer: Answer,
     mut released: watch::Receiver<bool>,
@@ -31,7 +32,7 @@ pub(crate) async fn respond(
             response
         }
         Answer::Late { status, after } => {
-            // The answer is the same after the delay and when the receiver stops.
+            // The response is the same whether the delay elapses or the receiver stops.
             drop(tokio::time::timeout(after, stop.cancelled()).await);
             response(status, Body::empty())
         }

@@ -28,19 +28,19 @@ pub struct ApiClient {
 /// A webhook to create, with short retry delays.
 #[derive(Clone, Debug)]
 pub struct Webhook {
-    /// Its tenant.
+    /// The tenant.
     pub tenant: String,
-    /// Its id.
+    /// The destination's id.
     pub destination: String,
-    /// Its URL.
+    /// The webhook's URL.
     pub url: String,
     /// The delays before the retries.
     pub waits: Vec<Duration>,
-    /// The minimum delay after a sign of load, such as a 503 or a timeout.
+    /// The minimum retry delay after a sign of overload, such as a 503 or a timeout.
     pub floor: Duration,
-    /// How long retries go on.
+    /// The retry window.
     pub window: Duration,
-    /// Attempts at a time; 0: the default.
+    /// The maximum number of concurrent attempts, or 0 for the default.
     pub concurrency: u32,
     /// JSON object of public headers.
     pub headers: String,
@@ -73,7 +73,7 @@ impl ApiClient {
         Self::over(node, endpoint)
     }
 
-    /// The same with TLS, for a node whose certificate this authority has signed.
+    /// Creates a client that uses TLS, for a node whose certificate this authority has signed.
     pub fn with_tls(node: u64, address: SocketAddr, authority: &Path) -> Self {
         let pem = std::fs::read(authority).expect("an authority");
         let tls = ClientTlsConfig::new().ca_certificate(Certificate::from_pem(pem));
@@ -101,52 +101,52 @@ impl ApiClient {
         self.channel.clone()
     }
 
-    /// Its `Publisher`.
+    /// Returns a client for the `Publisher` service.
     pub fn publisher(&self) -> PublisherClient<Channel> {
         PublisherClient::new(self.channel.clone())
     }
 
-    /// Its `Tenants`.
+    /// Returns a client for the `Tenants` service.
     pub fn tenants(&self) -> TenantsClient<Channel> {
         TenantsClient::new(self.channel.clone())
     }
 
-    /// Its `Destinations`.
+    /// Returns a client for the `Destinations` service.
     pub fn destinations(&self) -> DestinationsClient<Channel> {
         DestinationsClient::new(self.channel.clone())
     }
 
-    /// Its `Routes`.
+    /// Returns a client for the `Routes` service.
     pub fn routes(&self) -> RoutesClient<Channel> {
         RoutesClient::new(self.channel.clone())
     }
 
-    /// Its `Events`.
+    /// Returns a client for the `Events` service.
     pub fn events(&self) -> EventsClient<Channel> {
         EventsClient::new(self.channel.clone())
     }
 
-    /// Its `Attempts`.
+    /// Returns a client for the `Attempts` service.
     pub fn attempts(&self) -> AttemptsClient<Channel> {
         AttemptsClient::new(self.channel.clone())
     }
 
-    /// Its `Deliveries`.
+    /// Returns a client for the `Deliveries` service.
     pub fn deliveries(&self) -> DeliveriesClient<Channel> {
         DeliveriesClient::new(self.channel.clone())
     }
 
-    /// Its `DeadLetters`.
+    /// Returns a client for the `DeadLetters` service.
     pub fn dead_letters(&self) -> DeadLettersClient<Channel> {
         DeadLettersClient::new(self.channel.clone())
     }
 
-    /// Its `Changes`.
+    /// Returns a client for the `Changes` service.
     pub fn changes(&self) -> ChangesClient<Channel> {
         ChangesClient::new(self.channel.clone())
     }
 
-    /// Its `Cluster`.
+    /// Returns a client for the `Cluster` service.
     pub fn cluster(&self) -> ClusterClient<Channel> {
         ClusterClient::new(self.channel.clone())
     }
@@ -291,7 +291,7 @@ impl ApiClient {
             .into_inner())
     }
 
-    /// Reads a job over dead letters from the latest state.
+    /// Reads a dead-letter job from the latest state.
     pub async fn job(&self, tenant: &str, job: &str) -> Result<v1::DeadLetterJob, Status> {
         let request = v1::GetDeadLetterJobRequest {
             tenant: tenant.to_owned(),
@@ -302,7 +302,7 @@ impl ApiClient {
         found.ok_or_else(|| Status::internal("an answer without a job"))
     }
 
-    /// Starts a job over all dead letters of a destination; a repeat with the same request id is harmless.
+    /// Starts a job for all dead letters of a destination. Repeating the call with the same request id is safe.
     pub async fn start_job(
         &self,
         tenant: &str,
@@ -343,7 +343,7 @@ impl ApiClient {
 pub fn incompressible(seed: u64, bytes: usize) -> Vec<u8> {
     let mut state = seed + 1;
     let mut next = || {
-        // Knuth's MMIX generator; its high bits are the good ones.
+        // This is Knuth's MMIX generator. Its high bits are the most random.
         state = state
             .wrapping_mul(6_364_136_223_846_793_005)
             .wrapping_add(1_442_695_040_888_963_407);
@@ -364,21 +364,21 @@ pub fn event(tenant: &str, event_type: &str, payload: impl Into<Vec<u8>>) -> v1:
     }
 }
 
-/// Reads the node's own state.
+/// The consistency that reads the node's own state.
 pub fn local() -> v1::Consistency {
     v1::Consistency {
         level: Some(v1::consistency::Level::Local(v1::consistency::Local {})),
     }
 }
 
-/// Reads at least a token's state.
+/// The consistency that reads a state at least as recent as the token.
 pub fn at_least(token: &str) -> v1::Consistency {
     v1::Consistency {
         level: Some(v1::consistency::Level::AtLeast(token.to_owned())),
     }
 }
 
-/// Reads the latest state.
+/// The consistency that reads the latest state.
 pub fn linearizable() -> v1::Consistency {
     v1::Consistency {
         level: Some(v1::consistency::Level::Linearizable(

@@ -1,5 +1,5 @@
-//! Compares acknowledged events with the explanations of a node and with the requests that the receiver got, and
-//! lists every mismatch.
+//! Compares acknowledged events with a node's explanations and with the requests that the receiver recorded, and lists
+//! every mismatch.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,13 +18,13 @@ const ASKED_AT_ONCE: usize = 32;
 /// A destination and its receiver.
 #[derive(Clone)]
 pub struct Endpoint {
-    /// Its tenant.
+    /// The tenant.
     pub tenant: String,
-    /// Its id.
+    /// The destination's id.
     pub destination: String,
     /// The receiver.
     pub receiver: Arc<Receiver>,
-    /// Its path at the receiver.
+    /// The destination's path at the receiver.
     pub path: String,
 }
 

@@ -1,4 +1,5 @@
-//! Scripts for the receiver's paths: functions from earlier requests to an answer, with names for the usual ones.
+//! Scripts for the receiver's paths. A script computes a response from the earlier requests, and the common scripts
+//! have names.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,13 +7,13 @@ use std::time::Duration;
 /// The number of earlier requests.
 #[derive(Clone, Copy, Debug)]
 pub struct Seen {
-    /// To the path.
+    /// The number of earlier requests to the path.
     pub of_path: usize,
-    /// With this event's `webhook-id`.
+    /// The number of earlier requests with this event's `webhook-id`.
     pub of_event: usize,
 }
 
-/// One answer.
+/// One response.
 #[derive(Clone, Debug)]
 pub enum Answer {
     /// A status, with headers and a body.
@@ -31,13 +32,13 @@ pub enum Answer {
         /// How long the request is held.
         after: Duration,
     },
-    /// No answer until the receiver releases it; then this status.
+    /// Holds the request until the receiver releases it, and then responds with this status.
     Hold(u16),
     /// A status and an endless body.
     Endless {
         /// The status.
         status: u16,
-        /// Pause between two pieces of 4 KiB.
+        /// The pause between two chunks of 4 KiB.
         pause: Duration,
     },
     /// Breaks the connection without a response.
@@ -65,17 +66,17 @@ impl Behaviour {
         Self(Arc::new(script))
     }
 
-    /// Always answers this status.
+    /// Always responds with this status.
     pub fn always(status: u16) -> Self {
         Self::of(move |_| Answer::status(status))
     }
 
-    /// `status` for the first `times` requests of each event, then 200.
+    /// Responds with `status` to the first `times` requests of each event, and then with 200.
     pub fn first(times: usize, status: u16) -> Self {
         Self::of(move |seen| Answer::status(if seen.of_event < times { status } else { 200 }))
     }
 
-    /// `status` with a `Retry-After` for the first `times` requests of each event, then 200.
+    /// Responds with `status` and a `Retry-After` to the first `times` requests of each event, and then with 200.
     pub fn asks_to_wait(times: usize, status: u16, retry_after: &str) -> Self {
         let retry_after = retry_after.to_owned();
         Self::of(move |seen| {
@@ -90,7 +91,7 @@ impl Behaviour {
         })
     }
 
-    /// Breaks the connection for the first `times` requests of each event, then answers 200.
+    /// Breaks the connection for the first `times` requests of each event, and then responds with 200.
     pub fn hangs_up(times: usize) -> Self {
         Self::of(move |seen| {
             if seen.of_event < times {
@@ -101,17 +102,17 @@ impl Behaviour {
         })
     }
 
-    /// Answers a status and an endless body.
+    /// Responds with a status and an endless body.
     pub fn endless(status: u16, pause: Duration) -> Self {
         Self::of(move |_| Answer::Endless { status, pause })
     }
 
-    /// Answers 200 after a delay.
+    /// Responds with 200 after a delay.
     pub fn slow(after: Duration) -> Self {
         Self::of(move |_| Answer::Late { status: 200, after })
     }
 
-    /// Does not answer until released.
+    /// Does not respond until the receiver releases the request.
     pub fn hold() -> Self {
         Self::of(|_| Answer::Hold(200))
     }
@@ -122,7 +123,7 @@ impl Behaviour {
 }
 
 impl Default for Behaviour {
-    /// Answers 200.
+    /// Responds with 200.
     fn default() -> Self {
         Self::always(200)
     }

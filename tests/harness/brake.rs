@@ -1,5 +1,4 @@
-//! Stops one thread of a real process while the others run, so that a node's state stands still and its log does
-//! not.
+//! Stops one thread of a real process while the others run, so that a node's log grows but its state does not advance.
 
 use std::cell::Cell;
 use std::fs;
@@ -12,21 +11,23 @@ use crate::process::{Outlives, Process, Signal};
 /// The thread that applies committed entries.
 pub const APPLY: &str = "apply";
 
-/// Consecutive checks in which tracer and thread must be idle; then the thread stops at its next system call.
+/// The number of consecutive checks in which the tracer and the thread must be idle. After that, the thread stops at
+/// its next system call.
 const AT_REST: u32 = 5;
 
-/// Keeps the thread stopped while it lives.
+/// Keeps the thread stopped until this is dropped.
 #[derive(Debug)]
 pub struct Brake {
-    // The stopped tracer stops the thread at its next system call; the tracer's end releases it.
+    // While the tracer is stopped, the thread blocks at its next system call. It resumes when the tracer exits.
     _tracer: Process,
 }
 
 impl Brake {
-    /// Stops the thread with this name. It must be idle: then it stops at its next work and holds no lock.
+    /// Stops the thread with this name. The thread must be idle, so that it holds no lock when it stops at its next
+    /// task.
     ///
     /// # Panics
-    /// If there is no such thread, or no `strace`: `tests/run` installs it.
+    /// If there is no such thread, or if `strace` is missing. `tests/run` installs it.
     pub async fn on(pid: u32, thread: &str) -> Self {
         let task = find(pid, thread).expect("a thread of this name");
         let id = task.file_name().expect("a thread's number").to_string_lossy();

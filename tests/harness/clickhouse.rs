@@ -11,7 +11,7 @@ use crate::http;
 use crate::ports::Port;
 use crate::process::{Outlives, Process};
 
-/// The credential of its user.
+/// The credential of the server's user.
 pub const CREDENTIAL: &str = r#"{"user":"pushrail","password":"correct horse"}"#;
 
 /// A server with an empty directory.
@@ -19,7 +19,7 @@ pub struct ClickHouse {
     http: Port,
     _tcp: Port,
     process: Option<Process>,
-    // Last, so that the server has ended before its files are removed.
+    // Order: this field is last, so that the server exits before its files are removed.
     directory: TempDir,
 }
 
@@ -27,7 +27,7 @@ impl ClickHouse {
     /// Starts a server.
     ///
     /// # Panics
-    /// If there is none: `tests/run` installs it.
+    /// If the server is not installed. `tests/run` installs it.
     pub async fn start() -> Self {
         let (http, tcp) = (Port::reserve(), Port::reserve());
         let directory = tempfile::tempdir().expect("a temporary directory");
@@ -64,12 +64,12 @@ impl ClickHouse {
         server
     }
 
-    /// Its URL.
+    /// The server's URL.
     pub fn url(&self) -> String {
         format!("http://{}", self.http.address())
     }
 
-    /// Starts it again.
+    /// Starts the server again.
     pub async fn up(&mut self) {
         let config = self.directory.path().join("config.xml");
         let args = [format!("--config-file={}", config.display())];
@@ -82,15 +82,15 @@ impl ClickHouse {
         .await;
     }
 
-    /// Kills it.
+    /// Kills the server.
     pub fn down(&mut self) {
         self.process = None;
     }
 
-    /// Returns the answer to a statement.
+    /// Runs a statement and returns its result.
     ///
     /// # Panics
-    /// If it refuses.
+    /// If the server rejects the statement.
     pub async fn ask(&self, statement: &str) -> String {
         self.try_ask(statement).await.expect("an answer of ClickHouse")
     }

@@ -1,4 +1,4 @@
-//! A cluster of three to five real nodes, and faults for it. When a test fails, the end of each node's log is
+//! A cluster of three to five real nodes, with fault injection. When a test fails, the end of each node's log is
 //! printed.
 
 use std::io::Write as _;
@@ -17,9 +17,9 @@ use crate::process::{Outlives, Signal};
 use crate::proxy::Network;
 use crate::tls::{Certificates, Secured};
 
-/// Time for a cluster to form or to recover, on loaded machines.
+/// The time that a cluster may take to form or to recover, even on a loaded machine.
 pub const READY_WITHIN: Duration = Duration::from_secs(30);
-/// Time for a majority to elect a leader.
+/// The time that a majority may take to elect a leader.
 pub const LEADER_WITHIN: Duration = Duration::from_secs(15);
 
 /// The options of a cluster.
@@ -56,13 +56,13 @@ impl Shape {
         self
     }
 
-    /// Makes links cuttable.
+    /// Lets the test cut the links between nodes.
     pub fn cuttable(mut self) -> Self {
         self.cuttable = true;
         self
     }
 
-    /// Makes wall clocks settable.
+    /// Lets the test set the nodes' wall clocks.
     pub fn settable_walls(mut self) -> Self {
         self.settable_walls = true;
         self
@@ -86,7 +86,7 @@ impl Shape {
         self
     }
 
-    /// Gives each node its certificate of these, for its ports or some of them.
+    /// Gives each node its certificate, for all of its ports or some of them.
     pub fn certificates(mut self, certificates: &Certificates, secured: Secured) -> Self {
         self.certificates = Some((certificates.clone(), secured));
         self
@@ -106,7 +106,7 @@ pub struct Cluster {
     nodes: Vec<Node>,
     network: Option<Network>,
     settings: Vec<String>,
-    // Last, so that the nodes have ended before their files are removed.
+    // Order: this field is last, so that the nodes exit before their files are removed.
     directory: TempDir,
 }
 
@@ -198,7 +198,7 @@ impl Cluster {
         let address = node.http_address();
         self.nodes.push(node);
         self.restart(id);
-        // A node serves HTTP last.
+        // The HTTP port is the last that a node opens.
         eventually("the new node serves", READY_WITHIN, || {
             http::get(address, "/healthz")
         })
@@ -240,7 +240,7 @@ impl Cluster {
         }
     }
 
-    /// Waits until every running node serves, one leads, and every shard has an owner that runs.
+    /// Waits until every running node serves requests, one is the leader, and every shard has a running owner.
     pub async fn ready(&mut self) {
         let running: Vec<u64> = self.running();
         let apis: Vec<ApiClient> = running.iter().map(|id| self.api(*id)).collect();
@@ -274,7 +274,7 @@ impl Cluster {
         .await;
     }
 
-    /// Waits until a node owns about as many shards as the others; a restarted node gets them after it is ready.
+    /// Waits until a node owns about as many shards as the others. A restarted node gets its shards after it is ready.
     pub async fn has_its_share(&self, id: u64) {
         let apis = self.apis();
         let share = 1024 / (u32::try_from(apis.len()).expect("a few nodes") + 1);
@@ -395,7 +395,7 @@ impl Cluster {
         self.leader_among(&self.running()).await
     }
 
-    /// The leader that these nodes agree on, one of themselves.
+    /// The leader that these nodes agree on, which must be one of them.
     pub async fn leader_among(&self, ids: &[u64]) -> u64 {
         eventually("a leader", LEADER_WITHIN, || async {
             let mut found = Vec::new();
@@ -417,7 +417,7 @@ impl Cluster {
         .await
     }
 
-    /// A running node that does not lead.
+    /// A running node that is not the leader.
     pub async fn follower(&self) -> u64 {
         let leader = self.leader().await;
         self.running()
@@ -448,7 +448,7 @@ impl Cluster {
         .await
     }
 
-    /// Panics if a node ended by itself.
+    /// Panics if a node exited unexpectedly.
     pub fn check(&mut self) {
         for node in &mut self.nodes {
             if let Err(why) = node.check() {
@@ -462,7 +462,7 @@ impl Drop for Cluster {
     fn drop(&mut self) {
         if std::thread::panicking() {
             let logs: Vec<String> = self.nodes.iter().map(Node::tail).collect();
-            // A closed stderr is no error.
+            // Ignore the error if stderr is closed.
             drop(writeln!(std::io::stderr(), "{}", logs.join("\n")));
         }
     }
@@ -473,7 +473,7 @@ pub fn node_of(member: &v1::Member) -> u64 {
     member.addresses.as_ref().map_or(0, |addresses| addresses.node)
 }
 
-/// Prints a status on one line.
+/// Formats a status as one line.
 pub fn brief(status: &v1::ClusterStatusResponse) -> String {
     let members: Vec<String> = status
         .members

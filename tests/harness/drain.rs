@@ -1,4 +1,4 @@
-//! Measures how fast a destination of the tenant `acme` works off a backlog.
+//! Measures how fast a destination of the tenant `acme` drains a backlog.
 
 use std::time::{Duration, Instant};
 
@@ -9,7 +9,7 @@ use crate::load::{Load, Plan};
 
 const LONG: Duration = Duration::from_secs(300);
 
-/// Returns deliveries per second after the resumption of a destination with waiting events.
+/// Resumes a destination that has a backlog, and returns the deliveries per second.
 pub async fn drained(
     cluster: &Cluster,
     api: &ApiClient,

@@ -1,6 +1,6 @@
-//! Measures one tenant's latency from the call to the receiver, with and without another tenant whose destination
-//! hangs under a backlog. Both are measured in turns in one cluster, so that the machine's other load affects both.
-//! Used by the test and the bench of fairness.
+//! Measures one tenant's latency from the publish call to the receiver, with and without another tenant whose
+//! destination hangs and has a backlog. The two cases alternate in one cluster, so that other load on the machine
+//! affects both. The fairness test and the fairness benchmark both use this.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -25,9 +25,9 @@ const PACE: Duration = Duration::from_millis(10);
 /// The parameters of a measurement.
 #[derive(Clone, Copy, Debug)]
 pub struct Trial {
-    /// Due deliveries of the hanging destination.
+    /// The number of due deliveries at the hanging destination.
     pub backlog: usize,
-    /// Its attempts at a time.
+    /// The hanging destination's maximum number of concurrent attempts.
     pub concurrency: u32,
     /// The time limit of each attempt.
     pub attempt_timeout: Duration,
@@ -93,7 +93,7 @@ pub async fn measure(trial: Trial) -> Measured {
         measured.beside.0.extend(beside);
         measured.hung += silent.taken() - before;
         api.pause(NOISY, &noisy).await.expect("a pause");
-        // Hanging attempts end before the next round.
+        // Let the hanging attempts finish before the next round.
         idle(&silent).await;
     }
     let noisy = api.destination(NOISY, &noisy).await.expect("the destination");

@@ -1,4 +1,4 @@
-//! HTTP requests of tests. Each has its own connection, because nodes restart between requests.
+//! HTTP requests for tests. Each uses its own connection, because nodes restart between requests.
 
 use std::net::SocketAddr;
 
@@ -17,7 +17,7 @@ pub async fn post_json(address: SocketAddr, path: &str, json: &str) -> Result<(u
     send(request.body(json.to_owned())).await
 }
 
-/// Begins a request without TLS.
+/// Returns a builder for a request without TLS.
 pub fn request(method: Method, address: SocketAddr, path: &str) -> RequestBuilder {
     let client = client().build().expect("an HTTP client");
     client.request(method, format!("http://{address}{path}"))
@@ -31,7 +31,7 @@ pub async fn send(request: RequestBuilder) -> Result<(u16, String), String> {
     Ok((status, body))
 }
 
-/// Begins a client that uses no proxy, follows no redirect and trusts no certificate authority.
+/// Returns a builder for a client that uses no proxy, follows no redirects and trusts no certificate authority.
 pub fn client() -> ClientBuilder {
     // This fails only if the provider is already installed.
     rustls::crypto::ring::default_provider().install_default().ok();

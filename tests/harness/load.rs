@@ -1,5 +1,5 @@
-//! Publishes a load: in batches, through every node, each event with its own idempotency key and repeated until it
-//! is acknowledged. Records what was acknowledged and when.
+//! Publishes a load in batches through every node. Each event has its own idempotency key and is retried until it is
+//! acknowledged. The load records which events were acknowledged, and when.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -15,9 +15,9 @@ use crate::eventually::{Pauses, poll};
 /// The parameters of a load.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// The tenants, in turn.
+    /// The tenants, which are used in turn.
     pub tenants: Vec<String>,
-    /// The types, in turn.
+    /// The event types, which are used in turn.
     pub event_types: Vec<String>,
     /// The number of events; `usize::MAX` for no limit.
     pub events: usize,
@@ -34,21 +34,21 @@ pub struct Plan {
 /// An acknowledged event.
 #[derive(Clone, Debug)]
 pub struct Acknowledged {
-    /// Its id.
+    /// The event's id.
     pub event: String,
-    /// Its tenant.
+    /// The tenant.
     pub tenant: String,
-    /// Its payload.
+    /// The event's payload.
     pub payload: Vec<u8>,
     /// The number of its deliveries.
     pub deliveries: u32,
-    /// The token of a state with the event.
+    /// The consistency token of a state that contains the event.
     pub token: String,
     /// The node that acknowledged it.
     pub node: u64,
     /// When it was acknowledged.
     pub at: Instant,
-    /// Whether a repeated call was acknowledged.
+    /// Whether the event was acknowledged as a duplicate, after a retry.
     pub duplicate: bool,
 }
 
@@ -63,7 +63,7 @@ struct Shared {
     plan: Plan,
     apis: Vec<ApiClient>,
     next: AtomicUsize,
-    // Events below this number are published; lowering it ends the load.
+    // Only events with a lower number are published. Lowering this stops the load.
     end: AtomicUsize,
     record: Mutex<Record>,
 }
@@ -100,7 +100,7 @@ impl Load {
         self.shared.record().acknowledged.len()
     }
 
-    /// The number of repeated calls.
+    /// The number of retried calls.
     pub fn repeats(&self) -> usize {
         self.shared.record().repeats
     }
@@ -177,7 +177,7 @@ impl Shared {
     }
 }
 
-/// The longest time between two acknowledgements, the time before the first one included.
+/// The longest time between two acknowledgements, including the time before the first one.
 pub fn longest_pause(began: Instant, acknowledged: &[Acknowledged]) -> Duration {
     let mut times: Vec<Instant> = acknowledged.iter().map(|one| one.at).collect();
     times.push(began);
@@ -205,7 +205,7 @@ async fn publish_all(shared: Arc<Shared>, caller: usize) {
             let api = &shared.apis[turn % shared.apis.len()];
             turn += 1;
             if !publish_once(&shared, api, &mut open).await {
-                // Continues with the next node after a pause, so that a cluster without a leader is not flooded.
+                // Pause before trying the next node, so that a cluster without a leader is not flooded.
                 pauses.pass().await;
             }
         }

@@ -12,7 +12,7 @@ use crate::ports::Port;
 use crate::process::{Outlives, Process, Signal, pushrail, tail};
 use crate::wall::WallClock;
 
-/// A node; not running until it is started.
+/// A node, which does not run until it is started.
 #[derive(Debug)]
 pub struct Node {
     id: u64,
@@ -25,7 +25,7 @@ pub struct Node {
     stderr: Option<PathBuf>,
     outlives: Outlives,
     program: PathBuf,
-    // Its API client speaks TLS if this is given.
+    // If this is set, the node's API client uses TLS.
     authority: Option<PathBuf>,
     process: Option<Process>,
 }
@@ -37,7 +37,7 @@ impl Node {
         Self::at(id, ports, directory, settings)
     }
 
-    /// As [`Node::new`], with these ports for clients, peers and HTTP.
+    /// Like [`Node::new`], with these ports for clients, peers and HTTP.
     pub fn at(id: u64, [client, peer, http]: [Port; 3], directory: &Path, settings: &[String]) -> Self {
         Self {
             id,
@@ -65,14 +65,13 @@ impl Node {
         program.clone_into(&mut self.program);
     }
 
-    /// Makes its wall clock settable from the next start on.
+    /// Makes the node's wall clock settable from its next start.
     pub fn settable_wall(&mut self) {
         let file = self.directory.join(format!("node-{}.wall", self.id));
         self.wall = Some(WallClock::new(file));
     }
 
-    /// Makes its wall clock and its monotonic clock settable from the next start on, as after a suspension of the
-    /// machine.
+    /// Makes the node's wall clock and monotonic clock settable from its next start, to simulate a suspended machine.
     pub fn suspendable(&mut self) {
         let file = self.directory.join(format!("node-{}.wall", self.id));
         self.wall = Some(WallClock::with_counting(file));
@@ -83,10 +82,10 @@ impl Node {
         self.stderr = Some(path.to_owned());
     }
 
-    /// Its wall clock.
+    /// The node's wall clock.
     ///
     /// # Panics
-    /// If it is the machine's.
+    /// If the clock is not settable.
     pub fn wall(&self) -> &WallClock {
         self.wall.as_ref().expect("a node whose wall clock can be set")
     }
@@ -96,37 +95,37 @@ impl Node {
         [self.client, self.peer, self.http] = [Port::reserve(), Port::reserve(), Port::reserve()];
     }
 
-    /// Its id.
+    /// The node's id.
     pub fn id(&self) -> u64 {
         self.id
     }
 
-    /// Its address for clients.
+    /// The node's address for clients.
     pub fn client_address(&self) -> SocketAddr {
         self.client.address()
     }
 
-    /// Its address for other nodes.
+    /// The node's address for other nodes.
     pub fn peer_address(&self) -> SocketAddr {
         self.peer.address()
     }
 
-    /// Its address for health checks and metrics.
+    /// The node's address for health checks and metrics.
     pub fn http_address(&self) -> SocketAddr {
         self.http.address()
     }
 
-    /// Its data directory.
+    /// The node's data directory.
     pub fn data_dir(&self) -> PathBuf {
         self.directory.join(format!("node-{}", self.id))
     }
 
-    /// Its log file.
+    /// The node's log file.
     pub fn log(&self) -> PathBuf {
         self.directory.join(format!("node-{}.log", self.id))
     }
 
-    /// Its API client.
+    /// An API client for the node.
     pub fn api(&self) -> ApiClient {
         match &self.authority {
             Some(authority) => ApiClient::with_tls(self.id, self.client_address(), authority),
@@ -134,7 +133,7 @@ impl Node {
         }
     }
 
-    /// Lets its API clients speak TLS from now on, and trust this authority.
+    /// Makes the node's API clients use TLS and trust this authority from now on.
     pub fn trust(&mut self, authority: &Path) {
         self.authority = Some(authority.to_owned());
     }
@@ -195,15 +194,15 @@ impl Node {
         self.process.insert(process).pid()
     }
 
-    /// Whether it has a process; one that has ended counts until it is reaped.
+    /// Whether the node has a process. This includes a process that has exited but has not been reaped.
     pub fn runs(&self) -> bool {
         self.process.is_some()
     }
 
-    /// Its process.
+    /// The node's process.
     ///
     /// # Panics
-    /// If it is not running.
+    /// If the node is not running.
     pub fn process(&mut self) -> &mut Process {
         self.process.as_mut().expect("a running node")
     }
@@ -216,14 +215,14 @@ impl Node {
         Some(pid)
     }
 
-    /// Kills it with SIGKILL.
+    /// Kills the node with SIGKILL.
     pub fn kill(&mut self) {
         if let Some(mut process) = self.process.take() {
             process.kill();
         }
     }
 
-    /// Stops it with SIGTERM; returns the exit status.
+    /// Stops the node with SIGTERM, and returns the exit status.
     pub async fn terminate(&mut self, within: Duration) -> ExitStatus {
         self.process().signal(Signal::Term);
         let ended = self.process().end(within).await;
@@ -240,7 +239,7 @@ impl Node {
         }
     }
 
-    /// Returns an error if it has ended by itself.
+    /// Returns an error if the node has exited unexpectedly.
     pub fn check(&mut self) -> Result<(), String> {
         let Some(process) = &mut self.process else {
             return Ok(());
@@ -267,7 +266,7 @@ impl Node {
     }
 }
 
-/// Returns a command with its stderr redirected; the shell executes the program, so the process id stays the same.
+/// Returns a command with its stderr redirected. The shell uses `exec`, so the process id stays the same.
 fn to_stderr(path: &Path, program: &Path, args: Vec<String>) -> (PathBuf, Vec<String>) {
     let script = format!("exec \"$0\" \"$@\" 2>>'{}'", path.display());
     let mut all = vec!["-c".to_owned(), script, program.display().to_string()];

@@ -11,14 +11,14 @@ use crate::eventually::eventually;
 use crate::ports::Port;
 use crate::process::{Outlives, Process};
 
-/// The credential of its user.
+/// The credential of the server's user.
 pub const CREDENTIAL: &str = r#"{"user":"pushrail","password":"correct horse"}"#;
 
 /// A server with an empty database `shop`, a user and a self-signed certificate.
 pub struct Postgres {
     port: Port,
     process: Option<Process>,
-    // Last, so that the server has ended before its files are removed.
+    // Order: this field is last, so that the server exits before its files are removed.
     directory: TempDir,
 }
 
@@ -26,7 +26,7 @@ impl Postgres {
     /// Starts a server.
     ///
     /// # Panics
-    /// If there is none: `tests/run` installs it.
+    /// If the server is not installed. `tests/run` installs it.
     pub async fn start() -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let at = directory.path();
@@ -65,17 +65,17 @@ impl Postgres {
         server
     }
 
-    /// Its URL, with these options.
+    /// The server's URL, with these options.
     pub fn url(&self, options: &str) -> String {
         format!("postgres://{}/shop{options}", self.port.address())
     }
 
-    /// Its certificate in PEM, for the name `localhost`.
+    /// The server's certificate in PEM, for the name `localhost`.
     pub fn certificate(&self) -> String {
         fs::read_to_string(self.directory.path().join("certificate")).expect("it was just made")
     }
 
-    /// Starts it again.
+    /// Starts the server again.
     pub async fn up(&mut self) {
         let at = self.directory.path();
         let set = |name: &str, value: &dyn std::fmt::Display| ["-c".to_owned(), format!("{name}={value}")];
@@ -104,15 +104,15 @@ impl Postgres {
         .await;
     }
 
-    /// Kills it.
+    /// Kills the server.
     pub fn down(&mut self) {
         self.process = None;
     }
 
-    /// Returns the answer to a statement.
+    /// Runs a statement and returns its result.
     ///
     /// # Panics
-    /// If it refuses.
+    /// If the server rejects the statement.
     pub fn ask(&self, statement: &str) -> String {
         self.ask_in("shop", statement)
     }
@@ -153,7 +153,7 @@ impl Postgres {
     }
 }
 
-/// Debian's directory with the newest version's programs.
+/// The directory in which Debian installs the newest version's programs.
 fn programs() -> PathBuf {
     let versions = fs::read_dir("/usr/lib/postgresql")
         .into_iter()
@@ -163,7 +163,7 @@ fn programs() -> PathBuf {
     newest.expect("PostgreSQL; `tests/run` installs it").join("bin")
 }
 
-/// Runs a program as the server's user, because the server refuses root. A change of user clears the kernel's
+/// Runs a program as the server's user, because the server does not run as root. Changing the user clears the kernel's
 /// parent-death signal.
 fn as_its_user(program: &Path) -> Command {
     if !is_root() {

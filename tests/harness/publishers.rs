@@ -1,5 +1,5 @@
-//! Clients that publish one event at a time at a steady pace and know all nodes. They never repeat a call
-//! themselves, and every second one uses no idempotency key, so failures become visible.
+//! Clients that know all nodes and publish one event at a time at a steady rate. They never retry a call themselves,
+//! and half of them use no idempotency key, so that failures are visible.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -33,8 +33,8 @@ pub struct Publishers {
 }
 
 impl Publishers {
-    /// Starts `count` publishers, each with another first node, for all these destinations in turn. The name
-    /// distinguishes them from earlier ones. At `https://` addresses they trust these authorities.
+    /// Starts `count` publishers, which start at different nodes and publish to these destinations in turn. `name`
+    /// distinguishes them from earlier publishers. `trust` applies to `https://` addresses.
     pub fn start(name: &str, count: usize, nodes: &[String], trust: &Trust, endpoints: &[Endpoint]) -> Self {
         let published = Arc::new(Mutex::new(Published::default()));
         let stop = CancellationToken::new();
@@ -45,7 +45,7 @@ impl Publishers {
             let product = Product {
                 name: format!("{name}-{number}"),
                 number,
-                // Every second one of those with the same first node.
+                // Of the publishers that start at the same node, every other one uses idempotency keys.
                 keyed: (number / nodes.len()).is_multiple_of(2),
                 client: Client::with_trust(nodes, ClientOptions::default(), trust)
                     .expect("addresses of nodes"),

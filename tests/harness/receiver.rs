@@ -1,5 +1,5 @@
-//! A scripted webhook receiver: each path answers by its [`Behaviour`], every request is recorded, and the
-//! reference implementation checks signatures. It can stop and start again on the same port.
+//! A scripted webhook receiver. Each path responds according to its [`Behaviour`], every request is recorded, and the
+//! reference implementation verifies signatures. The receiver can stop and restart on the same port.
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
@@ -47,15 +47,15 @@ pub struct Request {
     pub headers: HeaderMap,
     /// The body, byte for byte.
     pub body: Bytes,
-    /// When it had arrived completely.
+    /// When the request was completely received.
     pub at: Instant,
-    /// The same by the wall clock.
+    /// The same time, by the wall clock.
     pub wall: SystemTime,
     /// The result of the reference verifier.
     pub signature: Signature,
     /// The sending process, if the receiver looks it up.
     pub sender: Option<u32>,
-    /// The status of the answer; `None` while it is held, or if the sender disconnected.
+    /// The status of the response. It is `None` while the request is held, or if the sender disconnected.
     pub answered: Option<u16>,
 }
 
@@ -93,7 +93,7 @@ pub struct Receiver {
 }
 
 impl Receiver {
-    /// Starts a receiver; paths without a script answer 200.
+    /// Starts a receiver. Paths without a script respond with 200.
     pub async fn start() -> Self {
         Self::on(Port::reserve()).await
     }
@@ -115,7 +115,7 @@ impl Receiver {
         receiver
     }
 
-    /// Its address.
+    /// The receiver's address.
     pub fn address(&self) -> SocketAddr {
         self.port.address()
     }
@@ -147,7 +147,7 @@ impl Receiver {
         self.shared.names_senders.store(true, Ordering::Relaxed);
     }
 
-    /// Releases all held requests, and answers later ones at once.
+    /// Releases all held requests, and responds to later ones immediately.
     pub fn release(&self) {
         self.shared.released.send_replace(true);
     }
@@ -190,7 +190,7 @@ impl Receiver {
         *lock(&self.running) = Some(Running { stop, server });
     }
 
-    /// Forgets the requests so far, so that a long measurement fits into memory.
+    /// Discards the recorded requests, so that a long measurement fits in memory.
     pub fn forget(&self) {
         lock(&self.shared.log).clear();
         for path in lock(&self.shared.paths).values_mut() {
@@ -220,7 +220,7 @@ impl Receiver {
             .count()
     }
 
-    /// Returns how often each event was accepted (answered 2xx) on a path.
+    /// Returns how often each event was accepted with a 2xx status on a path.
     pub fn taken(&self, path: &str) -> BTreeMap<String, usize> {
         let mut taken = BTreeMap::new();
         for request in lock(&self.shared.log).iter() {
@@ -252,7 +252,7 @@ impl Drop for Receiver {
     }
 }
 
-/// Counts an open request, also if the sender disconnects and its handler is dropped.
+/// Counts an open request. The count stays correct if the sender disconnects and the handler is dropped.
 struct Open<'a> {
     shared: &'a Shared,
     path: &'a str,
@@ -290,7 +290,7 @@ async fn receive(
 }
 
 impl Shared {
-    /// Records a request and returns the script's answer.
+    /// Records a request and returns the script's response.
     fn keep(
         &self,
         method: Method,

@@ -7,10 +7,10 @@ use std::process::Command;
 /// The commits of all releases, oldest first.
 pub const RELEASES: [&str; 2] = ["2d739e8", "9aaaee1"];
 
-/// Unpacks the files of a release: the data directories `1`, `2` and `3` of its nodes, the file `keys` for their
-/// credentials, the time of their stop (`at`), their answers (`expected.jsonl`), commands and flags (`cli.txt`),
-/// configuration (`node.toml`) and API (`descriptor.bin`). From 9aaaee1 on, there are also `openapi.json`
-/// and the names of the metrics (`metrics.txt`).
+/// Unpacks the files of a release: its nodes' data directories (`1`, `2` and `3`), the keys for their credentials
+/// (`keys`), the time when they stopped (`at`), their responses (`expected.jsonl`), the commands and flags (`cli.txt`),
+/// the configuration (`node.toml`) and the API (`descriptor.bin`). Since 9aaaee1, there are also `openapi.json` and the
+/// metric names (`metrics.txt`).
 ///
 /// # Panics
 /// If there is no such release.
@@ -37,7 +37,7 @@ pub fn program(release: &str, into: &Path) -> Option<PathBuf> {
     });
     let Some(packed) = packed.filter(|packed| packed.is_file()) else {
         let missing = format!("skipped: TESTS_RELEASED names no directory with the binary of {release}");
-        // A closed stderr is no error.
+        // Ignore the error if stderr is closed.
         drop(writeln!(std::io::stderr(), "{missing}"));
         return None;
     };

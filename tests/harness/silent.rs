@@ -1,4 +1,4 @@
-//! A receiver that accepts every connection and never answers. It needs almost no resources, so it does not disturb
+//! A receiver that accepts every connection and never responds. It needs almost no resources, so it does not disturb
 //! measurements.
 
 use std::net::SocketAddr;
@@ -40,12 +40,12 @@ impl Silent {
         }
     }
 
-    /// Its address.
+    /// The receiver's address.
     pub fn address(&self) -> SocketAddr {
         self.port.address()
     }
 
-    /// Its URL.
+    /// The receiver's URL.
     pub fn url(&self) -> String {
         format!("http://{}/silent", self.address())
     }

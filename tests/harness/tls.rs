@@ -1,4 +1,4 @@
-//! Certificates as `pushrail certs` makes them, and callers that speak TLS.
+//! Certificates like those that `pushrail certs` generates, and clients that use TLS.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -18,7 +18,7 @@ use tokio_rustls::client::TlsStream;
 use crate::http;
 use crate::process::pushrail;
 
-/// The beginning of an HTTP/2 connection, with empty settings.
+/// The preface of an HTTP/2 connection, with empty settings.
 const HTTP_2: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
 
 /// The certificates of a cluster on loopback.
@@ -30,14 +30,14 @@ pub struct Certificates {
 /// Which ports of a node have certificates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Secured {
-    /// All of them.
+    /// All ports.
     All,
-    /// Only that for other nodes.
+    /// Only the peer port.
     Peers,
 }
 
 impl Certificates {
-    /// Makes an authority with a certificate for each of these nodes.
+    /// Generates an authority, and a certificate for each of these nodes.
     ///
     /// # Panics
     /// If that fails.
@@ -68,12 +68,12 @@ impl Certificates {
         self.directory.join(format!("node-{node}.crt"))
     }
 
-    /// Its key.
+    /// A node's private key.
     pub fn key(&self, node: u64) -> PathBuf {
         self.directory.join(format!("node-{node}.key"))
     }
 
-    /// The authority, as clients trust it.
+    /// The trust settings for a client of this authority.
     pub fn trust(&self) -> Trust {
         trust(&self.authority())
     }
@@ -104,10 +104,10 @@ impl Certificates {
         http::send(client.get(format!("https://{address}{path}"))).await
     }
 
-    /// Speaks HTTP/2 to a port for other nodes, with the certificate of this node of another or the same authority.
-    /// Returns whether the port answers.
+    /// Opens an HTTP/2 connection to a peer port, and returns whether the port responds. `identity` selects the client
+    /// certificate by its authority and node.
     pub async fn is_answered(&self, peer: SocketAddr, identity: Option<(&Self, u64)>) -> bool {
-        // With TLS 1.3 a refusal may come only after the handshake.
+        // With TLS 1.3, the rejection may arrive only after the handshake.
         let Ok(mut stream) = self.connect(peer, identity).await else {
             return false;
         };

@@ -1,6 +1,6 @@
-//! Changes the wall clocks of running processes: `libfaketime` is loaded into the process and reads the offset from
-//! a file. The monotonic clock stays right, except to simulate a suspension, during which only the time since boot
-//! goes on.
+//! Changes the wall clocks of running processes. `libfaketime` is loaded into the process and reads the offset from a
+//! file. The monotonic clock changes only to simulate a suspended machine, on which it stops while the time since boot
+//! keeps advancing.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -23,8 +23,8 @@ impl WallClock {
         clock
     }
 
-    /// Creates a clock that also changes `CLOCK_MONOTONIC`. `CLOCK_BOOTTIME` goes on: a node reads it from the
-    /// kernel, not through the library.
+    /// Creates a clock that also changes `CLOCK_MONOTONIC`. `CLOCK_BOOTTIME` is not affected, because a node reads it
+    /// from the kernel and not through the library.
     pub fn with_counting(file: PathBuf) -> Self {
         Self {
             counting_too: true,
@@ -56,10 +56,10 @@ impl WallClock {
     }
 }
 
-/// Debian's path of the library.
+/// The library's path on Debian.
 ///
 /// # Panics
-/// If it is not there: `tests/run` installs it.
+/// If the library is not installed. `tests/run` installs it.
 fn library() -> PathBuf {
     let known = fs::read_dir("/usr/lib").expect("list /usr/lib");
     known

@@ -1,4 +1,4 @@
-//! API keys: what each role may do, and that nobody learns anything of another tenant.
+//! Tests API keys: what each role may do, and that no caller learns anything about another tenant.
 
 use std::net::SocketAddr;
 
@@ -31,7 +31,7 @@ async fn guarded() -> (World, tempfile::NamedTempFile) {
     for (tenant, hook) in [("acme", "own"), ("globex", "foreign")] {
         world.webhook(tenant, hook, Behaviour::default()).await;
     }
-    // Turned on in a running cluster, node by node.
+    // Enable authentication in a running cluster, one node at a time.
     let path = file.path().display().to_string();
     for id in world.cluster.ids() {
         let node = world.cluster.node(id);
@@ -65,7 +65,7 @@ async fn key(cluster: &Cluster, role: &str, tenant: &str) -> String {
     made["secret"].as_str().unwrap().to_owned()
 }
 
-/// A request for this method that is about `tenant` where it is about one.
+/// Builds a request for this method. If the method has a tenant, the request uses `tenant`.
 fn request(binding: &Binding, tenant: &str) -> (String, Value) {
     let mut path = binding
         .path
@@ -125,7 +125,7 @@ async fn no_key_of_a_tenant_learns_anything_of_another_and_no_role_does_more_tha
             assert_eq!(own != 403, is_allowed, "{place}: {answer}");
             assert_ne!(own, 401, "{place}: {answer}");
             if access != Access::Anybody && !tenant.is_empty() {
-                // One tenant is there, the other one is not: both answers are the same.
+                // The response is the same for a tenant that exists and for one that does not.
                 let (there, nowhere) = (ask("globex").await, ask("initech").await);
                 assert_eq!(there, nowhere, "{place}");
                 assert_eq!(there.0, 403, "{place}: {}", there.1);
@@ -192,7 +192,7 @@ async fn a_revoked_key_opens_no_node_any_more_and_what_was_refused_is_on_record(
         (&json!("api_key_revoked"), &json!("reader"), &json!("bootstrap"))
     );
 
-    // The first key ends with its file; health checks need none, metrics do.
+    // Deleting its file revokes the bootstrap key. Health checks need no key, but metrics do.
     drop(file);
     let (status, _) = read(addresses[0], BOOTSTRAP).await;
     let healthy = http::get(addresses[0], "/readyz").await.unwrap().0;

@@ -12,8 +12,8 @@ use harness::process::{Outlives, Process, tail};
 use crate::over_http::{node_packages, run};
 use crate::world::{SOON, World};
 
-/// Imports the README's program, which publishes its event, and goes on publishing until a file exists. Prints the
-/// number of published events.
+/// Imports the README's program, which publishes its event, and keeps publishing until a file exists. Prints the number
+/// of published events.
 const MORE: &str = "
 import itertools, os, sys
 from publish import api, publish

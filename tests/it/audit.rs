@@ -1,5 +1,5 @@
-//! What happens can be followed and taken away: `attempts tail` shows each attempt once though the node that it asks dies, an
-//! interrupted export goes on where it ended, and an export of the changes proves itself.
+//! Tests following and exporting the logs. `attempts tail` shows each attempt once even if its node dies, an
+//! interrupted export resumes where it stopped, and an export of the change log can be verified.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -12,7 +12,7 @@ use harness::process::{Outlives, Process, Signal, pushrail};
 
 use crate::world::{SOON, World};
 
-/// A directory with exports, and the addresses of the cluster, of which this node is asked first.
+/// A directory for exports, and the cluster's addresses. Commands try the given node first.
 struct Workspace {
     home: PathBuf,
     servers: String,
@@ -30,7 +30,7 @@ impl Workspace {
         }
     }
 
-    /// The exit code, and what was printed.
+    /// Runs a command, and returns its exit code and output.
     fn run(&self, line: &str) -> (Option<i32>, String) {
         let mut command = Command::new(pushrail());
         command.args(line.split_whitespace()).current_dir(&self.home);

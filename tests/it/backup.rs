@@ -1,4 +1,4 @@
-//! Backups: whole, cheap when repeated, verified, and never written over something else.
+//! Backups are complete, incremental and verified, and never overwrite other files.
 
 use harness::api_client::{event, incompressible};
 use harness::behaviour::Behaviour;

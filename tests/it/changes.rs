@@ -1,4 +1,4 @@
-//! The change log has every change with its author, address, and the values before and after, but no secrets.
+//! The change log records every change with its author, address, and old and new values, but no secrets.
 
 use harness::api_client::{ApiClient, event, linearizable};
 use harness::behaviour::Behaviour;
@@ -220,7 +220,7 @@ async fn what_becomes_of_dead_letters_is_on_record_with_who_did_it_and_how_many(
         deliveries: vec![letters[0].delivery.clone()],
         request_id: "give-up".to_owned(),
     };
-    // A repeat finds it discarded and adds no change.
+    // The second call finds the dead letter already discarded, and records no change.
     for _ in 0..2 {
         ann.dead_letters()
             .discard(by("ann", discard.clone()))

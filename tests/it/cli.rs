@@ -1,4 +1,4 @@
-//! The command line: data on stdout only, all else on stderr, and exit codes that scripts can use.
+//! The command line prints only data to stdout and everything else to stderr, and has exit codes that scripts can use.
 
 use std::path::PathBuf;
 use std::process::{Command, Output};
@@ -40,7 +40,7 @@ impl Shell {
         command.output().unwrap()
     }
 
-    /// The same shell, whose cluster is at these addresses alone.
+    /// Returns a copy of the shell that uses only these addresses.
     fn at(&self, servers: &str) -> Self {
         Self {
             servers: servers.to_owned(),
@@ -195,7 +195,7 @@ async fn a_destination_is_tested_from_a_shell_and_a_failure_is_an_exit_code() {
 
     let text = String::from_utf8(shell.exits("destinations test orders", 0).stdout).unwrap();
     let data = shell.json("destinations test orders -o json");
-    // Longer than any other call may take: a slow receiver is not a silent node.
+    // The receiver takes longer than any other call's timeout, and must not be mistaken for an unresponsive node.
     world
         .receiver
         .script(&hook.path, Behaviour::slow(Duration::from_secs(11)));
@@ -249,7 +249,7 @@ async fn without_a_quorum_the_deadline_holds_and_the_error_says_what_is_known() 
 
     assert!(said.contains("majority") && said.contains("accepted"), "{said}");
     assert!(usual < Duration::from_secs(12), "{usual:?}");
-    // A node answers before its caller gives up, because a silence would not say why.
+    // A node responds before the caller's timeout, so that the caller learns why the call failed.
     assert!(
         hasty.contains("a majority of the nodes did not respond") && hasty.contains("it is unknown whether"),
         "{hasty}"
@@ -286,7 +286,7 @@ async fn a_frozen_node_is_passed_over_and_alone_it_leaves_a_key_for_the_repeat()
     assert!(passed < Duration::from_secs(4), "{passed:?}");
     assert_eq!(receipt["duplicate"], false, "{receipt}");
     world.cluster.thaw(frozen);
-    // The frozen node may still publish the first event when it wakes; the second is one event in any case.
+    // The frozen node may still publish the first event when it resumes. The second is published only once in any case.
     settled(&world.api(), &world.endpoints, SOON).await.unwrap();
     let seconds = world.receiver.requests_to(&hook.path);
     let seconds = seconds
@@ -349,7 +349,7 @@ async fn a_batch_names_the_lines_of_its_file_and_each_error_once() {
     assert_eq!(ids, again, "the file with the same key is the same events");
 }
 
-/// The first text anywhere in the value that begins so.
+/// Returns the first string anywhere in the value that starts with this prefix.
 fn find(value: &serde_json::Value, prefix: &str) -> Option<String> {
     match value {
         serde_json::Value::String(text) => text.starts_with(prefix).then(|| text.clone()),

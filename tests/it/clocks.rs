@@ -1,5 +1,5 @@
-//! Wrong wall clocks on running nodes: nothing expires or becomes due early, nothing stops, and no signature has a
-//! wrong time.
+//! Tests wrong wall clocks on running nodes. Nothing expires or becomes due early, delivery continues, and no signature
+//! has a wrong timestamp.
 
 use std::time::Duration;
 
@@ -67,7 +67,7 @@ async fn go_wrong(world: &mut World, live: &Endpoint, arrived: &mut usize, off: 
 async fn clocks_an_hour_and_a_year_off_expire_nothing_early_and_freeze_nothing() {
     let mut world = World::of(Shape::three().settable_walls()).await;
     let live = world.webhook("acme", "live", Behaviour::always(200)).await;
-    // Fails once and is due again in half an hour; its window ends in an hour.
+    // This delivery fails once and is due again in half an hour. Its retry window ends in an hour.
     let later = world
         .webhook_with("acme", "later", Behaviour::always(500), |webhook| {
             webhook.waits = vec![Duration::from_secs(1800); 40];
@@ -91,7 +91,7 @@ async fn clocks_an_hour_and_a_year_off_expire_nothing_early_and_freeze_nothing()
             go_wrong(&mut world, &live, &mut arrived, &[id], wrong).await;
         }
     }
-    // Receivers refuse signatures with a time that is more than five minutes off.
+    // Receivers reject a signature whose timestamp is more than five minutes off.
     for request in world.receiver.requests_to(&live.path) {
         assert_eq!(request.signature, Signature::Valid);
     }

@@ -1,4 +1,4 @@
-//! Credentials: rotation, encryption on disk, sealing with a new key, and nodes without the key.
+//! Tests credentials: rotation, encryption on disk, re-encryption with a new key, and nodes that lack the key.
 
 use std::fs;
 use std::path::Path;
@@ -16,7 +16,7 @@ use tonic::Code;
 
 use crate::world::{SOON, World};
 
-/// Two keys: 32 bytes of one and of two.
+/// Two keys of 32 bytes. Every byte is 1 in the first, and 2 in the second.
 const FIRST: &str = "first:AQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQE=";
 const SECOND: &str = "second:AgICAgICAgICAgICAgICAgICAgICAgICAgICAgICAgI=";
 
@@ -241,7 +241,7 @@ async fn once_a_rotation_is_acknowledged_every_attempt_that_starts_is_signed_by_
     audit.assert_clean();
 }
 
-/// Whether any file below `folder` holds these bytes.
+/// Whether any file below `folder` contains these bytes.
 fn holds(folder: &Path, bytes: &[u8]) -> bool {
     fs::read_dir(folder).unwrap().any(|entry| {
         let path = entry.unwrap().path();

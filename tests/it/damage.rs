@@ -1,5 +1,5 @@
-//! A node with damaged data names the file and the remedy, ends with the code for damage, and serves nothing. A
-//! test in `raft` damages every file in every way; this one checks the process.
+//! A node with damaged data reports the file and the remedy, exits with the code for damaged data, and serves nothing.
+//! A test in `raft` damages every file in every way. This one checks the behaviour of the process.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -27,7 +27,7 @@ async fn stopped() -> Cluster {
     cluster
 }
 
-/// Returns the largest file with this ending.
+/// Returns the largest file with this suffix.
 fn file(root: &Path, ending: &str) -> PathBuf {
     let mut left = vec![root.to_path_buf()];
     let mut found = Vec::new();
@@ -45,7 +45,7 @@ fn file(root: &Path, ending: &str) -> PathBuf {
     found.pop().unwrap_or_else(|| panic!("no file {ending}"))
 }
 
-/// Runs the node until it ends; `timeout` ends it with 124 otherwise.
+/// Runs the node until it exits. If it keeps running, `timeout` stops it and exits with 124.
 fn run(cluster: &mut Cluster) -> Output {
     let args = cluster.node(1).args();
     Command::new("timeout")
@@ -71,7 +71,7 @@ async fn a_node_on_damaged_data_names_the_file_and_ends() {
     ] {
         let path = file(&data, ending);
         let whole = fs::read(&path).unwrap();
-        // In the first quarter, which has data in both tables and the log.
+        // Damage the first quarter of the file, which holds data both in a table and in the log.
         let mut flipped = whole.clone();
         flipped[whole.len() / 4] ^= 0x10;
         for damaged in [&flipped[..], &whole[..whole.len() / 2]] {

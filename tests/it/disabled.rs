@@ -1,4 +1,4 @@
-//! A destination at which nothing arrives is disabled by itself, and what waits there becomes dead letters in the end.
+//! A destination that accepts no deliveries is disabled automatically, and its backlog eventually becomes dead letters.
 
 use harness::api_client::{ApiClient, event, local};
 use harness::behaviour::Behaviour;
@@ -46,7 +46,7 @@ async fn a_destination_at_which_nothing_arrives_is_disabled_by_itself() {
     let changed = disables_after(&world.api(), 5).await;
     assert_eq!(changed.disable_after.unwrap().seconds, 5 * HOUR);
 
-    // Once in each hour, as the rule wants it.
+    // The rule requires a failure in every hour.
     for minutes in [0, 60, 120, 180, 240, 290] {
         seconds_later(&mut world, minutes * 60).await;
         let api = world.api();

@@ -1,5 +1,5 @@
-//! Failing disks: a write beyond the space and a failing fsync. The node stops at once and says so, and no
-//! acknowledged event is lost.
+//! Tests a full disk and a failing fsync. The node stops immediately and reports why, and no acknowledged event is
+//! lost.
 
 use std::process::{Command, Stdio};
 use std::time::Instant;
@@ -15,7 +15,7 @@ use crate::world::SOON;
 /// The exit code for a failed disk.
 const DISK: Option<i32> = Some(74);
 
-/// Publishes until an event is refused; returns the acknowledged ones.
+/// Publishes until an event is rejected, and returns the acknowledged events.
 async fn publish_until_refused(api: &ApiClient, events: u64, bytes: usize) -> Vec<String> {
     let mut acknowledged = Vec::new();
     for number in 0..events {
@@ -81,7 +81,7 @@ async fn a_disk_that_refuses_an_fsync_stops_the_node_at_once_and_the_others_go_o
     let leader = cluster.leader().await;
     let other = cluster.follower().await;
     let pid = cluster.node(leader).process().pid();
-    // `strace` replaces the kernel's answer.
+    // `strace` replaces the result of the system call.
     let mut tracer = Command::new("strace")
         .args(["-f", "-qq", "-o", "/dev/null", "-e", "trace=fsync,fdatasync"])
         .args(["-e", "inject=fsync,fdatasync:error=EIO", "-p", &pid.to_string()])
@@ -97,7 +97,7 @@ async fn a_disk_that_refuses_an_fsync_stops_the_node_at_once_and_the_others_go_o
             break ended;
         }
         assert!(Instant::now() < deadline, "{}", cluster.node(leader).tail());
-        // Events may be refused meanwhile; acknowledged ones are on two other disks.
+        // Events may be rejected during the failure. Acknowledged events are on two other disks.
         if let Ok(published) = api.publish(event("acme", "orders.paid", "{}")).await {
             acknowledged.push(published.event);
         }

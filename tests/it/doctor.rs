@@ -1,4 +1,4 @@
-//! `pushrail doctor` says what is wrong with a cluster or a directory, and changes nothing.
+//! `pushrail doctor` reports what is wrong with a cluster or a directory, and changes nothing.
 
 use std::fs;
 use std::path::Path;

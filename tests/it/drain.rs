@@ -1,5 +1,5 @@
-//! `pushrail node drain`: a node hands over its leadership and shards and gets none back until it is resumed; the
-//! last node in service cannot be drained.
+//! Tests `pushrail node drain`. A node hands over its leadership and shards, and gets none back until it is resumed.
+//! The last node in service cannot be drained.
 
 use std::process::{Command, Output};
 

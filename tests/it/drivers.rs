@@ -49,7 +49,7 @@ async fn deliver(api: &ApiClient, tenant: &str, behavior: Behavior, options: &st
     server
 }
 
-/// Waits for this many attempts of a tenant, and returns the error of each, oldest first. Success is an empty text.
+/// Waits for this many attempts of a tenant, and returns the error of each, oldest first. A success is an empty string.
 async fn attempts(api: &ApiClient, tenant: &str, count: usize) -> Vec<String> {
     eventually("the attempts are recorded", SOON, || async {
         let request = v1::ListAttemptsRequest {
@@ -138,7 +138,7 @@ async fn a_crash_costs_only_its_own_destination_an_attempt_and_isolates_it_until
     assert_eq!(attempts(&api, "innocent", 1).await, [""]);
     let inserts = || hostile.counts().inserts.load(Relaxed);
     assert_eq!(inserts(), 2, "one in the shared process, and one alone");
-    // Each step: the behaviour, and the inserts so far. Only a crash in the shared process repeats an insert.
+    // Each step has a behaviour and the total number of inserts. Only a crash in the shared process repeats an insert.
     let steps = [
         (Behavior::MongoNested, 3),
         (Behavior::MongoSound, 4),

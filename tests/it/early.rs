@@ -1,4 +1,4 @@
-//! An interrupted command prints the key that makes its repeat harmless.
+//! An interrupted command prints the key with which it can be retried safely.
 
 use std::fs::File;
 use std::io::Read as _;
@@ -39,7 +39,7 @@ fn ctrl_c_names_the_key_that_was_drawn() {
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
-    // It waits for the answer to its call.
+    // The command is waiting for the response to its call.
     let (mut connection, _) = mute.accept().unwrap();
     connection.read_exact(&mut [0; 24]).unwrap();
 

@@ -1,4 +1,5 @@
-//! Expunged payloads leave every file of every node, also in a quiet cluster, and all other events stay.
+//! Erased (expunged) payloads are removed from every file of every node, even in an idle cluster. Other events are
+//! kept.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -116,7 +117,8 @@ async fn passes_under_load_and_kills_lose_no_acknowledged_event() {
         let api = world.cluster.api(world.cluster.leader().await);
         erased.push(publish(&api, id, 20_000).await);
         expunge(&api, &erased).await;
-        // The nodes keep the same schedule: when one has finished, the others are in their pass or just after it.
+        // The nodes have the same schedule. When one has finished its pass, the others are in theirs or have just
+        // finished.
         becomes_clean(&mut world.cluster, id % 3 + 1, &erased).await;
         world.cluster.kill(id);
         world.cluster.restart(id);
@@ -138,7 +140,7 @@ struct Published {
     payload: Vec<u8>,
 }
 
-/// Publishes two pairs of a small and a blob-sized event, and sees them in the log and the state of every node.
+/// Publishes two pairs of a small and a blob-sized event, and checks that they are in every node's log and state.
 async fn stored_events(cluster: &mut Cluster) -> (Vec<Published>, Vec<Published>) {
     let api = cluster.api(cluster.leader().await);
     api.create_tenant("acme").await.unwrap();
@@ -239,7 +241,7 @@ fn passes(cluster: &mut Cluster) -> Vec<usize> {
     logs.map(|log| log.matches(PASS_DONE).count()).collect()
 }
 
-/// Lists the files under `path` that hold a part of the payload.
+/// Lists the files under `path` that contain a part of the payload.
 fn files_with(path: &Path, event: &Published) -> Vec<PathBuf> {
     if let Ok(entries) = fs::read_dir(path) {
         return entries

@@ -1,4 +1,4 @@
-//! Text from outside cannot control a terminal or forge a line on it. Pipes get that text unchanged.
+//! Untrusted text cannot control a terminal or forge a line on it. Pipes receive that text unchanged.
 
 use harness::behaviour::{Answer, Behaviour};
 use harness::cluster::Shape;

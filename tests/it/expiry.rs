@@ -1,4 +1,4 @@
-//! Events have a time: before `deliver_at` none is sent, and after `expires_at` none is sent any more.
+//! An event is not sent before its `deliver_at` or after its `expires_at`.
 
 use std::time::{Duration, SystemTime};
 
@@ -46,7 +46,7 @@ async fn an_event_that_expires_is_a_dead_letter_that_can_be_replayed() {
     let failure = story.deliveries[0].attempts[0].failure.clone().unwrap();
     assert_eq!(failure.cause(), v1::Cause::Expired, "{failure:?}");
 
-    // All that expired can be sent after all.
+    // Expired deliveries can still be replayed.
     let replay = v1::StartDeadLetterJobRequest {
         tenant: "acme".to_owned(),
         kind: v1::DeadLetterJobKind::Replay.into(),

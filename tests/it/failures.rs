@@ -1,4 +1,4 @@
-//! A receiver with each class of failure: its meaning, the number of attempts, and the result.
+//! Tests each class of receiver failure: how it is classified, how many attempts are made, and the final state.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::world::{SOON, World};
 
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The expected result of an event: the causes of its failed attempts and its end.
+/// The expected result of an event: the causes of its failed attempts, and its final state.
 struct Case {
     name: &'static str,
     behaviour: Behaviour,
@@ -323,12 +323,12 @@ async fn a_receiver_s_wish_to_wait_is_honoured_in_full() {
         assert_eq!(requests.len(), 2, "{path}");
         requests[1].at - requests[0].at
     };
-    // A date has whole seconds, so it may lose up to one of the three.
+    // A date has a resolution of one second, so the delay of three seconds may be up to one second shorter.
     for (path, least) in [
         (&seconds.path, 2000),
         (&date.path, 2000),
         (&floor.path, 1500),
-        // The requested delay exceeds the window, so the last attempt is made before its end.
+        // The requested delay exceeds the retry window, so the last attempt is made before the window ends.
         (&beyond.path, 3000),
     ] {
         let gap = gap(path);
@@ -339,7 +339,7 @@ async fn a_receiver_s_wish_to_wait_is_honoured_in_full() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_address_that_is_not_public_is_never_dialled() {
-    // This cluster may not use loopback, where the receiver is.
+    // This cluster may not connect to loopback, where the receiver listens.
     let receiver = Receiver::start().await;
     let mut world = World::of(Shape::three().set("delivery.allowed_networks=192.0.2.0/24")).await;
     world.cluster.check();
@@ -357,7 +357,7 @@ async fn an_address_that_is_not_public_is_never_dialled() {
     for (number, host) in hosts.iter().enumerate() {
         let name = format!("hook-{number}");
         let webhook = Webhook::new("acme", &name, &format!("http://{host}:{port}/hook"));
-        // The API may refuse an address in the URL itself; a host name is looked up at each attempt.
+        // The API may reject an IP address in the URL immediately. A host name is resolved at each attempt.
         if api.create_webhook(&webhook).await.is_err() {
             refused += 1;
             continue;

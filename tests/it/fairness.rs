@@ -1,5 +1,5 @@
-//! A tenant's hanging destination does not delay others. The bench `tests/benches/fairness.rs` measures this with a
-//! backlog of 100,000; this test holds on any machine.
+//! A tenant's hanging destination does not delay other tenants. `tests/benches/fairness.rs` measures this with a
+//! backlog of 100,000, whereas this test passes on any machine.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ async fn a_destination_that_hangs_under_a_backlog_slows_no_other_tenant() {
     let trial = Trial {
         backlog: 4_000,
         concurrency: 256,
-        // Short, so that attempts end and start all the time.
+        // The timeout is short, so that attempts finish and start continuously.
         attempt_timeout: Duration::from_secs(2),
         rounds: 2,
         events: 100,

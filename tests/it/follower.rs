@@ -61,7 +61,7 @@ async fn a_node_that_comes_back_sends_nothing_that_was_settled_while_it_was_away
     );
     let acknowledged = load.finish(SOON).await.unwrap();
 
-    // Its queue holds deliveries that the others make before it is back.
+    // The follower's queue holds deliveries, which the other nodes complete before it restarts.
     world.cluster.kill(away);
     world.receiver.script(&hook.path, Behaviour::default());
     world.arrived(&hook, 200).await;

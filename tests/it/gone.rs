@@ -1,4 +1,4 @@
-//! A receiver that answers 410: its destination is disabled, and no other.
+//! When a receiver responds with 410, only its own destination is disabled.
 
 use harness::api_client::{event, linearizable};
 use harness::behaviour::{Answer, Behaviour};

@@ -28,7 +28,7 @@ pub(crate) struct Guarded {
 }
 
 impl Guarded {
-    /// Each tenant has a webhook `hook` for the types `hook.*`. That of `acme` takes a minute to respond.
+    /// Each tenant has a webhook `hook` for the types `hook.*`. The receiver of `acme` takes a minute to respond.
     pub(crate) async fn start() -> Self {
         let key_file = NamedTempFile::new().unwrap();
         std::fs::write(key_file.path(), ADMIN_KEY).unwrap();

@@ -107,7 +107,8 @@ async fn a_node_that_lost_its_disk_makes_no_quorum_and_is_filled_once_there_is_o
     let [emptied, other]: [u64; 2] = others.collect::<Vec<_>>().try_into().unwrap();
     let address = world.cluster.node(leader).http_address();
     world.cluster.kill(emptied);
-    // What it never had is sent to it first, and what it says to that must not pass for an answer either.
+    // The leader first sends the node an entry that it never had. Its reply to that must not count as an
+    // acknowledgement either.
     let api = world.cluster.api(leader);
     api.publish(event("acme", "orders.paid", "{}")).await.unwrap();
     world.cluster.kill(other);

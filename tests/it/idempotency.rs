@@ -1,4 +1,4 @@
-//! The same idempotency key through two nodes at once: one event, one delivery, one id.
+//! Publishing the same idempotency key through two nodes at once results in one event, one delivery and one id.
 
 use harness::api_client::{ApiClient, event};
 use harness::behaviour::Behaviour;

@@ -1,5 +1,5 @@
-//! Jobs that replay or discard all dead letters of a destination, also when the leader dies; and discarding chosen
-//! ones.
+//! Tests jobs that replay or discard all dead letters of a destination, even if the leader dies. Also tests discarding
+//! selected dead letters.
 
 use std::time::Duration;
 
@@ -13,15 +13,16 @@ use pushrail_api::v1::{DeadLetterJobKind, DeadLetterJobState};
 
 use crate::world::{SOON, World};
 
-/// Time for a job over thousands of dead letters on a loaded machine.
+/// The time that a job for thousands of dead letters may take on a loaded machine.
 const JOB_WITHIN: Duration = Duration::from_secs(120);
 
-/// Refuses each event the first time, which makes it a dead letter, and accepts it the second time.
+/// Rejects each event the first time, which makes it a dead letter, and accepts it the second time.
 fn refused_once() -> Behaviour {
     Behaviour::first(1, 401)
 }
 
-/// Creates dead letters at one destination. At its concurrency a job takes full steps, however slow the receiver was.
+/// Creates dead letters at one destination. Its concurrency is high enough for a job to take full steps, however slow
+/// the receiver was.
 async fn dead(world: &mut World, events: usize) -> Endpoint {
     let hook = world
         .webhook_with("acme", "orders", refused_once(), |webhook| {
@@ -110,12 +111,12 @@ async fn a_replay_of_five_thousand_goes_on_over_the_leader_s_death_and_takes_no_
 
     assert_eq!(job.state(), DeadLetterJobState::Done, "{job:?}");
     assert!(job.ended.is_some() && job.passed == 0, "{job:?}");
-    // Dead letters that existed at its start belong to it.
+    // The job includes the dead letters that existed when it started.
     let total = job.total.unwrap();
     assert!(total >= 5000 && job.taken == total, "{job:?}");
     let counts = counts(&world.api()).await;
     assert_eq!(counts.delivered + counts.dead, 5300);
-    // A live one whose first attempt was not recorded when the leader died is taken at the second.
+    // If the leader died before a new event's first attempt was recorded, the receiver accepts the second attempt.
     assert!(
         counts.delivered >= total && counts.dead > 0,
         "{counts:?} of {total}"
@@ -173,7 +174,7 @@ async fn a_replay_does_not_flood_a_queue_that_rests_and_can_be_cancelled() {
         .start_job("acme", "orders", DeadLetterJobKind::Replay, "")
         .await
         .unwrap();
-    // The job keeps few deliveries due, so new events wait behind few.
+    // The job keeps only a few deliveries due, so that new events do not wait long.
     job_is(&world, &started.job, "the job has filled what it may", |job| {
         job.taken > 256
     })
@@ -261,7 +262,7 @@ async fn dead_letters_are_counted_by_cause_told_whole_and_discarded_one_by_one()
     assert_eq!(story.attempts[0].status, Some(404));
     assert!(story.owner.unwrap().node > 0 && told.kept_until.is_some());
 
-    // One delivery twice, and an unknown one.
+    // The request lists one delivery twice, and one that does not exist.
     let request = v1::DiscardDeadLettersRequest {
         tenant: String::from("acme"),
         deliveries: vec![

@@ -1,5 +1,5 @@
-//! A node whose log is current and whose state is behind: it owns nothing, delays nothing, and does not lead while
-//! another node can.
+//! A node whose log is current but whose state lags owns no shards and delays nothing. It does not become the leader
+//! while another node can.
 
 use std::time::{Duration, Instant};
 
@@ -15,14 +15,14 @@ use crate::world::{SOON, World};
 /// Longer than the leader waits before it moves shards for balance.
 const A_WHILE: Duration = Duration::from_secs(5);
 
-/// How the node that `api` leads to sees another.
+/// Returns a member's status as the node behind `api` sees it.
 async fn seen(api: &ApiClient, id: u64) -> Result<v1::Member, String> {
     let status = api.status().await.map_err(|status| status.to_string())?;
     let found = status.members.iter().find(|member| node_of(member) == id);
     found.cloned().ok_or_else(|| brief(&status))
 }
 
-/// Stops the node's state some entries behind the others.
+/// Stops the node's state a few entries behind the other nodes.
 async fn held_back(world: &mut World, id: u64) -> Brake {
     let api = world.cluster.api(world.cluster.leader().await);
     let brake = Brake::on(world.cluster.node(id).process().pid(), APPLY).await;
@@ -38,7 +38,7 @@ async fn held_back(world: &mut World, id: u64) -> Brake {
     brake
 }
 
-/// Checks that the node leads and accepts events.
+/// Checks that the node is the leader and accepts events.
 async fn leads(api: &ApiClient, term: u64) {
     eventually("it leads and accepts", SOON, || async {
         let status = api.status().await.map_err(|status| status.to_string())?;
@@ -114,7 +114,7 @@ async fn a_leader_whose_state_is_behind_gives_way_to_a_level_one_and_once_only()
     let others = world.cluster.ids().into_iter().filter(|id| *id != leader);
     let [level, slow]: [u64; 2] = others.collect::<Vec<_>>().try_into().unwrap();
     let _brake = held_back(&mut world, slow).await;
-    // The current node receives messages but cannot send any, so it wins no election.
+    // The up-to-date node receives messages but cannot send any, so it cannot win an election.
     world.cluster.network().cut(level, slow);
     world.cluster.kill(leader);
     let behind = world.cluster.api(slow);
@@ -138,7 +138,7 @@ async fn a_leader_whose_state_is_behind_gives_way_to_a_level_one_and_once_only()
     })
     .await;
     leads(&api, term).await;
-    // No more than a few events: a core whose state takes nothing at all ends up waiting for it.
+    // Publish only a few events, because the Raft core eventually blocks if its state machine applies nothing.
     throughout("it goes on leading", A_WHILE, || async {
         let status = api.status().await.map_err(|status| status.to_string())?;
         ((status.leader_node, status.term) == (level, term))

@@ -1,4 +1,5 @@
-//! Ten times each limit of `node/docs/limits.md` is rejected quickly and in little memory, while another tenant works.
+//! Input of ten times each limit in `node/docs/limits.md` is rejected quickly and with little memory, while another
+//! tenant is unaffected.
 
 use std::io::Write as _;
 use std::process::Command;
@@ -23,7 +24,7 @@ use crate::world::SOON;
 
 const KIB: usize = 1024;
 const MIB: usize = 1024 * KIB;
-/// The memory that a node may add during a test.
+/// How much a node's memory may grow during a test.
 const GROWTH_KIB_MAX: u64 = 300 * 1024;
 
 fn text(limit: usize) -> String {
@@ -61,7 +62,7 @@ async fn within_a_second<T>(case: &str, call: impl AsyncFn() -> T) -> T {
     panic!("{case}: no response within a second");
 }
 
-/// Returns raw requests, each with a text that its error must contain.
+/// Returns raw requests, each with a string that its error must contain.
 fn oversized_requests(key: &str) -> Vec<(Vec<u8>, &'static str)> {
     let raw = |target: &str, headers: &str, body: &[u8]| {
         let headers = format!("{}connection: close\r\n{headers}", bearer(key));
@@ -275,7 +276,7 @@ async fn a_tenant_that_asks_for_ten_times_its_share_leaves_slots_to_others() {
     let node = Guarded::start().await;
     let before = cap_memory(&node);
     let (api, globex) = (node.world.api(), Browser::new(node.http, &node.globex));
-    // The product's own key acts for both tenants.
+    // The admin key is valid for both tenants.
     let test = async |_| {
         let request = v1::TestDestinationRequest {
             tenant: "acme".to_owned(),
@@ -322,7 +323,7 @@ async fn a_tenant_that_asks_for_ten_times_its_share_leaves_slots_to_others() {
             let mut stream = callers::send(node.http, &upload).await.unwrap();
             uploads.push(async move { callers::response_head(&mut stream).await.unwrap() });
         }
-        // The first ones can reach their deadline on a busy machine.
+        // The first uploads can reach their deadline on a busy machine.
         let (status, head) = uploads
             .by_ref()
             .filter(|(status, _)| std::future::ready(*status != 408))

@@ -1,5 +1,5 @@
-//! `pushrail listen` on a developer's machine: each event of the tenant arrives once, in order and signed, whichever node
-//! took it and whichever node is asked. Calls that wait for events are answered as soon as there is one.
+//! Tests `pushrail listen`. Each of the tenant's events arrives once, in order and signed, whichever node accepted it
+//! and whichever node the listener calls. A call that waits for events returns as soon as there is one.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -25,7 +25,8 @@ struct Terminal {
 }
 
 impl Terminal {
-    /// Starts a listener of `acme` that forwards to `/hook` and asks these nodes in turn; returns once it listens.
+    /// Starts a listener for `acme` that forwards to `/hook` and tries these nodes in turn. Returns once it is
+    /// listening.
     async fn listen(world: &mut World, nodes: &[u64], name: &str, more: &[&str]) -> Self {
         let home = world.cluster.directory();
         let secret = home.join("secret");
@@ -52,7 +53,7 @@ impl Terminal {
         std::fs::read_to_string(&self.screen).unwrap()
     }
 
-    /// Waits for a line with these words.
+    /// Waits for a line that contains this string.
     async fn shows(&self, words: &str) -> String {
         eventually(words, SOON, || async {
             let text = self.text();
@@ -62,7 +63,7 @@ impl Terminal {
         .await
     }
 
-    /// Ctrl-C; returns the event behind which to go on.
+    /// Sends Ctrl-C, and returns the event after which to resume.
     async fn end(mut self) -> String {
         self.process.signal(Signal::Int);
         let status = self.process.end(SOON).await.unwrap();
@@ -111,7 +112,7 @@ fn waiting(seconds: i64) -> v1::ListEventsRequest {
     }
 }
 
-/// Two tenants, without a destination.
+/// Creates two tenants without destinations.
 async fn tenants(world: &World) {
     for tenant in ["acme", "globex"] {
         world.api().create_tenant(tenant).await.unwrap();
@@ -141,7 +142,7 @@ async fn a_listener_gets_each_event_once_in_order_and_signed_though_the_node_tha
         .filter(|one| one.tenant == "acme")
         .map(|one| one.event.clone())
         .collect();
-    // Ids sort by acceptance.
+    // Ids sort in the order in which the events were accepted.
     expected.sort();
     let requests = forwarded(&world, expected.len()).await;
     assert_eq!(ids(&requests), expected);
@@ -277,7 +278,7 @@ async fn a_node_that_stops_sends_whoever_waits_to_another_one() {
     let (mut waits, mut looks) = (api.events(), api.events());
 
     let (refused, ()) = tokio::join!(waits.list(waiting(15)), async {
-        // It is answered on the same connection, so the node has the other call, too.
+        // Both calls use the same connection, so the node has received the other call when this one returns.
         looks.list(waiting(0)).await.unwrap();
         world.cluster.node(node).process().signal(Signal::Term);
     });

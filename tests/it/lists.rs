@@ -1,5 +1,5 @@
-//! Lists: filters work, pages neither lose nor repeat rows during writes, tokens belong to their filter, and a
-//! filter without matches is as fast as any.
+//! Tests lists. Filters work, pages neither skip nor repeat rows during writes, a page token is valid only with its
+//! filter, and a filter without matches is as fast as any other.
 
 use std::collections::BTreeSet;
 
@@ -75,7 +75,7 @@ async fn attempts_and_deliveries_are_narrowed_by_every_filter() {
         settled(&api, &world.endpoints, SOON).await.unwrap();
     }
 
-    // Five attempts: two at each order (503, then 200), one at the bill (401).
+    // There are five attempts: two for each order (503, then 200), and one for the bill (401).
     let narrowed = async |change: fn(&mut v1::ListAttemptsRequest)| {
         let mut request = of_acme();
         change(&mut request);
@@ -168,7 +168,7 @@ async fn pages_neither_lose_nor_repeat_a_row_while_others_write() {
         let mut request = of_acme();
         request.page_size = 7;
         request.order = order.into();
-        // Oldest first would follow the load for as long as it goes on: it ends at what was there.
+        // Without an end time, listing oldest first would continue for as long as the load runs.
         request.until = (order == Order::OldestFirst).then_some(last).flatten();
         let (rows, _) = attempts(&api, &request).await;
         let ids: Vec<&String> = rows.iter().map(|row| &row.attempt).collect();

@@ -1,4 +1,4 @@
-//! A node's log stays within its limits, and the rest of it is enough to start.
+//! A node's log stays within its limits, and the node can start from the truncated log.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -17,7 +17,7 @@ use crate::world::SOON;
 
 /// The exit code for damaged data.
 const DAMAGE: i32 = 65;
-/// The smallest allowed setting.
+/// A low value for `raft.log_entries_max`.
 const ENTRIES_MAX: u64 = 1000;
 
 /// Reads a metric of a node.
@@ -33,7 +33,7 @@ async fn figure(http: SocketAddr, name: &str) -> Result<u64, String> {
 async fn fill(api: &ApiClient, index: u64) -> String {
     let mut last = String::new();
     while api.status().await.unwrap().committed_index < index {
-        // Few at a time: those of many callers would share an entry.
+        // Publish only a few at a time, because the events of many concurrent callers would share an entry.
         let each = (0..8).map(|_| async {
             let mut last = String::new();
             for _ in 0..25 {

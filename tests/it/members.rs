@@ -1,5 +1,4 @@
-//! Changes of members under load: nodes join, leave, replace each other and move, without a lost or duplicate
-//! event.
+//! Tests membership changes under load. Nodes join, leave, are replaced and move, and no event is lost or duplicated.
 
 use std::time::Duration;
 
@@ -34,7 +33,7 @@ async fn replace(cluster: &Cluster, api: &ApiClient, node: u64, by: u64) -> Resu
     api.cluster().replace_member(request).await.map(drop)
 }
 
-/// Waits until a node ends; returns its exit code.
+/// Waits until a node exits, and returns its exit code.
 pub(crate) async fn ended(cluster: &mut Cluster, node: u64) -> Option<i32> {
     let ended = cluster.node(node).process().end(SOON).await.unwrap();
     cluster.kill(node);
@@ -110,7 +109,7 @@ async fn a_node_that_was_removed_while_it_was_away_ends_and_stays_away() {
     let api = cluster.api(1);
     cluster.kill(3);
     cluster.leader_among(&[1, 2]).await;
-    // While node 3 may still hold a lease, it is not called silent.
+    // Node 3 is not reported as unresponsive while it may still hold a lease.
     eventually("the cluster misses node 3", SOON, || async {
         let status = api.status().await.map_err(|status| status.to_string())?;
         let silent = status.members.iter().any(|member| member.live == Some(false));
@@ -169,7 +168,7 @@ async fn a_removal_right_after_another_member_died_does_not_stop_the_cluster() {
     let hook = world.webhook("acme", "hook", Behaviour::default()).await;
 
     world.cluster.kill(others[0]);
-    // Accepted or refused: only the dead node's lease tells that it lived.
+    // This may be accepted or rejected, because the dead node counts as live until its lease expires.
     remove(&api, others[1]).await.ok();
     eventually("the leader misses the dead node", SOON, || async {
         let status = api.status().await.map_err(|status| status.to_string())?;

@@ -62,7 +62,7 @@ async fn the_metrics_count_what_was_done() {
     }
     world.arrived(&hook, 10).await;
 
-    // The last outcomes may still be on their way into the log.
+    // The last outcomes may not be in the log yet.
     eventually("all ten are counted", SOON, || async {
         let texts = scraped(&world).await?;
         let counts = [
@@ -82,7 +82,7 @@ async fn the_metrics_count_what_was_done() {
         wrong.is_empty().then_some(()).ok_or(wrong.join("; "))
     })
     .await;
-    // Labels come from closed sets: neither tenant nor destination may be one.
+    // Labels have a fixed set of values, so a tenant or a destination must never be one.
     let all = scraped(&world).await.unwrap().join("\n");
     assert!(
         !all.contains("acme") && !all.contains("orders"),
@@ -90,7 +90,7 @@ async fn the_metrics_count_what_was_done() {
     );
 }
 
-/// Does everything that changes a metric: a success, a transient and a permanent failure, a refused event, a repeat
+/// Does everything that changes a metric: a success, a transient and a permanent failure, a rejected event, a duplicate
 /// and a replay.
 async fn work(world: &mut World) {
     let well = world.webhook("acme", "well", Behaviour::first(1, 500)).await;
@@ -174,7 +174,7 @@ fn figures(texts: &[String]) -> BTreeMap<String, Figure> {
     found
 }
 
-/// A sample's name and the names of its labels. No label of ours holds a quotation mark or a comma.
+/// Returns a sample's name and label names. None of Pushrail's labels contains a quotation mark or a comma.
 fn labels(line: &str) -> (String, Vec<String>) {
     let sample = line.rsplit_once(' ').unwrap().0;
     let Some((name, rest)) = sample.split_once('{') else {

@@ -42,7 +42,7 @@ async fn shards_that_move_while_deliveries_run_duplicate_none() {
     let load = Load::start(vec![world.cluster.api(leader)], plan);
     load.reaches(DESTINATIONS * 4, SOON).await;
 
-    // The restarted node gets its share while the others go on.
+    // The restarted node gets its share of the shards while the others keep delivering.
     world.cluster.restart(away);
     let pid = world.cluster.node(away).process().pid();
     even(&world, leader, away).await;
@@ -75,7 +75,7 @@ async fn even(world: &World, leader: u64, node: u64) {
     .await;
 }
 
-/// Waits until this process has sent a request to one of them.
+/// Waits until this process has sent a request to one of the webhooks.
 async fn delivers(world: &World, hooks: &[Endpoint], pid: u32) {
     eventually("the node that came back delivers", SOON, || async {
         let found = hooks.iter().any(|hook| senders(world, hook).contains(&pid));

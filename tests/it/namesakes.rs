@@ -73,7 +73,7 @@ async fn a_tenant_sees_nothing_of_an_earlier_one_with_its_name() {
     assert!(status == 200 && !page.contains("earlier") && !without_tenant.contains("earlier"));
     assert_eq!(earlier_portal.get("changes").await.0, 401);
 
-    // The earlier tenant's request ids are free, and repeats are still recognised.
+    // The earlier tenant's request ids can be reused, and retries are still recognised.
     let created = tenant
         .ok("POST tenants/acme/destinations", hook("hook", "new"))
         .await;

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::terminal::{Terminal, has};
 use crate::world::SOON;
 
-/// The field that needs format 3, with a type, settings and credential that use it.
+/// Returns each field that needs format 3, with a destination type, settings and a credential that use it.
 fn examples() -> Vec<(&'static str, &'static str, Value, Value)> {
     let key = json!({"access_key_id": "a", "secret_access_key": "b"});
     let user = json!({"user": "pushrail", "password": "secret"});

@@ -1,4 +1,4 @@
-//! Tenants are told once what happened to their destinations, also where the leader dies.
+//! Tenants are notified once of what happened to their destinations, even if the leader dies.
 
 use std::time::Duration;
 

@@ -105,7 +105,7 @@ fn a_configuration_is_printed_with_who_said_so_and_can_be_read_back() {
 fn a_shell_can_read_its_completions() {
     let script = stdout(&run(&["completion", "bash"], &[]));
 
-    // From a file: the script is longer than an argument may be.
+    // Use a file, because the script exceeds the maximum length of an argument.
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("pushrail.bash");
     fs::write(&file, &script).unwrap();

@@ -1,4 +1,4 @@
-//! Events with an ordering key arrive in order, singly or in batches, over retries and the death of their owner.
+//! Events with an ordering key arrive in order, singly or in batches, despite retries and the death of their owner.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -56,7 +56,7 @@ async fn events_of_one_key_keep_their_order_over_retries_and_the_death_of_their_
         .filter(|request| request.answered == Some(200))
         .map(|request| String::from_utf8_lossy(&request.body).parse().unwrap())
         .collect();
-    // What was in flight when the owner died may arrive again, before the next one.
+    // An event that was in flight when the owner died may arrive again, before the next event.
     taken.dedup();
     assert_eq!(taken, (0..EVENTS).collect::<Vec<_>>());
     assert_eq!(world.receiver.most_at_once(&hook.path), 1);
@@ -170,7 +170,8 @@ async fn the_wait_of_a_batch_counts_from_acceptance() {
     });
     let key = r#"{"access_key_id":"id","secret_access_key":"secret"}"#;
     destination(&api, "s3", settings.to_string(), key).await;
-    // Alternating types make each event an object of its own. Waiting from each turn would take 160 s.
+    // With alternating types, each event is a separate object. If the batch delay restarted for each, this would take
+    // 160 s.
     let mut events = numbered("a", 0..20);
     for event in events.iter_mut().step_by(2) {
         "order.sent".clone_into(&mut event.event_type);

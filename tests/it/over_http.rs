@@ -1,4 +1,4 @@
-//! The HTTP API as public tools use it: a fuzzer that reads `/openapi.json`, and clients that are generated from it.
+//! Tests the HTTP API with public tools: a fuzzer that reads `/openapi.json`, and clients that are generated from it.
 
 use std::ffi::OsStr;
 use std::fs::{self, File};
@@ -16,26 +16,26 @@ use crate::world::World;
 
 /// How long the fuzzer sends requests.
 const FUZZED_SECONDS: &str = "40";
-/// With the start of its nodes, on loaded machines.
+/// The fuzzer's time limit on a loaded machine, including the time to start its nodes.
 const FUZZED_WITHIN: Duration = Duration::from_secs(150);
 
-/// The tools' files.
+/// The directory with the tools' files.
 fn here() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("http")
 }
 
-/// Runs a command to its end, and returns what it printed.
+/// Runs a command to completion, and returns its output.
 pub(crate) fn run(command: &mut Command) -> String {
     let output = command.output().unwrap();
     assert!(output.status.success(), "{command:?}\n{output:?}");
     String::from_utf8(output.stdout).unwrap()
 }
 
-/// A folder with what `install` puts there; it is kept between runs until the list changes.
+/// Returns a folder that `install` has filled. It is kept between runs until the list changes.
 fn kept(list: &str, install: impl Fn(&Path)) -> PathBuf {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("http-{list}"));
     let list = here().join(list);
-    // Tests run side by side.
+    // Tests run in parallel.
     let lock = File::create(folder.with_extension("lock")).unwrap();
     lock.lock().unwrap();
     let installed = folder.join("installed");
@@ -48,7 +48,7 @@ fn kept(list: &str, install: impl Fn(&Path)) -> PathBuf {
     folder
 }
 
-/// The programs of a list of Python's packages.
+/// Installs a list of Python packages, and returns the folder of their programs.
 fn python(list: &str) -> PathBuf {
     let folder = kept(list, |folder| {
         run(Command::new("python3").args(["-m", "venv"]).arg(folder));
@@ -60,7 +60,7 @@ fn python(list: &str) -> PathBuf {
     folder.join("bin")
 }
 
-/// A folder with the packages of the programs in TypeScript.
+/// Returns a folder with the packages that the TypeScript programs need.
 pub(crate) fn node_packages() -> PathBuf {
     kept("package-lock.json", |folder| {
         for file in ["package.json", "package-lock.json"] {
@@ -71,7 +71,7 @@ pub(crate) fn node_packages() -> PathBuf {
     })
 }
 
-/// Three nodes, a destination for `order.*`, and the document that a node serves.
+/// Starts three nodes with a destination for `order.*`, and fetches the OpenAPI document from one of them.
 async fn served() -> (World, SocketAddr, String) {
     let mut world = World::three().await;
     world.webhook("acme", "order", Behaviour::default()).await;
@@ -87,7 +87,8 @@ async fn no_input_makes_a_node_fail_or_answer_otherwise_than_documented() {
     let log = folder.path().join("log");
     let python = python("fuzz-packages.txt").join("python");
     let is_root = fs::metadata("/proc/self").unwrap().uid() == 0;
-    // Destinations are created: no network but a loopback of its own. All ends with the first process.
+    // The fuzzer creates destinations, so it runs in a network namespace that has only loopback. All its processes exit
+    // with the first one.
     let alone = if is_root { "--net" } else { "--map-root-user --net" };
     let inside = "setpriv --pdeathsig KILL -- unshare --pid --fork --kill-child --";
     let words = [alone, inside].into_iter().flat_map(str::split_whitespace);
@@ -113,7 +114,7 @@ async fn a_generated_python_client_publishes_and_lists() {
     let folder = world.cluster.directory();
     let (openapi, config) = (folder.join("openapi.json"), folder.join("generator.yaml"));
     fs::write(&openapi, document).unwrap();
-    // The generator knows no lines of JSON, and would format its code with another program.
+    // The generator does not support NDJSON, and by default it formats its code with another program.
     let overrides =
         "content_type_overrides: {application/x-ndjson: application/octet-stream}\npost_hooks: []\n";
     fs::write(&config, overrides).unwrap();

@@ -66,7 +66,7 @@ async fn killed_in_mid_attempt(mut world: World, owner: u64) {
     assert!(attempt.epoch > epoch, "epoch {} after {epoch}", attempt.epoch);
 }
 
-/// Waits until an event is delivered, and answers its one attempt.
+/// Waits until an event is delivered, and returns its only attempt.
 async fn delivered(api: &ApiClient, hook: &Endpoint, event: &str) -> v1::Attempt {
     eventually("the attempt is on record", SOON, || async {
         let story = api

@@ -1,4 +1,4 @@
-//! How fast a destination is served: at most its rate limit, and with single events while it fails.
+//! A destination receives events no faster than its rate limit, and only one at a time while it is failing.
 
 use std::time::{Duration, Instant};
 
@@ -37,7 +37,7 @@ async fn events_that_always_fail_do_not_hold_back_the_others() {
     })
     .await;
 
-    // What was tried goes on failing; what is new is taken.
+    // Events that were already attempted keep failing, and new events are accepted.
     let taken = Behaviour::of(|seen| Answer::status(if seen.of_event == 0 { 200 } else { 500 }));
     world.receiver.script(&hook.path, taken);
     let before = world.receiver.count(&hook.path);
@@ -61,7 +61,7 @@ async fn a_test_that_succeeds_ends_the_pauses_whichever_node_sends_it() {
     let hook = world
         .webhook_with("acme", "hook", Behaviour::always(500), |hook| {
             hook.waits = vec![Duration::from_secs(1); 49];
-            // Pauses are never longer than the longest of these.
+            // A pause never exceeds the longest retry delay.
             hook.waits.push(Duration::from_secs(30));
         })
         .await;
@@ -69,7 +69,7 @@ async fn a_test_that_succeeds_ends_the_pauses_whichever_node_sends_it() {
     for _ in 0..30 {
         api.publish(event("acme", "hook.made", "{}")).await.unwrap();
     }
-    // Pauses double: one of four seconds is over, and the next takes eight.
+    // The pauses double. Once a pause of four seconds has ended, the next lasts eight.
     eventually("it waits between single events", SOON, || async {
         let requests = world.receiver.requests_to(&hook.path);
         let gaps = requests.windows(2).map(|two| two[1].at - two[0].at);

@@ -1,4 +1,4 @@
-//! A node without connection to the others stops sending within its lease, even if it led. The others go on, and
+//! A partitioned node stops sending before its lease expires, even if it was the leader. The other nodes continue, and
 //! nothing that they settled is sent again.
 
 use std::collections::BTreeSet;
@@ -18,7 +18,7 @@ use crate::health::readyz;
 use crate::replicas::same_state_everywhere;
 use crate::world::{SOON, World};
 
-/// A lease, the time of an attempt (the receiver takes 40 ms), and what a loaded machine may add.
+/// The sum of a lease, one attempt (the receiver takes 40 ms), and a margin for a loaded machine.
 const LEASE_AND_SLACK: Duration = Duration::from_millis(2600);
 
 #[tokio::test(flavor = "multi_thread")]
@@ -50,7 +50,7 @@ async fn a_node_that_asks_and_is_not_reached_loses_its_shards_and_is_not_ready()
         .await;
     let api = world.cluster.api(leader);
 
-    // Its own questions pass, and are answered.
+    // The node's own requests still reach the leader and get responses.
     world.cluster.network().cut(leader, deaf);
     let kind = format!("{}.made", hook.destination);
     api.publish(event("acme", &kind, "{}")).await.unwrap();
@@ -73,7 +73,7 @@ struct CutOff {
 
 async fn cut_off(mut world: World, lonely: u64) -> CutOff {
     world.receiver.name_senders();
-    // Given: the node has more to deliver than it can while the test lasts, at a steady pace.
+    // Given: the node delivers at a steady rate, and has a backlog that outlasts the test.
     let slow = Behaviour::slow(Duration::from_millis(40));
     let hook = world
         .webhook_owned_by(lonely, "acme", slow, |hook| hook.concurrency = 1)
@@ -145,21 +145,21 @@ async fn cut_off(mut world: World, lonely: u64) -> CutOff {
     world.cluster.ready().await;
     world.cluster.level().await;
 
-    // Then: it stopped in time,
+    // Then: it stopped sending in time.
     let last = lonely_sent.iter().map(|(at, _)| *at).max().unwrap();
     let went_on = last.saturating_duration_since(cut);
     assert!(
         went_on < LEASE_AND_SLACK,
         "it sent for {went_on:?} after it was cut off"
     );
-    // and took nothing in, nor said that it was up to date;
+    // It accepted no events, and did not claim to be up to date.
     assert_eq!(refused.code(), Code::Unavailable, "{refused:?}");
     assert!(accepted(&refused).is_some(), "{refused:?}");
     assert!(refused_after < Duration::from_millis(5500), "{refused_after:?}");
     assert_eq!(stale.code(), Code::NotFound, "{stale:?}");
     assert_eq!(cut_read.code(), Code::Unavailable, "{cut_read:?}");
     assert_eq!(old_read.unwrap().event.unwrap().event, acknowledged[0].event);
-    // the others delivered what it left, sending again only what it could not put on record;
+    // The other nodes delivered its backlog, and repeated only the attempts that it could not record.
     let audit = world.audit(&world.cluster.api(lonely), &acknowledged).await;
     audit.assert_clean();
     assert_eq!(audit.delivered, all);
@@ -178,8 +178,8 @@ async fn cut_off(mut world: World, lonely: u64) -> CutOff {
         "sent again without need: {:?}",
         twice.difference(&unrecorded)
     );
-    // and what was settled while it was away stayed settled. Only what the lonely one could not say anything certain
-    // about may have surfaced.
+    // Deliveries that were settled during the partition stayed settled. The only new event that may appear is the one
+    // whose outcome the isolated node reported as unknown.
     let mut taken = world.receiver.taken(&hook.path);
     let surfaced = taken.keys().filter(|id| !taken_before.contains_key(*id)).count();
     let may = usize::from(accepted(&refused) == Some(Accepted::Unknown));

@@ -15,7 +15,7 @@ use crate::world::{SOON, World};
 async fn a_pause_acknowledged_by_one_node_holds_while_another_delivers() {
     let mut world = World::three().await;
     let owner = world.cluster.follower().await;
-    // One attempt at a time, so that after an acknowledgement one request at most may still be on its way.
+    // One attempt at a time, so that at most one request is still in flight after an acknowledgement.
     let hook = world
         .webhook_owned_by(owner, "acme", Behaviour::default(), |hook| hook.concurrency = 1)
         .await;
@@ -28,7 +28,7 @@ async fn a_pause_acknowledged_by_one_node_holds_while_another_delivers() {
         .into_iter()
         .filter(|api| api.node() != owner)
         .collect();
-    // A steady trickle, so that there is always something to deliver and never much.
+    // Publish slowly and steadily, so that there is always a small backlog.
     let plan = Plan {
         callers: 1,
         batch: 4,
@@ -108,8 +108,8 @@ async fn a_pause_waits_for_an_owner_that_stands_still_until_its_lease_is_over() 
         .await;
     marked(&world, &marker, 0).await;
 
-    // An owner that answers nothing may hold a lease of up to two seconds; only after that is it certain to stand
-    // still. It had renewed it at most 300 ms and a little before it was frozen.
+    // An unresponsive owner may hold a lease for up to two seconds, and is only certain to have stopped after that. It
+    // renewed the lease at most a little over 300 ms before it was frozen.
     assert!(
         waited > Duration::from_millis(1200),
         "acknowledged after {waited:?}"
@@ -126,8 +126,8 @@ async fn a_pause_waits_for_an_owner_that_stands_still_until_its_lease_is_over() 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_pause_while_an_attempt_is_under_way_stops_its_window_too() {
     let mut world = World::three().await;
-    // The first attempt fails after five of the six seconds of its window, so that a retry three seconds later would
-    // come too late; but it is paused for nearly all of them.
+    // The first attempt fails five seconds into a retry window of six, so a retry three seconds later would be too
+    // late. However, the destination is paused for nearly all of that time.
     let answers = Behaviour::of(|seen| Answer::Late {
         status: if seen.of_event == 0 { 500 } else { 200 },
         after: Duration::from_secs(if seen.of_event == 0 { 5 } else { 0 }),
@@ -162,7 +162,7 @@ async fn a_pause_while_an_attempt_is_under_way_stops_its_window_too() {
     assert_eq!(taken.get(&receipt.event), Some(&1));
 }
 
-/// Has the marker's owner deliver twenty events: it is awake, and would have sent others too.
+/// Makes the marker's owner deliver twenty events. This shows that it is active and would have sent any others too.
 async fn marked(world: &World, marker: &Endpoint, round: usize) {
     let name = format!("marker-{round}");
     let load = Load::start(

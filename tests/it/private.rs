@@ -1,4 +1,5 @@
-//! Private payloads: the cluster delivers them, and writes them nowhere in plain. `age` itself opens what it shows.
+//! The cluster delivers private payloads, but never stores them in plaintext. The real `age` decrypts the payloads that
+//! the API returns.
 
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -15,7 +16,7 @@ use crate::terminal::{Terminal, has};
 use crate::world::{SOON, World};
 
 const MARKER: &str = "Zq7xV3mK9pLw2RtY";
-/// In a payload from before the tenant was private: it shows that the search finds what is there.
+/// A marker in a payload from before the tenant became private. It proves that the search can find plaintext.
 const PUBLIC: &str = "Hb5nC8dF1gJs6AeU";
 pub(crate) const OLD_KEY: &str = "old:MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=";
 pub(crate) const NEW_KEY: &str = "new:ZmVkY2JhOTg3NjU0MzIxMGZlZGNiYTk4NzY1NDMyMTA=";
@@ -32,7 +33,7 @@ async fn with_hook(behaviour: Behaviour) -> (World, Terminal) {
     (world, terminal)
 }
 
-/// Whether a stopped node's state has these words; its files are compressed.
+/// Whether a stopped node's state contains this string. Its files are compressed, so they cannot be searched directly.
 fn state_has(data_dir: &Path, words: &str) -> bool {
     let store = RocksStore::open(&state_of(data_dir), &RocksOptions::default()).unwrap();
     let mut found = false;
@@ -115,7 +116,7 @@ async fn a_private_payload_is_delivered_retried_and_replayed_and_nowhere_in_plai
     for address in world.cluster.http_addresses() {
         assert!(!http::get(address, "/metrics").await.unwrap().1.contains(MARKER));
     }
-    // A backup is a snapshot as another node would be sent it.
+    // A backup is the same snapshot that another node would receive.
     terminal.runs("pushrail cluster backup --to snapshot");
     terminal.runs(
         "pushrail cluster restore --from snapshot --data-dir copy --without-keys \

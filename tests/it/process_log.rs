@@ -1,5 +1,5 @@
-//! Without a working reader or space for the process log, lines are dropped and counted. Nodes keep serving and
-//! stop when told, and no command panics.
+//! If the process log has no working reader or no space, lines are dropped and counted. Nodes keep serving and stop on
+//! request, and no command panics.
 
 use std::fs::File;
 use std::io::{Write as _, pipe};
@@ -24,7 +24,7 @@ struct Pipe {
 }
 
 impl Pipe {
-    /// `reader` is a command of the shell whose stdin is the pipe.
+    /// `reader` is a shell command whose stdin is the pipe.
     fn to(reader: &str) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("pipe");
@@ -42,7 +42,8 @@ impl Pipe {
     }
 }
 
-/// Events arrive, also once the leader has died; the others say that lines were dropped, and end soon after SIGTERM.
+/// Checks that events arrive even after the leader has died, and that the other nodes report dropped lines and exit
+/// soon after SIGTERM.
 async fn serves(mut world: World) {
     let hook = world.webhook("acme", "orders", Behaviour::default()).await;
     world
@@ -99,7 +100,7 @@ async fn nodes_serve_when_the_reader_of_their_log_has_ended() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_serve_while_the_reader_of_their_log_reads_nothing() {
-    // It keeps the pipe open all the same: who writes there hangs once the pipe is full.
+    // The reader keeps the pipe open, so a writer blocks once the pipe is full.
     let pipe = Pipe::to("sleep 1000");
     let shape = Shape::three().stderr(pipe.path()).set("log.level=trace");
 
@@ -153,7 +154,7 @@ async fn no_command_panics_where_its_output_is_not_taken() {
 fn a_node_that_cannot_start_ends_also_where_its_reason_is_not_read() {
     let (reader, mut stuck) = pipe().unwrap();
     let stderr = stuck.try_clone().unwrap();
-    // More than the pipe holds: the thread hangs there until the reader goes.
+    // This is more than the pipe holds, so the thread blocks until the reader closes it.
     std::thread::spawn(move || stuck.write_all(&[b'x'; 1 << 20]));
 
     let asked = Instant::now();

@@ -1,4 +1,5 @@
-//! Runs the failure suite for a minute: every promise is kept. With deliberate bugs, it finds each.
+//! Runs the failure suite for a minute and checks that every guarantee holds. Also checks that the suite finds each
+//! deliberate bug.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
@@ -7,13 +8,13 @@ use std::time::{Duration, Instant};
 
 use harness::process::{beside, pushrail};
 
-/// Backups find none of the deliberate bugs, and would slow their search.
+/// The backup workload finds none of the deliberate bugs, and would slow the search for them.
 const WITHOUT_BACKUPS: &str = "--workload=publish,settings,letters,reads";
 
-/// Nodes that were built without optimisation keep this pace. Beyond it, working off the backlog takes longer than the run.
+/// Unoptimised nodes can sustain this rate. At a higher one, draining the backlog takes longer than the run.
 const RATE: &str = "--rate=100";
 
-/// Runs `pushrail-jepsen run` on this binary; its history stays where it failed.
+/// Runs `pushrail-jepsen run` on this binary. The history is kept if the run fails.
 fn run(binary: &Path, args: &[&str], environment: &[(&str, &str)]) -> (Output, tempfile::TempDir) {
     let out = tempfile::tempdir().unwrap();
     let program = beside("pushrail-jepsen").expect("the failure suite; `tests/run` builds it");
@@ -26,7 +27,7 @@ fn run(binary: &Path, args: &[&str], environment: &[(&str, &str)]) -> (Output, t
 
 #[test]
 fn a_minute_of_faults_breaks_no_promise() {
-    // A rolling restart would take the time of three others.
+    // A rolling restart is omitted, because it takes as long as three other faults.
     let faults = "--fault=kill,stop,partition,delay,clock,disk,power,damage,members,receivers,restart";
     is_valid(&[faults, "--time=60s", RATE, "--seed=8526"]);
 }
@@ -59,7 +60,7 @@ fn is_valid(args: &[&str]) {
     assert!(said.contains("kept    A restored backup"), "{said}");
 }
 
-/// A script stands in for `pushrail`: it resumes where it should show a preview.
+/// A wrapper script replaces `pushrail`, and resumes the cluster when it should only show a preview.
 #[test]
 fn a_restored_cluster_that_sends_is_found() {
     let directory = tempfile::tempdir().unwrap();
@@ -82,14 +83,14 @@ fn a_restored_cluster_that_sends_is_found() {
     assert!(judged.contains("a restored cluster sent"), "{judged}");
 }
 
-/// Has the suite find a deliberate bug of `pushrail-faulty`, with faults that bring it to light, and say one of these of
-/// it.
+/// Checks that the suite finds a deliberate bug of `pushrail-faulty` under these faults, and that its report contains
+/// one of the strings in `said`.
 fn finds(bug: &str, faults: &str, time: &str, said: &[&str]) {
     let faulty = beside("pushrail-faulty").expect("`pushrail` with bugs; `tests/run` builds it");
     let began = Instant::now();
     let (output, _out) = run(
         &faulty,
-        // This seed cuts off each of the nodes, and leaders.
+        // With this seed, each node is cut off at some point, including leaders.
         &[
             "--fault",
             faults,
@@ -118,7 +119,7 @@ fn finds(bug: &str, faults: &str, time: &str, said: &[&str]) {
 
 #[test]
 fn an_acknowledgement_before_the_commit_is_found() {
-    // Shows only where a leader is cut off, and not in each cut.
+    // This bug appears only when a leader is cut off, and not every time.
     finds("ack-before-commit", "partition", "40s", &["BROKEN"]);
 }
 
@@ -134,7 +135,7 @@ fn a_lost_outcome_is_found() {
 
 #[test]
 fn a_node_without_a_lease_is_found() {
-    // Shows only in a node that has retries to make when it is cut off.
+    // This bug appears only if a node has retries scheduled when it is cut off.
     finds(
         "no-lease",
         "partition",

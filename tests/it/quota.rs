@@ -1,4 +1,4 @@
-//! Quotas: a tenant that publishes more than it may is told how long to wait, whichever node it asks.
+//! When a tenant exceeds its publish quota, every node responds with the time to wait.
 
 use std::time::{Duration, Instant};
 
@@ -63,7 +63,7 @@ async fn a_rate_counts_over_all_nodes() {
         }
     }
 
-    // A second's worth may come at once, and some were under way.
+    // Allow for a burst of one second's quota, and for calls that were in flight.
     let most = (begin.elapsed().as_secs_f64() + 1.0) * f64::from(RATE) + 10.0;
     assert!(
         refused > 0 && accepted >= 4 * RATE && f64::from(accepted) < most,

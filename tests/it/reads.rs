@@ -1,4 +1,4 @@
-//! Reads with each consistency, also from followers.
+//! Tests reads at each consistency level, including reads from followers.
 
 use std::time::{Duration, Instant};
 
@@ -160,8 +160,8 @@ async fn no_tenant_sees_another_s_event_nor_is_a_token_guessed() {
     assert_eq!(made_up.code(), Code::InvalidArgument);
 }
 
-/// Nagle's algorithm holds a small answer until the caller acknowledges the one before, which takes it 40 ms. The
-/// quickest of many calls tells, however busy the machine is.
+/// Nagle's algorithm delays a small response until the caller acknowledges the previous one, which takes 40 ms. The
+/// fastest of many calls reveals this, however busy the machine is.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_small_answer_is_not_held_back() {
     let mut world = World::three().await;

@@ -1,4 +1,4 @@
-//! The console and the portal neither send a stored secret to a new place nor print a secret that was typed.
+//! The console and the portal never send a stored secret to a new address, and never display a secret that was entered.
 
 use harness::behaviour::Behaviour;
 use harness::cluster::Shape;

@@ -1,4 +1,4 @@
-//! Data that a released version stored opens whole, and the deliveries that it left waiting arrive.
+//! Data that a released version stored can be read completely, and its scheduled deliveries arrive.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -70,7 +70,7 @@ async fn what_a_release_stored_opens_whole() {
     }
 }
 
-/// The nodes on their old addresses, with the clocks of that time.
+/// Starts the nodes on their old addresses. The offset `ahead` sets their clocks to the time of the stored data.
 fn opened(kept: tempfile::TempDir, ahead: i64) -> Cluster {
     let keys = kept.path().join("keys");
     let settings = [
@@ -98,7 +98,7 @@ fn run(servers: &str, line: &str) -> String {
     String::from_utf8(command.output().unwrap().stdout).unwrap()
 }
 
-/// Everything that the command line can list, by tenant.
+/// Returns everything that the command line can list, by tenant.
 fn told(servers: &str) -> BTreeMap<String, Vec<Value>> {
     let run = |line: &str| run(servers, line);
     let mut all = BTreeMap::new();
@@ -199,7 +199,7 @@ async fn sends_what_waited(servers: &str) {
     }
 }
 
-/// What the release answered: a line with a tenant's name, then its answers.
+/// Parses the release's responses. Each tenant has a line with its name, followed by its responses.
 fn read(expected: &str) -> BTreeMap<String, Vec<Value>> {
     let mut parts = expected.split("\ntenant ");
     let first = parts.next().and_then(|first| first.strip_prefix("tenant "));
@@ -222,7 +222,7 @@ fn is_text(value: &Value) -> bool {
     value.as_str().is_some_and(|text| !text.is_empty())
 }
 
-/// Whether all that was said then is said now; there may be more.
+/// Checks that the current response contains everything in the release's response. It may contain more.
 fn holds(then: &Value, now: &Value) -> Result<(), String> {
     match (then, now) {
         (Value::Object(then), Value::Object(now)) => {

@@ -1,4 +1,4 @@
-//! Replayed dead letters have the same payload and id, and a new run with all retries.
+//! A replayed dead letter has the same payload and id, and starts a new run with a reset retry count.
 
 use harness::api_client::{event, linearizable};
 use harness::audit::settled;
@@ -32,7 +32,7 @@ async fn a_replayed_dead_letter_arrives_as_the_same_event_in_a_new_run() {
         "{letters:?}"
     );
 
-    // One more failure, then it is taken: the new run has its retries.
+    // The event fails once more before it is accepted, which shows that the new run can retry.
     world.receiver.script(&hook.path, Behaviour::first(2, 500));
     let asked = v1::ReplayDeadLettersRequest {
         tenant: String::from("acme"),
@@ -103,7 +103,7 @@ async fn a_replayed_dead_letter_arrives_as_the_same_event_in_a_new_run() {
             .iter()
             .map(|attempt| (attempt.run, attempt.number))
             .collect();
-        // The receiver counts each event's requests over all runs: it had refused this one once.
+        // The receiver counts each event's requests across all runs, and it has already rejected this event once.
         assert_eq!(runs, [(1, 1), (2, 1), (2, 2)], "{explained:?}");
         let bodies: Vec<_> = world
             .receiver

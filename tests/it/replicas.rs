@@ -1,5 +1,5 @@
-//! After any faults, all nodes have the same state, row for row, and it is consistent. The test reads the stopped
-//! nodes' disks, so the nodes' own answers cannot hide a difference.
+//! After any faults, all nodes have the same consistent state, row for row. The test reads the stopped nodes' disks, so
+//! the nodes' own responses cannot hide a difference.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -14,11 +14,11 @@ use pushrail_rocks::{RocksOptions, RocksStore};
 
 use crate::world::SOON;
 
-/// Stops every node in order and compares what they hold; the cluster is at rest, and is not started again.
+/// Shuts down every node and compares their states. The cluster must be idle, and is not restarted.
 pub(crate) async fn same_state_everywhere(cluster: &mut Cluster) {
     cluster.level().await;
-    // Order: all stand still, then one after the other ends alone. Whoever is told to stop gives its shards away, and
-    // alone it has no majority to write that with: each state stays where the cluster came to rest.
+    // Order: freeze all nodes, and then shut them down one at a time. A node that shuts down tries to hand over its
+    // shards. Without a majority it cannot commit that, so no state changes.
     for id in cluster.ids() {
         cluster.freeze(id);
     }
@@ -38,7 +38,7 @@ pub(crate) async fn same_state_everywhere(cluster: &mut Cluster) {
     let mut digests = Vec::new();
     for id in cluster.ids() {
         let state = state_of(&cluster.node(id).data_dir());
-        // The kernel may let the lock go a little after the process is gone.
+        // The kernel may release the lock shortly after the process has exited.
         let store = eventually("the state can be opened", SOON, || async {
             RocksStore::open(&state, &RocksOptions::default()).map_err(|error| error.to_string())
         })
@@ -55,10 +55,10 @@ pub(crate) async fn same_state_everywhere(cluster: &mut Cluster) {
     );
 }
 
-/// The directory of the present database, which a file beside it names.
+/// Returns the directory of the current database, whose name is stored in a file next to it.
 pub(crate) fn state_of(data: &Path) -> PathBuf {
     let state = data.join("state");
     let text = fs::read_to_string(state.join("CURRENT")).unwrap();
-    // Its name, then a checksum.
+    // The file contains the name, followed by a checksum.
     state.join(text.split_whitespace().next().unwrap())
 }

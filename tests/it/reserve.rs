@@ -86,7 +86,7 @@ async fn a_full_disk_stops_only_its_node_and_everything_comes_back_with_the_spac
     let terminal = Terminal::of(&mut world);
 
     third.fill(64);
-    // It may be refused, if node 3 leads.
+    // This may be rejected if node 3 is the leader.
     world
         .api()
         .publish(event("acme", "hook.made", incompressible(1, 100_000)))
@@ -246,7 +246,7 @@ fn can_mount() -> bool {
     let status = Command::new("unshare").args(["-rm", "true"]).status();
     let works = status.is_ok_and(|status| status.success());
     if !works {
-        // A closed stderr is no error.
+        // Ignore the error if stderr is closed.
         writeln!(std::io::stderr(), "skipped: `unshare -rm` does not work here").ok();
     }
     works
@@ -267,14 +267,14 @@ async fn on_a_small_disk(shape: Shape, id: u64) -> (World, SmallDisk) {
     (world, disk)
 }
 
-/// A file system of 64 MiB in the mount namespace of a process, with which it ends.
+/// A file system of 64 MiB in the mount namespace of a process. It is removed when the process exits.
 struct SmallDisk {
     root: PathBuf,
     _holder: Process,
 }
 
 impl SmallDisk {
-    /// Puts a node's data directory on a new one.
+    /// Puts a node's data directory on a new small disk.
     async fn under(cluster: &mut Cluster, id: u64) -> Self {
         let point = cluster.directory().join(format!("disk-{id}"));
         fs::create_dir(&point).unwrap();
@@ -299,7 +299,7 @@ impl SmallDisk {
         }
     }
 
-    /// Fills all of it except for this much.
+    /// Fills the disk until only this much space is free.
     fn leave(&self, mebibytes: u64) {
         self.fill(64);
         let filler = fs::File::options().write(true).open(self.root.join("filler"));
@@ -308,7 +308,7 @@ impl SmallDisk {
         filler.set_len(length - (mebibytes << 20)).unwrap();
     }
 
-    /// Lets another file take so much of it, or all that is left.
+    /// Makes a filler file use this much space, or all that is free.
     fn fill(&self, mebibytes: usize) {
         if let Err(error) = fs::write(self.root.join("filler"), vec![1; mebibytes << 20]) {
             assert_eq!(error.kind(), std::io::ErrorKind::StorageFull);

@@ -1,4 +1,4 @@
-//! A restored cluster loses nothing, gives no id again, and reaches nobody until it is resumed.
+//! A restored cluster loses nothing, reuses no id, and contacts no destination until it is resumed.
 
 use std::fs;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use crate::replicas::same_state_everywhere;
 use crate::terminal::{Terminal, has};
 use crate::world::{SOON, World, metric_rises};
 
-/// The command that makes node 1 of `cluster`.
+/// Returns the command that restores node 1 of `cluster`.
 pub(crate) fn restore_line(cluster: &mut Cluster, from: &str) -> String {
     let dir = cluster.node(1).data_dir();
     format!(
@@ -100,7 +100,7 @@ async fn a_drill_beside_the_live_cluster_reaches_nobody_and_delivers_everything_
         .unwrap();
     assert_eq!(terminal.json("pushrail cluster status")["shards_unowned"], 1024);
     assert_eq!(world.receiver.requests().len(), 0);
-    // A new leader of the live cluster gives later ids than the drill's leader would.
+    // A new leader of the live cluster assigns higher ids than the leader of the restored copy would.
     let leader = world.cluster.leader().await;
     world.cluster.check();
     world.cluster.kill(leader);
@@ -225,7 +225,7 @@ async fn an_old_backup_keeps_its_retry_windows_and_its_dead_letters_until_it_is_
     restored.node(1).wall().set(40 * 24 * 3600);
     live.runs(&restore_line(&mut restored, "backup"));
     let terminal = start_restored(&mut restored).await;
-    // By then retention would have run.
+    // Wait for a state verification, by which time retention would have run.
     metric_rises(&mut restored, 1, "pushrail_state_verified_timestamp_seconds").await;
     terminal.runs("pushrail destinations pause hook; pushrail destinations resume hook");
     let preview = terminal.json("pushrail cluster resume --yes");

@@ -1,5 +1,5 @@
-//! Retention over simulated weeks: the nodes restart with later wall clocks. Each row expires at its time, every
-//! node says so, and changes of retention are on record.
+//! Tests retention over simulated weeks by restarting the nodes with later wall clocks. Each row expires on time on
+//! every node, and the change log records retention changes.
 
 use harness::api_client::{ApiClient, event, linearizable, local};
 use harness::audit::settled;
@@ -13,12 +13,12 @@ use crate::world::{SOON, World};
 
 const DAY: i64 = 86_400;
 
-/// Every node's wall clock is so many days ahead from now on.
+/// Sets every node's wall clock this many days ahead.
 async fn days_later(world: &mut World, days: i64) {
     seconds_later(world, days * DAY).await;
 }
 
-/// The same in seconds.
+/// Sets every node's wall clock this many seconds ahead.
 pub(crate) async fn seconds_later(world: &mut World, seconds: i64) {
     world.cluster.kill_all();
     for id in world.cluster.ids() {
@@ -28,7 +28,7 @@ pub(crate) async fn seconds_later(world: &mut World, seconds: i64) {
     world.cluster.ready().await;
 }
 
-/// What a node says of an event, once it is as wanted.
+/// Waits until a node's explanation of an event meets a condition, and returns it.
 async fn told(
     api: &ApiClient,
     event: &str,
@@ -58,7 +58,7 @@ async fn attempts(api: &ApiClient, destination: &str) -> Vec<v1::Attempt> {
     api.attempts().list(request).await.unwrap().into_inner().attempts
 }
 
-/// What has expired, as the change log has it: in whose name, at which destination, how many.
+/// Returns the actor, the destination and the count of each expiry in the change log.
 async fn expired(api: &ApiClient) -> Vec<(String, String, u64)> {
     let request = v1::ListChangesRequest {
         tenant: "acme".to_owned(),
@@ -95,7 +95,7 @@ async fn weeks_go_by_on_real_nodes_and_each_thing_goes_at_its_time() {
     settled(&api, &world.endpoints, SOON).await.unwrap();
     let known = attempts(&api, "taken").await;
 
-    // Keys are kept for a day, dead letters for fourteen.
+    // Idempotency keys are kept for one day, and dead letters for 14 days.
     days_later(&mut world, 15).await;
     keyed.payload = b"another".as_slice().into();
     let again = world.api().publish(keyed).await.unwrap();
@@ -120,7 +120,8 @@ async fn weeks_go_by_on_real_nodes_and_each_thing_goes_at_its_time() {
         );
     }
 
-    // Events for thirty: the record of what expired stays, without its payload; attempts tell whose they were.
+    // Events are kept for 30 days. The expired delivery's record remains without its payload, and attempts still
+    // identify their event.
     days_later(&mut world, 31).await;
     for api in world.cluster.apis() {
         told(&api, &delivered, is_gone).await;
@@ -132,7 +133,7 @@ async fn weeks_go_by_on_real_nodes_and_each_thing_goes_at_its_time() {
         assert_eq!(attempts(&api, "taken").await, known);
     }
 
-    // Attempts for ninety, and so what expired on the fifteenth day.
+    // Attempts are kept for 90 days, and so is the record of the delivery that expired on day 15.
     days_later(&mut world, 107).await;
     for api in world.cluster.apis() {
         told(&api, &dead, is_gone).await;

@@ -19,11 +19,11 @@ async fn nodes_stopped_and_restarted_one_by_one_fail_no_publish_and_repeat_nothi
     roll(async |_, _| {}).await;
 }
 
-/// Restarts all nodes in turn, each after `first` was done with it.
+/// Restarts all nodes in turn, and calls `first` for each before its restart.
 async fn roll(first: impl AsyncFn(&mut World, u64)) {
     let mut world = World::three().await;
     for tenant in ["acme", "globex", "initech"] {
-        // Slow ones have attempts under way whenever their shard moves.
+        // Slow receivers have attempts in flight whenever their shard moves.
         for (destination, takes) in [("orders", 20), ("parcels", 500)] {
             let answer = Behaviour::slow(Duration::from_millis(takes));
             world.webhook(tenant, destination, answer).await;
@@ -37,7 +37,7 @@ async fn roll(first: impl AsyncFn(&mut World, u64)) {
     let mut acknowledged = Vec::new();
 
     for node in ids {
-        // New ones each time, since a client stays with the node that answers: some call this one first.
+        // Start new publishers each time, so that some call this node first. A client stays with a node that responds.
         let publishers = Publishers::start(
             &format!("round-{node}"),
             12,
@@ -64,7 +64,7 @@ async fn roll(first: impl AsyncFn(&mut World, u64)) {
     assert_eq!(audit.duplicates, 0, "a planned stop needs no repeat");
 }
 
-/// Waits until so many events are acknowledged.
+/// Waits until this many events are acknowledged.
 pub(crate) async fn reaches(publishers: &Publishers, events: usize) {
     eventually("events are acknowledged", SOON, || async {
         let count = publishers.acknowledged();

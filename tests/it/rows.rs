@@ -37,7 +37,7 @@ pub(crate) async fn publish(api: &ApiClient, payloads: impl IntoIterator<Item = 
     publish_events(api, events.collect()).await
 }
 
-/// The same of whole events.
+/// Publishes complete events at once, and returns their ids.
 pub(crate) async fn publish_events(api: &ApiClient, events: Vec<v1::NewEvent>) -> Vec<String> {
     let request = v1::PublishBatchRequest { events };
     let answer = api.publisher().publish_batch(request).await.unwrap();
@@ -72,7 +72,7 @@ pub(crate) async fn failed(api: &ApiClient, most: usize) {
     .await;
 }
 
-/// Waits until nothing is scheduled; returns the numbers of delivered and dead ones.
+/// Waits until nothing is scheduled, and returns the numbers of delivered events and dead letters.
 pub(crate) async fn settled(api: &ApiClient) -> (u64, u64) {
     eventually("everything ends", SOON, || async {
         let destination = api.destination("acme", "rows").await;

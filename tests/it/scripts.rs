@@ -1,4 +1,4 @@
-//! Filters and transforms on real nodes: what they decide is on record, and what they cannot decide is a dead letter.
+//! Tests filters and transforms on real nodes. Their results are recorded, and a failed script causes a dead letter.
 
 use harness::behaviour::Behaviour;
 use harness::receiver::Signature;
@@ -89,7 +89,7 @@ async fn a_handler_changes_the_request_within_the_guard_or_cancels_it() {
     }";
     std::fs::write(terminal.home.join("handler.js"), handler).unwrap();
     terminal.runs("pushrail destinations update hook --transform-file handler.js");
-    // The nodes may reach IPv4's loopback alone.
+    // The nodes may connect only to the IPv4 loopback address.
     let refused = format!(r#"{{"url":"http://[::1]:{}/"}}"#, world.receiver.address().port());
 
     let events =

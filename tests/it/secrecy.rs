@@ -13,7 +13,7 @@ use pushrail_api::v1;
 
 use crate::world::{SOON, World};
 
-/// Texts that must not appear. The test also searches for the secret's decoded bytes.
+/// Strings that must not appear. The test also searches for the secret's decoded bytes.
 const PAYLOAD: &str = "marker-payload-7f3a";
 const REPLY: &str = "marker-reply-7f3a";
 const REPLY_HEADER: &str = "marker-header-7f3a";
@@ -39,12 +39,12 @@ async fn no_log_and_no_metric_holds_anything_of_a_customers() {
         world.receiver.script(&format!("/{name}"), behaviour);
         destination(&world, name, &base).await;
     }
-    // Nobody listens there: the way out itself fails, and its errors know the URL.
+    // Nothing listens there, so the outbound connection fails with an error that has access to the URL.
     destination(&world, "gone", "http://127.0.0.1:1").await;
 
     work(&mut world).await;
 
-    // What is looked for did go out.
+    // Check that the markers were really sent.
     let request = world.receiver.requests_to("/well").remove(0);
     assert!(String::from_utf8_lossy(&request.body).contains(PAYLOAD));
     assert_eq!(request.headers["x-static"], STATIC);
@@ -67,7 +67,7 @@ async fn no_log_and_no_metric_holds_anything_of_a_customers() {
     assert_eq!(searched, 6);
 }
 
-/// No line holds a marker; the line itself is what a failure shows.
+/// Asserts that no line contains a marker. A failure shows the line.
 fn clean(place: &str, text: &str) {
     for marker in [
         PAYLOAD,
@@ -86,7 +86,7 @@ fn clean(place: &str, text: &str) {
     }
 }
 
-/// Answers so, with a body and a header of its own.
+/// Responds with this status, and with its own body and header.
 fn telling(status: u16) -> Behaviour {
     Behaviour::of(move |_| Answer::Status {
         status,
@@ -119,7 +119,7 @@ async fn destination(world: &World, name: &str, base: &str) {
         ..Default::default()
     };
     api.destinations().create(request.clone()).await.unwrap();
-    // Refused, and the refusal must not be logged with what was refused.
+    // This is rejected, and the log must not contain the rejected URL.
     let with_user = url.replace("http://", &format!("http://{USER}:{USER}@"));
     let refused = v1::CreateDestinationRequest {
         destination: "refused".to_owned(),
@@ -152,7 +152,7 @@ async fn work(world: &mut World) {
             // The same key with another payload.
             api.publish(event).await.unwrap_err();
         }
-        // An event that cannot be, a tenant that is not.
+        // Publish an invalid event, and an event for a tenant that does not exist.
         api.publish(event("acme", "bad..type", payload.clone()))
             .await
             .unwrap_err();
@@ -186,7 +186,7 @@ async fn work(world: &mut World) {
     .await;
     world.cluster.restart(leader);
     world.cluster.ready().await;
-    // What is held is cut off by its sender's end.
+    // The held requests were interrupted when their sender was killed.
     world.receiver.release();
     for id in world.cluster.ids() {
         world.cluster.node(id).terminate(Duration::from_secs(60)).await;

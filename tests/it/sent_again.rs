@@ -1,4 +1,5 @@
-//! Events that are sent again: a span of time under two leaders, beside new events, and what waits for a retry.
+//! Tests sending events again: replaying a time range across a change of leader and alongside new events, and retrying
+//! scheduled deliveries.
 
 use std::time::{Duration, Instant, SystemTime};
 
@@ -125,7 +126,7 @@ async fn what_waits_for_hours_is_sent_at_once_when_somebody_asks() {
             ..v1::RetryDeliveriesRequest::default()
         };
         let answer = api.deliveries().retry(request).await.unwrap().into_inner();
-        // Its first attempt may not be on record yet.
+        // The first attempt may not be recorded yet.
         let outcome = answer.results[0].outcome();
         (outcome == Outcome::Started)
             .then_some(answer)

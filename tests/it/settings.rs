@@ -1,4 +1,4 @@
-//! Changes need the present version, removals are final, and a reused id has nothing of the old object.
+//! An update requires the current version, a deletion is final, and a reused id inherits nothing from the old object.
 
 use std::time::{Duration, Instant};
 
@@ -111,7 +111,7 @@ async fn an_update_that_is_acknowledged_holds_for_every_attempt_that_starts() {
         .iter()
         .filter(|request| request.at > acknowledged)
         .count();
-    // One may have been on its way.
+    // One request may have been in flight.
     assert!(
         late <= 1,
         "{late} requests to the old place after the acknowledgement"
@@ -121,7 +121,7 @@ async fn an_update_that_is_acknowledged_holds_for_every_attempt_that_starts() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_removal_under_load_goes_on_after_its_leader_was_killed() {
     let mut world = World::three().await;
-    // What fails waits for an hour: all of it is open when the destination goes.
+    // Failed deliveries are retried after an hour, so all are still scheduled when the destination is deleted.
     let hook = world
         .webhook_with("acme", "orders", Behaviour::always(500), |hook| {
             hook.waits = vec![Duration::from_secs(3600); 3];
@@ -157,7 +157,7 @@ async fn a_removal_under_load_goes_on_after_its_leader_was_killed() {
     world.cluster.restart(leader);
     world.cluster.ready().await;
 
-    // A repeat is harmless, through whichever node, and another request finds nothing.
+    // Retrying the request through any node is safe, and a different request finds no destination.
     for api in world.cluster.apis() {
         delete(&api, "orders", "gone").await.unwrap();
         let again = delete(&api, "orders", "another").await.unwrap_err();
@@ -189,7 +189,7 @@ async fn a_removal_under_load_goes_on_after_its_leader_was_killed() {
     same_state_everywhere(&mut world.cluster).await;
 }
 
-/// How many deliveries each removal on record has ended.
+/// Returns how many deliveries each recorded deletion has cancelled.
 async fn cancelled(api: &ApiClient) -> Result<Vec<u64>, Status> {
     let request = v1::ListChangesRequest {
         tenant: "acme".to_owned(),

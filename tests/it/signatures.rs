@@ -45,7 +45,7 @@ async fn every_attempt_is_signed_for_its_own_time_under_one_id() {
         assert!(now.abs_diff(stamp) <= 2, "signed for {stamp}, arrived at {now}");
         stamps.push(stamp);
     }
-    // The waits are longer than a second, so each attempt has a time of its own.
+    // The retry delays exceed one second, so each attempt has a different timestamp.
     assert!(stamps.windows(2).all(|pair| pair[0] < pair[1]), "{stamps:?}");
 }
 
@@ -84,7 +84,7 @@ async fn the_body_arrives_byte_for_byte_with_its_content_type() {
             .unwrap();
         assert_eq!(request.body, body, "{content_type}");
         assert_eq!(request.headers["content-type"], content_type);
-        // The reference verifier reads text only; for bytes it has no answer.
+        // The reference verifier supports only text, so it cannot verify a binary body.
         let text = std::str::from_utf8(&body).is_ok();
         assert_eq!(
             request.signature == Signature::Valid,

@@ -1,5 +1,5 @@
-//! SIGTERM: other nodes get the shards, attempts end or are abandoned within the limit, and the process exits with
-//! 0.
+//! After SIGTERM, other nodes take over the shards, attempts finish or are abandoned within the time limit, and the
+//! process exits with 0.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -204,7 +204,7 @@ async fn nodes_stopped_all_at_once_under_load_end_soon_and_repeat_nothing() {
     world.cluster.ready().await;
     let acknowledged = load.stop(SOON).await;
 
-    // Far below the limit of 25 s: no node waits for a majority that is gone.
+    // This is far below the limit of 25 s, because no node waits for a majority that no longer exists.
     assert!(took < Duration::from_secs(10), "{took:?}");
     let audit = world.audit(&world.api(), &acknowledged).await;
     audit.assert_clean();

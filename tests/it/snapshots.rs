@@ -1,5 +1,5 @@
-//! A node that missed more than the log has gets a copy of the state, even if sender or receiver are killed and
-//! under load.
+//! A node that missed more entries than the log retains receives a snapshot. This also works under load, and if the
+//! sender or the receiver is killed.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -17,12 +17,12 @@ use crate::members;
 use crate::replicas::same_state_everywhere;
 use crate::world::{SOON, World};
 
-/// As short as a log may be kept.
+/// The shortest log that can be configured.
 pub(crate) const SHORT_LOG: &str = "raft.log_entries_max=100";
-/// And as slow as a copy may be sent: some seconds for what these tests store.
+/// The lowest snapshot rate that can be configured. At this rate, the data of these tests takes a few seconds.
 const SLOW: &str = "raft.snapshot_bytes_per_second=1MiB";
 const MIB: u64 = 1024 * 1024;
-/// Events of this size.
+/// The number of large events.
 const LARGE: usize = 24;
 const QUARTER: usize = 256 * 1024;
 
@@ -35,11 +35,11 @@ pub(crate) async fn figure(node: SocketAddr, name: &str) -> Result<u64, String> 
     value.parse().map_err(|error| format!("{name} {value}: {error}"))
 }
 
-/// Makes entries until the logs of these nodes begin after all that exists now.
+/// Appends entries until these nodes have removed every entry that is in their logs now.
 pub(crate) async fn outlast_the_log(api: &ApiClient, nodes: &[SocketAddr]) {
     let status = api.status().await.unwrap();
     eventually("the logs begin anew", SOON, || async {
-        // One after the other, so that each is an entry.
+        // Publish sequentially, so that each event is a separate entry.
         for _ in 0..10 {
             let published = api.publish(event("acme", "orders.paid", "{}")).await;
             published.map_err(|status| status.to_string())?;
@@ -48,7 +48,7 @@ pub(crate) async fn outlast_the_log(api: &ApiClient, nodes: &[SocketAddr]) {
         let new = now.committed_index - status.committed_index;
         for node in nodes {
             let held = figure(*node, "pushrail_raft_log_entries").await?;
-            // What is added between the two looks is more than counts.
+            // The margin allows for entries that are added between the two readings.
             if held + 50 > new {
                 return Err(format!("{new} new entries, and {held} in the log"));
             }
@@ -58,7 +58,7 @@ pub(crate) async fn outlast_the_log(api: &ApiClient, nodes: &[SocketAddr]) {
     .await;
 }
 
-/// Returns the received bytes of a copy.
+/// Returns how many bytes of a snapshot the node has received.
 pub(crate) fn arriving(data_dir: &Path) -> u64 {
     let files = fs::read_dir(data_dir.join("snapshots/arriving"));
     let lengths = files
@@ -139,7 +139,7 @@ async fn a_copy_of_the_state_arrives_whole_whoever_is_killed_meanwhile() {
     }
     outlast_the_log(&api, &others(&mut world, &[away])).await;
 
-    // The receiver: what it has, it keeps.
+    // Interrupt the receiver. It keeps the part that it has already received.
     world.cluster.restart(away);
     has_arriving(&mut world.cluster, away, 3 * MIB).await;
     let member = api.status().await.unwrap().members;
@@ -158,7 +158,7 @@ async fn a_copy_of_the_state_arrives_whole_whoever_is_killed_meanwhile() {
     )
     .await;
     assert!(sent.clone().unwrap() < 6 * MIB, "{sent:?}");
-    // The sender: the next leader begins anew.
+    // Kill the sender. The next leader starts the transfer again.
     world.cluster.kill(leader);
     world.cluster.restart(leader);
     world.cluster.ready().await;
@@ -247,7 +247,7 @@ async fn a_node_that_is_sent_the_state_again_and_again_under_full_load_stays_who
     );
 
     for round in 1..=2 {
-        // In the middle of all: it has entries that are not committed, not on disk, or not applied.
+        // Isolate the node under load, so that it has entries that are not committed, not on disk, or not applied.
         world.cluster.network().isolate(away);
         outlast_the_log(&api, &others(&mut world, &[away])).await;
         world.cluster.network().heal();

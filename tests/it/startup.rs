@@ -1,5 +1,5 @@
-//! What a node refuses at its start: foreign or incomplete data, a second process on the same data, a wrong
-//! configuration, and addresses beyond loopback.
+//! A node does not start with foreign or incomplete data, data that another process uses, an invalid configuration, or
+//! addresses other than loopback (unless `insecure_listen` is set).
 
 use std::fs;
 use std::path::Path;
@@ -16,7 +16,7 @@ use tonic::Code;
 
 use crate::world::SOON;
 
-/// Runs `pushrail` to its end; a node that starts after all is ended by `timeout` with 124.
+/// Runs `pushrail` until it exits. If a node starts unexpectedly, `timeout` stops it and exits with 124.
 fn run(args: &[String], env: &[(&str, &str)]) -> Output {
     let mut command = Command::new("timeout");
     command
@@ -165,7 +165,7 @@ async fn foreign_data_is_refused() {
 
     // Another node's data.
     refused(&run(&as_node(2, &data), &[]), &["node"]);
-    // A directory of something else.
+    // A directory with unrelated files.
     let other = cluster.directory().join("other");
     fs::create_dir(&other).unwrap();
     fs::write(other.join("thesis.tex"), "\\documentclass{book}").unwrap();
@@ -175,7 +175,7 @@ async fn foreign_data_is_refused() {
         1,
         "what is foreign is left as it was"
     );
-    // The node's own, from which a part is missing.
+    // The node's own directory, with one part missing.
     for part in fs::read_dir(&data).unwrap() {
         let part = part.unwrap();
         if part.file_name().to_string_lossy().to_lowercase().contains("lock") {
@@ -190,7 +190,7 @@ async fn foreign_data_is_refused() {
         fs::rename(&aside, part.path()).unwrap();
         refused(&output, &[]);
     }
-    // It is the node's own, whole again.
+    // The node starts once its directory is complete again.
     cluster.restart(1);
     cluster.ready().await;
 }

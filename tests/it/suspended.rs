@@ -1,5 +1,5 @@
-//! A machine is suspended for longer than a lease: after its resumption the node's lease is over, although the
-//! monotonic clock stood still, and it repeats nothing.
+//! A machine is suspended for longer than a lease. When it resumes, the node's lease has expired even though the
+//! monotonic clock was stopped, and the node repeats no delivery.
 
 use std::time::{Duration, Instant};
 
@@ -9,7 +9,7 @@ use harness::load::Load;
 
 use crate::world::{SOON, World};
 
-/// Longer than a lease, and than the others wait before they take its shards over.
+/// Longer than a lease, and longer than the other nodes wait before they take over a node's shards.
 const AWAY: Duration = Duration::from_secs(4);
 
 #[tokio::test(flavor = "multi_thread")]
@@ -36,7 +36,8 @@ async fn a_node_that_was_suspended_starts_nothing_that_others_did_meanwhile() {
     })
     .await;
 
-    // The others deliver all of it meanwhile; what hung is answered, so that the next ones could start at once.
+    // The other nodes deliver everything in the meantime. The held requests get responses, so that the node could start
+    // new attempts immediately.
     world.cluster.freeze(away);
     let frozen = Instant::now();
     world.receiver.script(&hook.path, Behaviour::default());

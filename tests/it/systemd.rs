@@ -1,4 +1,4 @@
-//! A node tells systemd when it is ready, without a leader, and when it stops.
+//! A node notifies systemd when it is ready, even without a leader, and when it is stopping.
 
 use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::net::{SocketAddr, UnixDatagram};

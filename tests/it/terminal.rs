@@ -1,4 +1,4 @@
-//! The command line as the tenant `acme` uses it, with arguments that hold spaces.
+//! Runs the command line for the tenant `acme`, with arguments that may contain spaces.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -20,7 +20,7 @@ impl Terminal {
         Self::at(&mut world.cluster, 1)
     }
 
-    /// Asks one node of a cluster.
+    /// Creates a terminal that calls one node of a cluster.
     pub(crate) fn at(cluster: &mut Cluster, node: u64) -> Self {
         Self {
             home: cluster.directory(),
@@ -35,7 +35,7 @@ impl Terminal {
         }
     }
 
-    /// Runs a line of the shell, in which `pushrail` is the binary under test.
+    /// Runs a shell command, in which `pushrail` is the binary under test.
     pub(crate) fn output(&self, line: &str) -> Output {
         let path = format!(
             "{}:{}",
@@ -54,33 +54,33 @@ impl Terminal {
         command.output().unwrap()
     }
 
-    /// What a line prints that succeeds.
+    /// Runs a command that must succeed, and returns its output.
     pub(crate) fn runs(&self, line: &str) -> String {
         let output = self.output(line);
         assert!(output.status.success(), "`{line}`: {output:?}");
         String::from_utf8(output.stdout).unwrap().trim_end().to_owned()
     }
 
-    /// The error of a line that fails.
+    /// Runs a command that must fail, and returns its error.
     pub(crate) fn fails(&self, line: &str) -> String {
         let output = self.output(line);
         assert!(!output.status.success(), "`{line}`: {output:?}");
         String::from_utf8(output.stderr).unwrap()
     }
 
-    /// What a command prints as JSON that succeeds.
+    /// Runs a command that must succeed, and returns its output as JSON.
     pub(crate) fn json(&self, line: &str) -> Value {
         serde_json::from_str(&self.runs(&format!("{line} -o json"))).unwrap()
     }
 
-    /// All that a line prints that ends with this code.
+    /// Runs a command that must exit with this code, and returns all of its output.
     pub(crate) fn exits(&self, code: i32, line: &str) -> String {
         let output = self.output(line);
         assert_eq!(output.status.code(), Some(code), "`{line}`: {output:?}");
         String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
     }
 
-    /// Repeats a line until it prints these words, and returns all that it printed.
+    /// Repeats a command until it prints this string, and returns all of its output.
     pub(crate) async fn says(&self, line: &str, words: &str) -> String {
         eventually(words, SOON, || async {
             let output = self.output(line);
@@ -97,7 +97,7 @@ impl Terminal {
         ))
     }
 
-    /// Waits until an event's story has these words, and returns it.
+    /// Waits until an event's explanation contains this string, and returns the explanation.
     pub(crate) async fn story_says(&self, event: &str, words: &str) -> String {
         self.says(
             &format!("pushrail events explain {event} --consistency linearizable"),

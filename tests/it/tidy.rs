@@ -1,4 +1,4 @@
-//! Project rules that no linter checks: file headers, dependencies between crates, forbidden texts, and required
+//! Project rules that no linter checks: file headers, dependencies between crates, forbidden strings, and required
 //! docs.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,7 +9,7 @@ pub(crate) fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
 }
 
-/// Returns all files of the project by their path from the root, without hidden and built ones.
+/// Returns the paths of all project files, relative to the root. Hidden files and build output are excluded.
 fn files() -> Vec<PathBuf> {
     fn walk(directory: &Path, root: &Path, found: &mut Vec<PathBuf>) {
         for entry in fs::read_dir(directory).unwrap() {
@@ -238,7 +238,7 @@ fn nothing_is_left_for_later_and_no_test_is_switched_off() {
                     line.split(|c: char| !c.is_alphanumeric())
                         .any(|word| word == mark)
                 });
-                // The conventions name what they forbid.
+                // The conventions mention the markers that they forbid.
                 let named = path.ends_with("conventions.md");
                 if !named
                     && (mark

@@ -1,5 +1,5 @@
-//! TLS on all ports: a cluster works with it, is moved to it and to another authority while it works, and tells callers
-//! of the wrong sort what to do.
+//! Tests TLS on all ports. A running cluster can switch to TLS and to another authority, and a misconfigured client
+//! gets an error that explains what to do.
 
 use std::fs;
 use std::path::Path;
@@ -26,7 +26,7 @@ fn certificates() -> (TempDir, Certificates) {
     (directory, certificates)
 }
 
-/// Runs a command that fails; returns what it says.
+/// Runs a command that must fail, and returns its error.
 fn refused(args: &[&str]) -> String {
     let output = Command::new(pushrail()).args(args).output().unwrap();
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
@@ -48,7 +48,7 @@ async fn a_cluster_with_tls_delivers_and_refuses_all_who_do_not_belong() {
     let node = world.cluster.node(1);
     let (client, peer, web) = (node.client_address(), node.peer_address(), node.http_address());
 
-    // Connections that never say a word hold up nobody.
+    // Connections that send nothing do not block other clients.
     let silent = [TcpStream::connect(client).await, TcpStream::connect(web).await];
     let receipt = world
         .api()
@@ -60,7 +60,7 @@ async fn a_cluster_with_tls_delivers_and_refuses_all_who_do_not_belong() {
     assert_eq!((receipt.deliveries, ready.0), (1, 200), "{ready:?}");
     assert!(silent.iter().all(Result::is_ok));
 
-    // The caller's address is on record, as without TLS.
+    // The caller's address is recorded, as it is without TLS.
     let server = format!("https://{client}");
     let authority = certificates.authority().display().to_string();
     let listed = Command::new(pushrail())
@@ -81,7 +81,7 @@ async fn a_cluster_with_tls_delivers_and_refuses_all_who_do_not_belong() {
     let unknown = refused(&["tenants", "list", "--server", &server]);
     assert!(unknown.contains("--ca-file"), "{unknown}");
 
-    // Only nodes with a certificate of the authority are answered at the port for other nodes.
+    // The peer port responds only to nodes with a certificate from the cluster's authority.
     let (_foreign_directory, foreign) = self::certificates();
     assert!(certificates.is_answered(peer, Some((&certificates, 2))).await);
     assert!(!certificates.is_answered(peer, None).await);
@@ -109,7 +109,7 @@ async fn a_cluster_is_moved_from_plain_text_to_tls_without_a_failed_publish() {
     );
     let mut acknowledged = Vec::new();
 
-    // First all nodes take both, then the callers change, then the nodes take TLS alone.
+    // First all nodes accept both plaintext and TLS. Then the clients switch, and finally the nodes accept only TLS.
     for (accept_plain, addresses) in [(true, &plain), (false, &secured)] {
         if !accept_plain {
             for id in &ids {
@@ -150,7 +150,7 @@ fn replace(path: &Path, content: &[u8]) {
     fs::rename(beside, path).unwrap();
 }
 
-/// Waits until the log of every node has this line so often.
+/// Waits until every node's log contains this line this many times.
 async fn logged(world: &mut World, line: &str, times: usize) {
     let ids = world.cluster.ids();
     let logs: Vec<_> = ids.iter().map(|id| world.cluster.node(*id).log()).collect();
@@ -193,19 +193,19 @@ async fn another_authority_takes_over_by_files_alone_without_a_failed_publish() 
     // A broken file changes nothing.
     replace(&certificates.authority(), b"no certificate");
     logged(&mut world, "failed to reload certificates", 1).await;
-    // Everybody trusts both authorities before anybody shows a certificate of the new one.
+    // Every node and client trusts both authorities before any node presents a certificate from the new one.
     replace(&certificates.authority(), &read(&both));
     logged(&mut world, APPLIED, 1).await;
     for id in &ids {
         replace(&certificates.certificate(*id), &read(&next.certificate(*id)));
         replace(&certificates.key(*id), &read(&next.key(*id)));
     }
-    // Once for callers, and once for other nodes.
+    // The line is logged once for the client port, and once for the peer port.
     logged(&mut world, APPLIED, 3).await;
     replace(&certificates.authority(), &new_authority);
     logged(&mut world, APPLIED, 4).await;
     reaches(&publishers, publishers.acknowledged() + 100).await;
-    // Existing connections went on; now all are made anew.
+    // Existing connections were not affected. Now replace all of them with new ones.
     for id in ids {
         restarted(&mut world, id).await;
     }

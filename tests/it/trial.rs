@@ -1,5 +1,5 @@
-//! Tests of destinations: one signed request from the called node, shown completely except for the secret, and no
-//! trace of it anywhere else.
+//! Testing a destination sends one signed request from the called node. The result shows everything except the secret,
+//! and the test is not recorded anywhere.
 
 use harness::behaviour::{Answer, Behaviour};
 use harness::cluster::Shape;
@@ -41,7 +41,7 @@ async fn a_test_shows_request_answer_time_and_class_through_any_node_and_leaves_
             hook.hidden_headers = r#"{"authorization":"Bearer hunter2"}"#.to_owned();
         })
         .await;
-    // It works where nothing else is sent.
+    // A test is sent even if the destination is paused.
     world.api().pause("acme", "orders").await.unwrap();
 
     let mut shown = Vec::new();

@@ -1,4 +1,4 @@
-//! Input as people type it or save it in files: ordinary input works, and mistakes are named.
+//! Tests input as people type it or save it in files. Ordinary input works, and errors identify the mistake.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -23,7 +23,7 @@ impl Shell {
         }
     }
 
-    /// What it prints on stdout and stderr.
+    /// Runs a command that must exit with this code, and returns its stdout and stderr.
     fn exits(&self, words: &[&str], code: i32) -> (String, String) {
         let mut command = Command::new(pushrail());
         command.args(words).current_dir(&self.home);

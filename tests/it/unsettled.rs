@@ -1,4 +1,5 @@
-//! Changes of settings without a majority: every call is answered in time, and its answer about acceptance is true.
+//! Tests configuration changes without a majority. Every call returns in time, and reports correctly whether the change
+//! was accepted.
 
 use std::time::{Duration, Instant};
 
@@ -61,7 +62,7 @@ fn calls(api: &ApiClient) -> Vec<(&'static str, Call)> {
     ]
 }
 
-/// Whether it happened.
+/// Whether the change was applied.
 async fn happened(api: &ApiClient, what: &str) -> bool {
     let version = |name: &'static str| async move {
         let found = api.destination("acme", name).await;

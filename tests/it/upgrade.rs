@@ -1,4 +1,4 @@
-//! A rolling upgrade under load, and back, until the data format is raised.
+//! Tests a rolling upgrade under load, and a rollback, which is possible until the data format is raised.
 
 use std::path::Path;
 
@@ -25,7 +25,7 @@ async fn a_cluster_of_the_first_release_is_upgraded_under_load_and_back_until_it
     let mut world = World::of(Shape::three().program(&old)).await;
     world.webhook("acme", "orders", Behaviour::default()).await;
     world.webhook("acme", "flaky", Behaviour::first(1, 503)).await;
-    // One caller: the old program is optimised and takes more events than the new one applies here.
+    // Use one caller, because the old binary is optimised and accepts events faster than the test build applies them.
     let plan = Plan {
         callers: 1,
         ..World::plan("upgrade", &world.endpoints, usize::MAX)
@@ -33,7 +33,7 @@ async fn a_cluster_of_the_first_release_is_upgraded_under_load_and_back_until_it
     let load = Load::start(world.cluster.apis(), plan);
     load.reaches(200, SOON).await;
 
-    // Half way there, the data stay as the old version reads them.
+    // During the upgrade, the data stays in the format that the old version reads.
     restart_with(&mut world, &load, &pushrail(), &[1]).await;
     let held = world.cluster.api(1).raise_format().await.unwrap_err();
     assert_eq!(held.code(), Code::FailedPrecondition, "{held}");
@@ -46,7 +46,7 @@ async fn a_cluster_of_the_first_release_is_upgraded_under_load_and_back_until_it
     let refused = world.api().create_tenant("cus_9s6XKzk").await.unwrap_err();
     assert_eq!(refused.code(), Code::FailedPrecondition, "{refused}");
 
-    // Somebody is not content with it, and then is.
+    // An operator rolls back, and then upgrades again.
     restart_with(&mut world, &load, &old, &[1, 2, 3]).await;
     restart_with(&mut world, &load, &pushrail(), &[3, 2, 1]).await;
 
@@ -101,7 +101,7 @@ async fn a_cluster_of_the_second_release_is_upgraded_under_load_and_back() {
     let load = Load::start(world.cluster.apis(), plan);
     load.reaches(200, SOON).await;
 
-    // The release does not report its version. An upgraded node knows its own, whichever node leads.
+    // The release does not report its version. An upgraded node knows its own, whichever node is the leader.
     restart_with(&mut world, &load, &pushrail(), &[1]).await;
     assert_eq!(
         versions(&world.cluster.api(1).status().await.unwrap()),
@@ -123,7 +123,7 @@ async fn a_cluster_of_the_second_release_is_upgraded_under_load_and_back() {
     same_state_everywhere(&mut world.cluster).await;
 }
 
-/// Once the format is raised there is no way back, and the old version says so.
+/// Checks that a rollback is impossible once the format is raised, and that the old version reports this.
 async fn refuses_its_directory(world: &mut World, old: &Path) {
     let refusing = world.cluster.follower().await;
     world.cluster.node(refusing).terminate(SOON).await;
@@ -147,7 +147,7 @@ fn versions(status: &ClusterStatusResponse) -> Vec<&str> {
         .collect()
 }
 
-/// One after the other, each in order, while callers publish.
+/// Restarts the nodes gracefully, one at a time, while callers publish.
 async fn restart_with(world: &mut World, load: &Load, program: &Path, nodes: &[u64]) {
     for &id in nodes {
         world.cluster.node(id).terminate(SOON).await;

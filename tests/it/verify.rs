@@ -1,4 +1,4 @@
-//! The nodes compare their states: one that differs from a majority stops, and without a majority all go on.
+//! The nodes compare their states. A node that differs from a majority stops. If no majority agrees, all keep running.
 
 use harness::behaviour::Behaviour;
 use harness::cluster::{Cluster, Shape};
@@ -10,7 +10,7 @@ use crate::replicas::state_of;
 use crate::terminal::{Terminal, has};
 use crate::world::{SOON, World, metric_rises};
 
-/// Restarts a node with a row that no other node has. All checksums of its files are right.
+/// Restarts a node with a row that no other node has. All checksums of its files are valid.
 async fn diverge(cluster: &mut Cluster, id: u64) {
     cluster.node(id).terminate(SOON).await;
     let store = RocksStore::open(&state_of(&cluster.node(id).data_dir()), &RocksOptions::default()).unwrap();
@@ -46,7 +46,7 @@ async fn nodes_agree_under_load_and_the_schedule_stops_one_that_differs() {
 
     diverge(&mut world.cluster, 3).await;
 
-    // The second time it refuses its directory.
+    // At the second start, the node rejects its data directory.
     for _ in 0..2 {
         let ended = world.cluster.node(3).process().end(SOON).await.unwrap();
         assert_eq!(ended.code(), Some(65));

@@ -13,7 +13,7 @@ use harness::http;
 use harness::load::{Acknowledged, Plan};
 use harness::receiver::Receiver;
 
-/// Nothing in these tests is due later than a few seconds; the rest is for loaded machines.
+/// Everything in these tests is due within a few seconds. The rest is a margin for loaded machines.
 pub(crate) const SOON: Duration = Duration::from_secs(60);
 
 pub(crate) struct World {
@@ -43,8 +43,8 @@ impl World {
         self.cluster.api(*running.first().unwrap())
     }
 
-    /// Creates a tenant with one destination and a route for all types `<destination>.*`. The destination answers
-    /// as scripted, and every signature is checked.
+    /// Creates a tenant with one destination and a route for all types `<destination>.*`. The receiver responds as
+    /// scripted, and verifies every signature.
     pub(crate) async fn webhook(
         &mut self,
         tenant: &str,
@@ -128,14 +128,14 @@ impl World {
         }
     }
 
-    /// Waits until all deliveries have ended and all nodes have applied that. The log grows until then.
+    /// Waits until all deliveries have finished and all nodes have applied the results. The log grows until then.
     pub(crate) async fn comes_to_rest(&self) {
         let api = self.cluster.api(self.cluster.leader().await);
         settled(&api, &self.endpoints, SOON).await.unwrap();
         self.cluster.level().await;
     }
 
-    /// Waits until a path has accepted this many different events; returns how often it got each.
+    /// Waits until a path has accepted this many distinct events, and returns how often it received each.
     pub(crate) async fn arrived(&self, endpoint: &Endpoint, events: usize) -> BTreeMap<String, usize> {
         eventually("the events arrive", SOON, || async {
             let taken = endpoint.receiver.taken(&endpoint.path);
@@ -170,7 +170,7 @@ pub(crate) async fn metric_rises(cluster: &mut Cluster, node: u64, name: &str) {
     .await;
 }
 
-/// Waits until a node's log contains these words; returns the whole log.
+/// Waits until a node's log contains this string, and returns the whole log.
 pub(crate) async fn logs(cluster: &mut Cluster, node: u64, words: &str) -> String {
     let path = cluster.node(node).log();
     eventually(words, SOON, || async {

@@ -22,10 +22,10 @@ use crate::mutate::Mutator;
 
 /// The stack of a tokio worker.
 const STACK_BYTES: usize = 2 * 1024 * 1024;
-/// The CPU time of a case is this, plus [`TIME_PER_BYTE`]. Both suit code that is not optimised.
+/// A case may use this much CPU time, plus [`TIME_PER_BYTE`] for each byte. Both limits allow for unoptimised code.
 const TIME_BASE: Duration = Duration::from_millis(100);
 const TIME_PER_BYTE: Duration = Duration::from_micros(10);
-/// A case that has not ended after this much CPU time is in an endless loop.
+/// A case that is still running after this much CPU time is considered to be in an endless loop.
 const TIME_MAX: Duration = Duration::from_secs(30);
 /// A failure shows this many bytes of its input. The seed reproduces all of it.
 const SHOWN_BYTES_MAX: usize = 600;
@@ -85,7 +85,7 @@ impl<'a> Fuzzer<'a> {
     }
 
     /// Sets the most heap memory that a case may hold at one time: `base` bytes, plus `per_byte` for each byte of
-    /// input. A growing buffer counts with its old and its new capacity.
+    /// input. While a buffer grows, both its old and its new capacity are counted.
     #[must_use]
     pub fn memory(mut self, base: usize, per_byte: usize) -> Self {
         (self.memory_base, self.memory_per_byte) = (base, per_byte);
@@ -97,7 +97,7 @@ impl<'a> Fuzzer<'a> {
         self.run_on(|input| input, |input: &Vec<u8>| parse(input));
     }
 
-    /// Does the same for a parser of strings. Invalid UTF-8 becomes U+FFFD.
+    /// Like [`Self::run`], for a parser of strings. Invalid UTF-8 becomes U+FFFD.
     pub fn run_text(&self, parse: impl Fn(&str) + Sync) {
         let text = |input: Vec<u8>| String::from_utf8_lossy(&input).into_owned();
         self.run_on(text, |input: &String| parse(input));
@@ -169,8 +169,8 @@ pub fn oracle(check: impl FnOnce()) {
     allocation_counter::opt_out(check);
 }
 
-/// Returns JSON that nests 100 arrays for each of `rounds`, as `serde_json::Value` reads it. That type parses the
-/// string under a reserved key as another document, with a new depth limit.
+/// Returns JSON that `serde_json::Value` reads as 100 nested arrays for each of `rounds`. That type parses the string
+/// under a reserved key as another document, with a new depth limit.
 pub fn json_within_strings(rounds: usize) -> String {
     (0..rounds).fold("0".to_owned(), |inner, _| {
         let inner = inner.replace('\\', r"\u005c").replace('"', r"\u0022");
@@ -201,7 +201,7 @@ fn measure(name: &str, case: impl FnOnce() + Send) -> (Duration, u64) {
                 Err(RecvTimeoutError::Disconnected) => panic!("panicked; {name}"),
                 Err(RecvTimeoutError::Timeout) if cpu_time(ClockId::ProcessCPUTime) < deadline => {}
                 Err(RecvTimeoutError::Timeout) => {
-                    // A panic would wait for the thread.
+                    // A panic would block, because it waits for the stuck thread.
                     eprintln!("did not end within {TIME_MAX:?} of CPU time; {name}");
                     std::process::exit(1);
                 }

@@ -22,12 +22,12 @@ const PREFIXES: [&[u8]; 11] = [
     b"\xff\xff\xff\xff\xff\xff\xff\xff",
     b"\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01",
 ];
-/// Tokens that trouble many parsers. The lower case of `İ` has another length.
+/// Tokens that many parsers mishandle. `İ` changes its length when it is converted to lowercase.
 const TOKENS: [&str; 12] = [
     "\0", "\r\n", " ", "\"", "\\", "%", "%00", "%ff", "é", "İ", "\u{2028}", "😀",
 ];
 
-/// Holds the material that inputs are made of.
+/// Holds the samples and tokens from which inputs are generated.
 pub(crate) struct Mutator {
     pub(crate) samples: Vec<Vec<u8>>,
     pub(crate) tokens: Vec<Vec<u8>>,
@@ -35,7 +35,7 @@ pub(crate) struct Mutator {
 }
 
 impl Mutator {
-    /// Takes the words and the punctuation of the samples as tokens.
+    /// Uses the words and the punctuation of the samples as tokens.
     pub(crate) fn new(samples: Vec<Vec<u8>>, bytes_max: usize) -> Self {
         let words = samples.iter().flat_map(|sample| sample.chunk_by(is_same_token));
         let mut tokens: Vec<Vec<u8>> = words.chain(TOKENS.map(str::as_bytes)).map(Vec::from).collect();

@@ -1,4 +1,4 @@
-//! The receiver with unsigned requests.
+//! Tests the receiver with unsigned requests.
 
 use std::time::Duration;
 
