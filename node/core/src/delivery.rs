@@ -53,14 +53,14 @@ mod unknown_code;
 mod unrecorded;
 mod verdict;
 
-/// The share of the shutdown time that is kept for recording the last attempts.
+/// One fifth of the shutdown time is reserved for recording the last attempts.
 const RECORDING_SHARE: u32 = 5;
-/// How long a stopping node goes on delivering while others take over its shards: a few rounds of the balancer and
-/// of the log. At most a quarter of the shutdown time.
+/// How long a stopping node keeps delivering while other nodes take over its shards. This allows a few rounds of the
+/// balancer and of replication. It is capped at a quarter of the shutdown time.
 const HANDOVER: Duration = Duration::from_secs(2);
 const HANDOVER_SHARE: u32 = 4;
-/// No attempt starts this shortly before the remaining ones are abandoned; most attempts take less. At most a
-/// quarter of the time for attempts.
+/// No attempt starts during this period before the remaining attempts are abandoned. Most attempts take less time than
+/// this. It is capped at a quarter of the time available for attempts.
 const QUIET: Duration = Duration::from_secs(2);
 const QUIET_SHARE: u32 = 4;
 
@@ -92,7 +92,7 @@ impl Delivery {
         config: &DeliveryConfig,
         supervisor: &Supervisor,
     ) -> io::Result<Self> {
-        // Attempts have their own threads, so that they do not queue behind the calls of publishers.
+        // Attempts have their own threads, so that they do not queue behind publish calls.
         let attempts = OwnedRuntime::new(
             "attempts",
             std::thread::available_parallelism().map_or(1, usize::from),
@@ -100,7 +100,7 @@ impl Delivery {
         let (messages, inbound) = unbounded_channel();
         let tell = messages.clone();
         let (recorder_handle, recording) = recorder::new(replica.clone(), move |recorded| {
-            // An error says that the loop has ended.
+            // Sending fails only if the loop has exited.
             tell.send(Message::Recorded(recorded)).ok();
         });
         let recorder = attempts
@@ -133,7 +133,7 @@ impl Delivery {
         let delivering = async move {
             let outcome = delivery_loop.run().await.map_err(|error| chain(&error));
             let why = outcome.clone().err();
-            // An error means that `stop` was never called.
+            // Sending fails only if `stop` was never called or is no longer waiting.
             tell_ended.send(outcome).ok();
             why.unwrap_or_else(|| "the replica has stopped".to_owned())
         };
@@ -150,9 +150,11 @@ impl Delivery {
         })
     }
 
-    /// Goes on delivering until other nodes have taken over, then starts nothing more, waits for the attempts in
-    /// flight and records them, all within `limit`. Without other members it starts nothing from now on. When
-    /// `cut_off` resolves, the node has lost the majority for good and records nothing more.
+    /// Stops delivering within `limit`.
+    ///
+    /// The node keeps delivering until other nodes have taken over its shards. It then waits for the attempts in flight
+    /// and records them. If there are no other members, it stops starting attempts immediately. `cut_off` resolves when
+    /// the node gives up on reaching a majority, and nothing is recorded after that.
     pub(crate) async fn stop(
         mut self,
         limit: Duration,
@@ -167,7 +169,7 @@ impl Delivery {
         };
         let for_attempts = limit - limit / RECORDING_SHARE;
         let no_starts_at = now + for_attempts - QUIET.min(for_attempts / QUIET_SHARE);
-        // An error says that the loop has ended by itself.
+        // Sending fails only if the loop has already exited.
         self.messages
             .send(Message::Stop(Shutdown {
                 drop_shards_at,

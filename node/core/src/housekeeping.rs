@@ -163,7 +163,8 @@ fn credentials(keyring: &Keyring, destination: &Destination) -> (SealState, bool
     )
 }
 
-/// Counts keys of private events under a retiring key, up to the first page that has some: 0 says that it may go.
+/// Counts the keys of private events that are encrypted with a retiring key. It stops at the first page that has any,
+/// so the count is a lower bound. Zero means that no private event needs the retiring key.
 fn retiring_event_keys(view: &dyn Read, keyring: &Keyring) -> Result<u64, StoreError> {
     if !keyring.is_rotating() {
         return Ok(0);

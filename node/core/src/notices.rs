@@ -23,15 +23,15 @@ use crate::operations::error::ApiError;
 use crate::operations::publish::ANSWER_WITHIN;
 use crate::telemetry::chain;
 
-/// How often the leader looks.
+/// How often the leader checks for new notices.
 const INTERVAL: Duration = Duration::from_secs(3);
-/// How far back a new leader looks: longer than a cluster is without one, as a rule.
+/// How far back a new leader checks. This is longer than a cluster is normally without a leader.
 const LOOKS_BACK: Span = Span::from_secs(10 * 60);
-/// Until the counters of a minute are complete.
+/// How long after the end of a minute its counters are considered complete.
 const SETTLES: Span = Span::from_secs(5);
-/// Notices that are remembered as told; the state knows them all.
+/// The maximum number of published notices to remember. Beyond that, idempotency keys still prevent duplicates.
 const TOLD_MAX: usize = 10_000;
-/// Notices in one call.
+/// The maximum number of notices in one publish call.
 const TOGETHER_MAX: usize = 100;
 
 /// What the next check covers.
@@ -44,8 +44,8 @@ struct Watch {
     told: HashSet<(TenantId, String)>,
 }
 
-/// Runs until it is dropped; does nothing while another node leads. Returns only if it cannot go on, with the reason.
-/// `operator` is the tenant that gets the notices of all tenants, too.
+/// Publishes notices while this node is the leader, until the future is dropped. Returns only on a fatal error, with
+/// the reason. The tenant `operator` also receives the notices of all other tenants.
 pub(crate) async fn run(operations: Operations, operator: Option<TenantId>) -> String {
     let mut watch: Option<Watch> = None;
     let mut changes = operations.replica().changes();
@@ -81,9 +81,9 @@ pub(crate) async fn run(operations: Operations, operator: Option<TenantId>) -> S
     }
 }
 
-/// Why a look was not finished.
+/// Why a check did not finish.
 enum Interrupted {
-    /// The log accepts nothing now.
+    /// The log is not accepting commands right now.
     Refused,
     /// The state cannot be read.
     Store(StoreError),
@@ -100,7 +100,8 @@ async fn look(
     let (mut candidates, has_all, since) = (watch.candidates.clone(), watch.has_all_candidates, watch.since);
     let found = tokio::task::spawn_blocking(move || {
         if !has_all {
-            // A hint follows its entry, so those of the last entries before `since` may be missing too.
+            // A hint arrives after its entry is applied, so the hints of the last entries before `since` may also be
+            // missing.
             candidates.add_all(&view, since.minus(SETTLES))?;
         }
         let notices = find(&view, &candidates, since, minutes_until)?;
@@ -127,7 +128,7 @@ async fn look(
             .await;
         for (event, result) in together.iter().zip(results) {
             match result {
-                // The second: told before, with other figures.
+                // A key conflict means that the notice was already published with different numbers.
                 Ok(_) | Err(ApiError::KeyConflict { .. } | ApiError::NotFound { .. }) => {}
                 Err(ApiError::Invalid(why)) => {
                     warn!(
@@ -151,7 +152,8 @@ async fn look(
     Ok(())
 }
 
-/// What tells a notice from all others of its tenant. The operator's tenant has those of several.
+/// Returns a notice's idempotency key. It is unique across tenants, because the operator's tenant receives the notices
+/// of all of them.
 fn key(notice: &Notice) -> String {
     let Notice {
         tenant,
@@ -216,7 +218,7 @@ fn event(tenant: &TenantId, key: &str, notice: &Notice) -> v1::NewEvent {
     }
 }
 
-/// Long ids would not fit into an idempotency key.
+/// Replaces a key with its hash if long ids make it exceed the limit for idempotency keys.
 fn shortened(key: &str) -> String {
     match key.len() <= pushrail_model::limits::IDEMPOTENCY_KEY_BYTES_MAX {
         true => key.to_owned(),

@@ -52,7 +52,7 @@ pub mod open_files;
 mod shutdown;
 mod systemd;
 
-/// Time for the replica to report the cause that also ended another part of the node.
+/// How long to wait after another component fails, in case the replica reports the underlying cause.
 const SHARED_FAILURE_TIME: Duration = Duration::from_millis(500);
 
 /// A node could not start.
@@ -65,17 +65,17 @@ pub enum ServeError {
         key: &'static str,
         /// The address.
         address: SocketAddr,
-        /// Why not.
+        /// The cause.
         #[source]
         source: io::Error,
     },
     /// The replica did not start.
     #[error("start the replica")]
     Replica(#[from] StartError),
-    /// The outgoing connections could not be set up.
+    /// Outbound connections could not be set up.
     #[error("set up outbound connections")]
     Net(#[from] NetError),
-    /// A file for outgoing connections could not be used.
+    /// A file that outbound connections need could not be used.
     #[error("set up outbound connections")]
     Egress(#[from] EgressError),
     /// The keys for credentials could not be loaded.
@@ -124,7 +124,7 @@ pub struct Running {
     readiness: Readiness,
     services: grpc::health::Health,
     guard: Guard,
-    // Watches all tasks that must not end before the node stops.
+    // Watches the tasks that must keep running until the node stops.
     supervisor: Supervisor,
     health_follower: JoinHandle<()>,
     background: Vec<JoinHandle<()>>,
@@ -132,7 +132,7 @@ pub struct Running {
     http_listener: Listener,
 }
 
-/// Starts a node; returns once it answers.
+/// Starts a node, and returns once it is serving requests.
 pub fn start(config: Config, environment: Environment) -> BoxFuture<'static, Result<Running, ServeError>> {
     // Boxed, so that the node is compiled in this crate only and not again by each caller.
     Box::pin(start_parts(config, environment))
@@ -220,7 +220,7 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
             services: in_process.clone(),
             admission: admission.clone(),
         }),
-        // Whoever has a key may use any name.
+        // With API keys required, the Host header needs no check, so a caller may use any host name.
         is_local: http_listener.1.ip().is_loopback() && !guard.is_on(),
         has_tls: http_tls.is_some(),
         receiver_page: environment.receiver_page,
@@ -339,18 +339,19 @@ impl Running {
         &self.replica
     }
 
-    /// Resolves when the node cannot go on, with the reason: it must be dropped, and its process end non-zero.
+    /// Resolves with the reason when the node has a fatal failure. The caller must then drop the node and exit with a
+    /// non-zero code.
     pub fn failed(&self) -> impl Future<Output = Failure> + Send + 'static {
         let (replica, a_moment_later) = (self.replica.failed(), self.replica.failed());
         let supervisor = self.supervisor.clone();
         async move {
             let failure = tokio::select! {
-                // If several parts end at once, the replica knows the cause.
+                // If several components fail at once, prefer the replica's failure, which has the cause.
                 biased;
                 failure = replica => return failure,
                 failure = supervisor.failed() => failure,
             };
-            // A failure of the store can end another part just before the replica.
+            // A failure of the store can stop another component just before it stops the replica.
             timeout(SHARED_FAILURE_TIME, a_moment_later)
                 .await
                 .unwrap_or(failure)
@@ -358,7 +359,7 @@ impl Running {
     }
 }
 
-/// Runs `pushrail serve`: a node until SIGTERM, Ctrl-C or a failure. Ends the process.
+/// Runs `pushrail serve`. The node runs until SIGTERM, Ctrl-C or a failure, and then the process exits.
 pub fn main(flags: &Flags, build: Build) -> ! {
     let config = match load::load(flags, std::env::vars_os()) {
         Ok(config) => config,
@@ -382,7 +383,7 @@ pub fn main(flags: &Flags, build: Build) -> ! {
             exit::end(exit::FAILED);
         }
     };
-    // A panic has been logged where it happened.
+    // A panic was already logged where it occurred.
     let code =
         catch_unwind(AssertUnwindSafe(|| runtime.block_on(run(config, build)))).unwrap_or(exit::INTERNAL);
     // Does not wait for abandoned tasks.
@@ -425,7 +426,7 @@ async fn run(config: Config, build: Build) -> u8 {
             return code;
         }
     };
-    // It waits for no leader: the first of three nodes would never be ready.
+    // Do not wait for a leader, because the first of three nodes would then never become ready.
     systemd::notify("READY=1");
     let code = tokio::select! {
         failure = running.failed() => {
@@ -433,7 +434,7 @@ async fn run(config: Config, build: Build) -> u8 {
                 error!(why = %failure, "{}", exit::message(failure.cause));
                 return exit::code(failure.cause);
             }
-            // This was intended, and clients may still have calls here.
+            // The removal was intentional, so shut down gracefully. Clients may still have calls in progress.
             info!(why = %failure, "{}", exit::message(failure.cause));
             exit::code(failure.cause)
         }
@@ -441,7 +442,7 @@ async fn run(config: Config, build: Build) -> u8 {
     };
     systemd::notify("STOPPING=1");
     let failed = running.failed();
-    // A core that was told to end has not failed; a disk that refuses the last writes, or a part that panics, has.
+    // The Raft core exiting is expected during shutdown. A failed write to disk or a panic is still a failure.
     let broken = async {
         let failure = failed.await;
         if matches!(failure.cause, Cause::Other | Cause::Removed) {

@@ -35,21 +35,22 @@ use crate::keyring::Keyring;
 use crate::metrics::RETENTION_DROPPED_TOTAL;
 use crate::telemetry::chain;
 
-/// How often the leader checks whether retention is due; this reads nothing.
+/// How often the leader checks whether retention is due. The check does not read the store.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// The shortest pause between two runs while the disks are at their reserve. A long run is followed by a longer one.
+/// The minimum pause between two runs while the disks are at their reserve. The pause is at least four times as long as
+/// the last run.
 const AT_RESERVE_PAUSE_MIN: Duration = Duration::from_secs(3);
-/// Time for this node's state to show a command.
+/// How long to wait for this node to apply a command.
 const APPLIED_WITHIN: Duration = Duration::from_secs(5);
-/// Longest pause between two commands.
+/// The maximum pause between two commands.
 const PAUSE_MAX: Duration = Duration::from_millis(100);
 
-/// Runs until it is dropped; does nothing while another node leads. Returns only if it cannot go on, with the
-/// reason: the node must stop.
+/// Runs the upkeep while this node is the leader, until the future is dropped. Returns only on a fatal error, with the
+/// reason. The node must then stop.
 pub(crate) async fn run(replica: Replica, keyring: Arc<Keyring>) -> String {
     tokio::select! {
         why = run_retention(replica.clone()) => why,
-        // Changes of settings do not wait for the hour.
+        // Changes to settings are completed independently of the hourly retention run.
         why = settings::run(replica, keyring) => why,
     }
 }
@@ -65,12 +66,13 @@ async fn run_retention(replica: Replica) -> String {
             continue;
         };
         let began = Instant::now();
-        // An operator who shortens a retention or discards dead letters to make room must not wait for the hour.
+        // An operator who shortens a retention period or discards dead letters to free space must not have to wait for
+        // the next hourly run.
         if replica.disk_reserve_reached() && began >= repeat_at {
             last_run = LastRun::default();
         }
         let due = last_run.due(leadership.term, now);
-        // The data of a restored cluster stay as they are until it is resumed.
+        // A restored cluster's data is not changed until the cluster is resumed.
         if !due.any || replica.awaits_resume() {
             continue;
         }
@@ -110,8 +112,8 @@ impl LastRun {
     fn due(self, term: u64, now: Timestamp) -> DueParts {
         DueParts {
             any: (self.term, self.hour) != (term, now.hour()),
-            // Retained events are mostly still needed, and there may be many: once a day. Requests expire after a
-            // month, so a day is enough for them, too.
+            // Retained events are checked only once a day, because there may be many and most are still needed.
+            // Requests expire after a month, so a daily check is enough for them too.
             daily: (self.term, self.day) != (term, now.day()),
         }
     }
@@ -120,7 +122,7 @@ impl LastRun {
 /// Why a run was interrupted.
 #[derive(Debug)]
 enum Interrupted {
-    /// This node no longer leads, or the log accepts nothing now.
+    /// This node is no longer the leader, or the log is not accepting commands right now.
     Refused,
     /// The state cannot be read.
     Store(StoreError),
@@ -175,7 +177,8 @@ async fn apply_retention(
 struct RetentionRun {
     replica: Replica,
     term: u64,
-    /// The state's time at the start; rows that have expired then still have when the command is applied.
+    /// The state's time when the run started. A row that had expired by then is still expired when the command is
+    /// applied.
     now: Timestamp,
     keepers: Arc<Vec<Keeper>>,
 }
@@ -193,7 +196,7 @@ impl RetentionRun {
             .map_err(Interrupted::from)
     }
 
-    /// Proposes a command that drops rows, and pauses for as long as it took.
+    /// Proposes a command that deletes rows, and then pauses like [`RetentionRun::carry_out`].
     async fn propose(&self, what: &'static str, command: Command) -> Result<Dropped, Interrupted> {
         let response = self.carry_out(what, command).await?;
         let Response::Swept {
@@ -213,7 +216,7 @@ impl RetentionRun {
         })
     }
 
-    /// Proposes a command, and pauses for as long as it took.
+    /// Proposes a command, and then pauses for as long as it took, up to [`PAUSE_MAX`].
     async fn carry_out(&self, what: &'static str, command: Command) -> Result<Response, Interrupted> {
         let begun = Instant::now();
         let proposed = match self.replica.propose_leading(self.term, command).await {

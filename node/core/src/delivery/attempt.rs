@@ -39,7 +39,7 @@ use crate::metrics::{ATTEMPT_DURATION_SECONDS, ATTEMPTS_TOTAL, PUBLISH_TO_RECEIV
 
 const WINDOW_OVER: &str = "the retry window ended while the destination was still failing";
 
-/// What every attempt of this node needs.
+/// The context that all attempts on this node share.
 pub(crate) struct AttemptContext {
     pub(crate) node: NodeId,
     pub(crate) replica: Replica,
@@ -51,21 +51,21 @@ pub(crate) struct AttemptContext {
 /// The deliveries of one exchange.
 pub(crate) struct Job {
     pub(crate) queue: QueueKey,
-    /// At least one.
+    /// The deliveries to send. The list is never empty.
     pub(crate) due: Vec<DueDelivery>,
-    /// The open link to their destination, or what is wrong with its settings.
+    /// The open link to the destination, or the errors in its settings.
     pub(crate) link: Result<OpenLink, Vec<Invalid>>,
-    /// Earlier batches that were refused with some of these deliveries in them.
+    /// For each delivery, the rejections of earlier batches that contained it.
     pub(crate) refusals: HashMap<EventSeq, Vec<Refusal>>,
     pub(crate) epoch: Epoch,
     /// The state's time when the delivery loop decided to start them.
     pub(crate) decided: Timestamp,
-    /// Whether they used up their retry window while their destination failed: they are not sent.
+    /// Whether the deliveries exhausted their retry window while the destination was failing. If so, they are not sent.
     pub(crate) window_over: bool,
 }
 
 impl Job {
-    /// The adapter of their destination; `None` if this version does not know its kind.
+    /// Returns the destination's adapter, or `None` if this version does not know the destination type.
     pub(crate) fn kind(&self) -> Option<&'static dyn Adapter> {
         registry::adapter(&self.due.first()?.destination.spec.kind)
     }
@@ -88,9 +88,10 @@ fn requeued(due: &DueDelivery) -> ReturnedDelivery {
     ReturnedDelivery::unsent(due.event.id.seq)
 }
 
-/// Makes one attempt for each delivery. Returned deliveries had none: the lease was over before anything was sent,
-/// their driver process was replaced, their batch was rejected because of another event, or an earlier event with
-/// their ordering key failed.
+/// Makes one attempt for each delivery. Returns the attempts, and the deliveries to requeue without an attempt.
+///
+/// A delivery is requeued if the lease expired or the destination changed before it was sent, its driver process was
+/// replaced, its batch was rejected because of another event, or an earlier event with its ordering key failed.
 pub(crate) async fn make(
     context: &AttemptContext,
     job: Job,
@@ -99,7 +100,7 @@ pub(crate) async fn make(
     let tenant = job.link.as_ref().map_or("", |ready| ready.tenant.as_str());
     let making = outgoing::make(&context.scripts, &context.keyring, tenant, &job.due);
     let (fence_guard, made, unchanged) = if job.due.iter().any(outgoing::runs_transform) {
-        // A slow transform must not delay the pauses of other destinations.
+        // A slow transform must not hold back the fence, which would delay pausing other destinations.
         let (fence_guard, made) = fence_guard.released_during(making).await;
         (fence_guard, made, is_unchanged(context, &job))
     } else {
@@ -140,7 +141,7 @@ pub(crate) async fn make(
         Ok(_) | Err(_) => (unsent, Vec::new()),
     };
     returned.extend(behind);
-    // Attempts have the order of the job.
+    // The attempts are in the same order as the job's deliveries.
     let mut rest = job.due.iter();
     for attempt in attempts.iter().filter(|one| one.verdict != Verdict::Cancel) {
         if let Some(due) = rest.find(|due| due.event.id.seq == attempt.delivery.seq) {
@@ -150,7 +151,8 @@ pub(crate) async fn make(
     (attempts, returned)
 }
 
-/// Whether the destination still is as it was when the job was decided. Its row is in memory, so this stays on the thread.
+/// Whether the destination and the shard's epoch are unchanged since the job was scheduled. The rows are in memory, so
+/// reading them needs no blocking thread.
 fn is_unchanged(context: &AttemptContext, job: &Job) -> bool {
     let QueueKey {
         shard,
@@ -164,7 +166,8 @@ fn is_unchanged(context: &AttemptContext, job: &Job) -> bool {
         && ownership.is_some_and(|ownership| ownership.epoch == job.epoch)
 }
 
-/// Sends one request. Returns the attempts to record, among them those of `unsent`, in the order of the job.
+/// Sends one request. Returns the attempts to record, including those in `unsent`, in the order of the job's
+/// deliveries. Also returns the deliveries to requeue.
 async fn exchange(
     context: &AttemptContext,
     job: &Job,
@@ -205,7 +208,7 @@ async fn exchange(
     let elsewhere = batch
         .iter()
         .any(|dispatch| dispatch.overrides.is_some_and(Overrides::has_url));
-    // Attempts have the order of the batch.
+    // The attempts are in the same order as the batch.
     let mut rest = sent.iter();
     for attempt in &mut attempts {
         if let Some((due, outgoing)) = rest.find(|(due, _)| due.event.id.seq == attempt.delivery.seq) {
@@ -217,11 +220,11 @@ async fn exchange(
                 .or(due.delivery.transformed_by);
         }
         if let (true, Outcome::Failed(failure)) = (elsewhere, &mut attempt.outcome) {
-            // The 410 applies to the transform's URL.
+            // A 410 applies to the URL that the transform set, so it does not disable the destination.
             failure.disables = false;
         }
     }
-    // Where the destination's own address was not reached, no error can repeat a payload.
+    // If the request used the destination's own address and never reached it, the error cannot contain a payload.
     let unreached = !elsewhere
         && matches!(
             reply.fault,
@@ -245,7 +248,8 @@ async fn exchange(
     (all, returned)
 }
 
-/// Whether several events failed with an unknown code, and it repeats or one of them has no retry left.
+/// Whether to split a batch in which several events failed with an unknown error code. It is split if the failure
+/// repeats or one of the events has no retry left.
 async fn splits_on_unknown_code(
     context: &AttemptContext,
     job: &Job,
@@ -273,7 +277,7 @@ async fn splits_on_unknown_code(
     failed.len() > 1 && (is_final || unknown_code::repeats(context, job, &failed).await)
 }
 
-/// The attempt of a delivery for which nothing is sent.
+/// Creates the attempt for a delivery that is not sent.
 fn withheld(
     context: &AttemptContext,
     job: &Job,
@@ -301,7 +305,7 @@ fn withheld(
     attempt
 }
 
-/// Creates the attempt that a reply stands for.
+/// Classifies a reply and creates the attempt that records it.
 async fn conclude_reply(
     context: &AttemptContext,
     job: &Job,
@@ -405,14 +409,14 @@ fn decide(due: &DueDelivery, destination: &Destination, attempt: &Attempt) -> Ve
         },
     );
     if let (Verdict::Retry { after, .. }, Some(expiry)) = (&mut verdict, verdict::expiry(due)) {
-        // It becomes a dead letter then, and the next event with its ordering key may go.
+        // The delivery becomes a dead letter when it expires, which unblocks the next event with its ordering key.
         *after = expiry.since(ended).min(*after);
     }
     verdict
 }
 
-/// Reads the destination from this node's present state. If it was paused during the attempt, its window stands
-/// still since then, so a delivery is dead-lettered only after this check.
+/// Reads the destination from this node's current state. Pausing a destination during an attempt also pauses the retry
+/// window, so this is checked before a delivery is dead-lettered for exhausting its window.
 async fn current_destination(context: &AttemptContext, job: &Job, due: &DueDelivery) -> Option<Destination> {
     let view = context.replica.view();
     let (queue, seq) = (job.queue, due.event.id.seq);
@@ -426,7 +430,7 @@ fn count(job: &Job, due: &DueDelivery, attempt: &Attempt) {
         outcome, start, took, ..
     } = attempt;
     let kind = job.kind().map_or("unknown", |adapter| adapter.spec().kind);
-    // A replay's first attempt comes long after its event, and says nothing about this cluster's latency.
+    // Replays are excluded, because they happen long after the event and would distort the latency.
     if *outcome == Outcome::Delivered && attempt.run == Run(1) && attempt.number == AttemptNumber(1) {
         let since = start.plus(*took).since(due.event.accepted);
         histogram!(PUBLISH_TO_RECEIVER_SECONDS, "kind" => kind).record(since.as_duration().as_secs_f64());

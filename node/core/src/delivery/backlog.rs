@@ -6,44 +6,45 @@ use std::collections::VecDeque;
 use pushrail_model::ids::EventSeq;
 use pushrail_model::time::Timestamp;
 
-/// Fewest rows in one read: one more than the usual single row, so that the end is seen at once.
+/// The minimum number of rows in one read. Usually one row is due, and requesting two shows that there are no more.
 pub(crate) const AHEAD_MIN: usize = 2;
-/// Most rows in one read.
+/// The maximum number of rows in one read.
 const AHEAD_MAX: usize = 64;
 
-/// A due row: its time and its event.
+/// A due row, which consists of the due time and the event.
 pub(crate) type Row = (Timestamp, EventSeq);
 
 /// What the queue knows about one destination's due rows.
 #[derive(Debug)]
 pub(crate) struct Backlog {
-    // Nothing below it is left to start.
+    // No row below the cursor remains to be started.
     cursor: Row,
     ahead: VecDeque<Row>,
-    // When a row at or above the cursor may be due; `None` if there is no row.
+    // The earliest time at which a row at or above the cursor may be due, or `None` if there is no such row.
     next: Option<Timestamp>,
     read_rows: usize,
-    /// The destination is paused or disabled.
+    /// Whether nothing starts for the destination. It is held if it is paused or disabled, if this node cannot decrypt
+    /// its credential, or if it has a hanging attempt in a leaving shard.
     pub(crate) held: bool,
-    // Until then its rows wait for a full batch.
+    // Until this time, the rows wait for a batch to fill.
     batch_wait: Option<Timestamp>,
     gathered: Option<Gathered>,
 }
 
-/// What has gathered for a batch that waits.
+/// A summary of the deliveries collected so far for a batch that is waiting to fill.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Gathered {
     /// The first row.
     pub(crate) first: Row,
     /// The last row that was read.
     pub(crate) last: Option<Row>,
-    /// When the batch is sent at the latest.
+    /// The latest time at which the batch is sent.
     pub(crate) until: Timestamp,
     /// The order groups whose followers may join, each with the last event that was counted.
     pub(crate) groups: Vec<(u64, EventSeq)>,
     /// The number of followers.
     pub(crate) followers: usize,
-    /// Bytes of all payloads.
+    /// The total size of the payloads.
     pub(crate) bytes: usize,
 }
 
@@ -75,25 +76,25 @@ impl Backlog {
         }
     }
 
-    /// When the first row is or may be due.
+    /// Returns the earliest time at which the first row may be due.
     pub(crate) fn head(&self) -> Option<Timestamp> {
         let head = self.ahead.front().map(|(due, _)| *due).or(self.next);
         head.map(|due| self.batch_wait.map_or(due, |until| until.max(due)))
     }
 
-    /// Starts nothing from this row on before `until`, so that a batch can fill up.
+    /// Delays the batch's first row and all later rows until `until`, so that the batch can fill.
     pub(crate) fn wait_for_batch(&mut self, gathered: Gathered, until: Timestamp) {
         self.rewind(gathered.first);
         self.batch_wait = Some(until);
         self.gathered = Some(gathered);
     }
 
-    /// Takes what has gathered behind this row, if its batch has waited before.
+    /// Removes and returns the summary of the waiting batch that starts at `first`, if there is one.
     pub(crate) fn take_gathered(&mut self, first: Row) -> Option<Gathered> {
         self.gathered.take().filter(|gathered| gathered.first == first)
     }
 
-    /// Moves past this row: all rows up to it are started or gone.
+    /// Moves the cursor past `last`. All rows up to it must have been started or deleted.
     pub(crate) fn pass(&mut self, last: Row) {
         self.batch_wait = None;
         self.ahead.retain(|row| *row > last);
@@ -124,12 +125,12 @@ impl Backlog {
         if row < self.cursor {
             self.rewind(row);
         } else {
-            // The earliest time counts: a retry an hour from now must not hide a row that is due at once.
+            // Keep the earliest time, so that a retry an hour from now does not hide a row that is due immediately.
             self.next = Some(self.next.map_or(due, |next| next.min(due)));
         }
     }
 
-    /// Goes back to this row.
+    /// Moves the cursor back to `to` or earlier, and discards the rows that were read ahead.
     pub(crate) fn rewind(&mut self, to: Row) {
         let first = self.ahead.front().copied().unwrap_or(self.cursor);
         self.ahead.clear();
@@ -138,7 +139,7 @@ impl Backlog {
         self.read_rows = AHEAD_MIN;
     }
 
-    /// Takes in the rows read from the cursor; fewer than `limit` means that there are no more.
+    /// Adds the rows that were read from the cursor. Fewer than `limit` rows means that there are no more.
     pub(crate) fn fill(&mut self, rows: &[Row], limit: usize, now: Timestamp) {
         let due = rows.iter().take_while(|(due, _)| *due <= now);
         let due: Vec<Row> = due.copied().collect();

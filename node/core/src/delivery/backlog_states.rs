@@ -11,23 +11,23 @@ use crate::delivery::round_robin::{InFlight, RoundRobin};
 /// The state of one backlog.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum BacklogState {
-    /// Its first row is not due yet.
+    /// Its first row is not due yet, or the rate limit or the interval between probes delays it.
     Waiting,
     /// It has something to start.
     Ready,
-    /// Its destination has reached its concurrency.
+    /// Its destination has reached its concurrency limit.
     Full,
     /// Its destination is held, or it is empty.
     Idle,
 }
 
-/// What is known of one backlog.
+/// The state and the times of one backlog.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Entry {
     state: BacklogState,
-    /// Its first row is due then.
+    /// When its first row is due.
     head: Option<Timestamp>,
-    /// If it waits: when it is looked at again.
+    /// When a waiting backlog is checked again.
     wake_at: Option<Timestamp>,
 }
 
@@ -36,7 +36,7 @@ struct Entry {
 pub(crate) struct BacklogStates {
     all: HashMap<QueueKey, Entry>,
     waiting: BTreeSet<(Timestamp, QueueKey)>,
-    // First rows of all backlogs that are not held; the oldest gives the queue's age.
+    // The first rows of all backlogs that are not held. The oldest one determines the queue's age.
     heads: BTreeSet<(Timestamp, QueueKey)>,
     round_robin: RoundRobin,
 }
@@ -49,8 +49,8 @@ impl BacklogStates {
             .is_some_and(|entry| entry.state == BacklogState::Ready)
     }
 
-    /// Sets a backlog's state; its first row is due at `head`, and if it waits, it does so until `wake_at`. One that
-    /// was ready already keeps its turn.
+    /// Sets a backlog's state. Its first row is due at `head`, and a waiting backlog is checked again at `wake_at`. A
+    /// backlog that was already ready keeps its turn.
     pub(crate) fn put(
         &mut self,
         queue: QueueKey,
@@ -108,12 +108,12 @@ impl BacklogStates {
         self.heads.first().map(|(due, _)| *due)
     }
 
-    /// The next destination that may take one more of the node's `slots`.
+    /// Returns the next destination that may use another of the node's `slots`.
     pub(crate) fn next_turn(&self, in_flight: &InFlight, slots: usize) -> Option<QueueKey> {
         self.round_robin.next(in_flight, slots)
     }
 
-    /// Moves a destination that had its turn to the end.
+    /// Moves a destination that has had its turn to the end of the rotation.
     pub(crate) fn served(&mut self, queue: QueueKey) {
         self.round_robin.served(queue);
     }

@@ -10,7 +10,7 @@ use pushrail_model::time::{Span, Timestamp};
 
 use crate::delivery::message::ReturnedDelivery;
 
-/// After a refusal the next batch is smaller by this factor, so a few refusals single out the rejected event.
+/// After a rejection, the next batch is smaller by this factor, so a few rejections isolate the event that caused them.
 const SHRINK_FACTOR: usize = 8;
 
 /// The size of the batches that follow a rejected one.
@@ -24,7 +24,7 @@ pub(crate) fn is_unknown_code(reply: &Reply, failure: &Failure) -> bool {
         && (failure.class, failure.cause) == (FailureClass::Transient, Cause::Unknown)
 }
 
-/// The deliveries of one request; at least one.
+/// The deliveries that were sent in one request. There is at least one.
 pub(crate) struct SentBatch<'a> {
     pub(crate) sent: Vec<&'a DueDelivery>,
     pub(crate) start: Timestamp,
@@ -33,15 +33,15 @@ pub(crate) struct SentBatch<'a> {
 
 /// A reply, split by delivery.
 pub(crate) struct SplitReply<'a> {
-    /// Deliveries that the reply concerns, each with its own part.
+    /// The deliveries that the reply applies to, each with its own part of the reply.
     pub(crate) own: Vec<(&'a DueDelivery, Reply)>,
     /// Deliveries that failed only because of another event.
     pub(crate) returned: Vec<ReturnedDelivery>,
 }
 
 impl<'a> SentBatch<'a> {
-    /// Splits a reply. An unknown code is blamed on a single event only if it `repeats`, since most such codes are
-    /// about the server.
+    /// Splits a reply by delivery. An unknown error code is attributed to a single event only if `repeats` is true,
+    /// because most such codes describe a problem with the server.
     pub(crate) fn split(
         &self,
         reply: &Reply,
@@ -62,7 +62,7 @@ impl<'a> SentBatch<'a> {
                 Outcome::Failed(_) | Outcome::Delivered => own.push((*due, own_reply)),
             }
         }
-        // If the reply names the rejected event, the others need no smaller batches to find it.
+        // If the reply identifies the rejected event, there is no need to search for it with smaller batches.
         let batch_max = match own.is_empty() {
             true => smaller(self.sent.len()),
             false => others.len(),
@@ -97,7 +97,7 @@ impl<'a> SentBatch<'a> {
         }
     }
 
-    /// Makes all attempts refer to the first, which alone keeps the response.
+    /// Links all attempts to the first one, which is the only one that stores the response body.
     pub(crate) fn link_attempts(&self, attempts: &mut [&mut Attempt]) {
         let (Some(first), true) = (attempts.first(), self.sent.len() > 1) else {
             return;
@@ -124,8 +124,8 @@ impl<'a> SentBatch<'a> {
     }
 }
 
-/// Whether an event may have failed because of another one in its batch. A reply that reports each event says so
-/// itself.
+/// Whether an event may have failed because of another one in its batch. A reply with a result for each event states
+/// this explicitly.
 fn may_be_caused_by_another(failure: &Failure, reported_by_event: bool) -> bool {
     if reported_by_event {
         return failure.cause == Cause::FailedWithBatch;
@@ -212,7 +212,7 @@ mod tests {
         }
     }
 
-    /// A code that begins so is of that cause; the others are permanent.
+    /// Classifies a reply for these tests. A few codes have their own cause, and all others are permanent failures.
     fn classify(reply: &Reply) -> Outcome {
         let cause = match &reply.fault {
             None => return Outcome::Delivered,
@@ -235,7 +235,8 @@ mod tests {
         })
     }
 
-    /// Which event, with how many it goes next time, who has the answer, and whether that is itself.
+    /// A requeued delivery: its event, the size of its next batch, the event that stores the response, and whether this
+    /// delivery stores it.
     type Again = (u64, usize, u64, bool);
 
     fn split(count: u64, reply: &Reply, repeats: bool) -> (Vec<u64>, Vec<Again>) {

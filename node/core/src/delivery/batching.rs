@@ -19,7 +19,7 @@ use crate::delivery::verdict;
 
 /// How often a waiting batch is checked for being full.
 const RECHECK: Span = Span::from_secs(1);
-/// Payload bytes of one slot: those of a usual large event.
+/// A batch occupies one slot for each multiple of this many payload bytes, which is the size of a typical large event.
 const SLOT_BYTES: usize = 256 * 1024;
 
 /// After this many failed attempts a delivery is sent without followers, so that they cannot use up its retries.
@@ -27,11 +27,11 @@ const ATTEMPTS_WITH_FOLLOWERS: u32 = 2;
 
 /// The deliveries of one batch.
 pub(crate) struct DueBatch {
-    /// The rows of those that are due.
+    /// The rows of the deliveries that are due.
     pub(crate) rows: Vec<Row>,
-    /// The followers.
+    /// The deliveries that are sent behind a due one with the same ordering key.
     pub(crate) followers: Vec<EventSeq>,
-    /// All deliveries. Those of one ordering key are in their order.
+    /// All deliveries. Those with the same ordering key are in order.
     pub(crate) due: Vec<DueDelivery>,
     /// The first row that was skipped because its event has another type.
     pub(crate) skipped: Option<Row>,
@@ -39,7 +39,7 @@ pub(crate) struct DueBatch {
 }
 
 impl DueBatch {
-    /// The slots of the node that the batch occupies.
+    /// Returns how many of the node's slots the batch occupies.
     pub(crate) fn slots(&self) -> usize {
         match self.due.len() {
             1 => 1,
@@ -113,7 +113,7 @@ impl Collector<'_> {
         if batch.due.len() >= *events_max {
             return Ok(());
         }
-        // A replayed delivery can precede the head in its group, and is the next in turn.
+        // A replayed delivery can sort before the head of its group. It is then the next one to be sent.
         let members = query::due::group(
             self.view,
             self.key,
@@ -133,7 +133,7 @@ impl Collector<'_> {
             if !waits || due.delivery.first_due > self.now || self.has_other_type(batch, &due) {
                 break;
             }
-            // Its retry window starts with its turn, as it will in the state.
+            // A follower's retry window starts when it becomes due, so set the times as the state machine will.
             due.delivery.first_due = self.now;
             due.delivery.held_before = due.destination.held_until(self.now);
             if !self.add(batch, due) {
@@ -145,7 +145,7 @@ impl Collector<'_> {
         Ok(())
     }
 
-    /// Adds a delivery, unless that would exceed the batch's bytes.
+    /// Adds a delivery, unless that would exceed the batch's size limit.
     fn add(&self, batch: &mut DueBatch, due: DueDelivery) -> bool {
         let bytes = batch.bytes.saturating_add(payload_bytes(&due));
         let fits = bytes <= self.limits.bytes_max;
@@ -174,7 +174,8 @@ impl Collector<'_> {
         Ok(true)
     }
 
-    /// Adds what came since the last check, so that each event is read once while its batch waits.
+    /// Adds the deliveries that arrived since the last check, so that each event is read only once while its batch
+    /// waits.
     fn gather(&self, mut gathered: Gathered, rows: &[Row]) -> Result<Gathered, StoreError> {
         for row in rows {
             if gathered.last >= Some(*row) {
@@ -204,24 +205,25 @@ impl Collector<'_> {
         Ok(Gathered { groups, ..gathered })
     }
 
-    /// Adds an event's bytes to a waiting batch, and shortens the wait to what the event allows.
+    /// Adds an event's size to a waiting batch, and moves the batch's deadline earlier if the event requires it.
     fn count(&self, gathered: &mut Gathered, due: &DueDelivery) {
         gathered.bytes = gathered.bytes.saturating_add(payload_bytes(due));
         let (accepted, details) = (due.event.accepted, &due.event.new.details);
-        // Its row is due from its turn on, but it has waited since it was accepted.
+        // An ordered delivery becomes due only after its predecessor, but its wait counts from when it was accepted or
+        // from its `deliver_at`.
         if due.delivery.order_group.is_some() {
             let since = details.deliver_at.unwrap_or(accepted).max(accepted);
             let until = since.plus(Span::from_duration(self.limits.wait));
             gathered.until = gathered.until.min(until);
         }
-        // Half of the time that it has left stays for attempts.
+        // Reserve half of the time until the event expires for attempts.
         if let Some(expiry) = verdict::expiry(due) {
             let half = Span(expiry.since(self.now).0 / 2);
             gathered.until = gathered.until.min(self.now.plus(half));
         }
     }
 
-    /// The order group and event of a due delivery whose followers may share its batch.
+    /// Returns the order group and the event of a due delivery, if its followers may share its batch.
     fn group_of(&self, due: &DueDelivery) -> Option<(u64, EventSeq)> {
         let leads = self.limits.keeps_order && due.delivery.attempts_made < ATTEMPTS_WITH_FOLLOWERS;
         let group = due.delivery.order_group.filter(|_| leads)?;

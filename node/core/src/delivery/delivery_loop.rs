@@ -36,13 +36,14 @@ use crate::delivery::queue::{Queue, Step};
 use crate::delivery::verdict;
 use crate::metrics::{ATTEMPTS_IN_FLIGHT, OLDEST_PENDING_AGE_SECONDS, PENDING, SHARDS_OWNED, UNRECORDED};
 
-/// Steps on one view. After each round the loop moves the fence and reads hints.
+/// The maximum number of steps in a round, which uses one view. After each round, the loop advances the fence and reads
+/// hints.
 const ROUND_STEPS: usize = 64;
 /// How often the loop wakes up without a hint, to check its lease, the clock and shards to release.
 const TICK: Duration = Duration::from_millis(100);
-/// Rows among which it looks for a delivery that was never tried.
+/// The maximum number of rows to search for a delivery that was never attempted.
 const UNTRIED_ROWS: usize = 500;
-/// How often it reports its backlog.
+/// How often the loop reports its backlog.
 const REPORT_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The loop's state.
@@ -53,7 +54,7 @@ pub(crate) struct DeliveryLoop {
     messages: UnboundedReceiver<Message>,
     queue: Queue,
     owned: OwnedShards,
-    // Set once the node stops.
+    // Set when the node starts to shut down.
     shutdown: Option<Shutdown>,
     reported_at: Instant,
     load: LoadMeter,
@@ -69,14 +70,14 @@ fn limits_of(spec: &DestinationSpec) -> PaceLimits {
     }
 }
 
-/// What is left after a round.
+/// The work that remains after a round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Remaining {
-    /// More steps can be taken at once.
+    /// More steps can be taken immediately.
     More,
-    /// Nothing to do before this due time, unless a message arrives.
+    /// There is nothing to do before this due time, unless a message arrives.
     UntilDue(Timestamp),
-    /// Nothing that the loop may do now.
+    /// There is nothing that the loop can do now.
     Nothing,
 }
 
@@ -88,7 +89,7 @@ impl DeliveryLoop {
         queue: Queue,
     ) -> Self {
         Self {
-            // Order: it subscribes to hints before the first read, so that it misses nothing.
+            // Order: subscribe to hints before the first read, so that no change is missed.
             hints: launcher.context.replica.hints(),
             owned: OwnedShards::new(launcher.context.node),
             launcher,
@@ -115,13 +116,14 @@ impl DeliveryLoop {
             let view = self.replica().view();
             let left = self.round(&view)?;
             self.hurry_recorder();
-            // Later rounds use newer views, and the fence tracker knows the attempts that have not started.
+            // This fence is safe because later rounds use newer views, and the tracker covers the attempts that have
+            // not started yet.
             self.replica()
                 .report_fence(self.launcher.fence_tracker.fence(view.applied()));
             self.report(&view)?;
             drop(view);
             if self.is_done() {
-                // This node starts no attempt any more.
+                // This node will start no more attempts.
                 self.replica().report_fence(LogIndex(u64::MAX));
                 return Ok(());
             }
@@ -145,7 +147,8 @@ impl DeliveryLoop {
         }
     }
 
-    /// Has attempts recorded immediately while a shard's release, the shutdown or further attempts wait for that.
+    /// Tells the recorder to record attempts immediately while a shard's release, the shutdown or new attempts are
+    /// waiting for it.
     fn hurry_recorder(&mut self) {
         let hurries = self.shutdown.is_some() || self.owned.has_leaving() || self.queue.waits_for_recorder();
         if std::mem::replace(&mut self.hurries, hurries) != hurries {
@@ -200,7 +203,8 @@ impl DeliveryLoop {
         }
     }
 
-    /// While there is time, requested shards are released; after that only attempts in flight are waited for.
+    /// Whether the loop can exit. Until `drop_shards_at`, it waits for its shards to be released. After that, it waits
+    /// only for the attempts in flight.
     fn is_done(&self) -> bool {
         let Some(shutdown) = self.shutdown else {
             return false;
@@ -239,8 +243,8 @@ impl DeliveryLoop {
         }
         self.owned.sweep();
         self.owned.load(&mut self.queue, view)?;
-        // An accepted event is due at its time, even if this node's estimate of the leader's clock is a little
-        // behind.
+        // The state's clock makes a newly accepted event due even if this node's estimate of the leader's clock is
+        // slightly behind.
         let state_clock = query::clock(view)?;
         for _ in 0..ROUND_STEPS {
             let lease = self.replica().lease_at(view.applied());
@@ -267,7 +271,8 @@ impl DeliveryLoop {
     }
 
     fn start(&mut self, view: &View, queue: QueueKey, row: Row, now: Timestamp) -> Result<(), StoreError> {
-        // The leaving shard waits for this destination's hanging attempt; more attempts would only delay it.
+        // The leaving shard is waiting for this destination's hanging attempt. More attempts would only delay its
+        // release.
         if self.owned.is_leaving(queue.shard) && self.queue.hangs(queue, now) {
             self.queue.hold(queue, row);
             return Ok(());
@@ -281,7 +286,8 @@ impl DeliveryLoop {
                     Opened::Locked(locked) => {
                         error!(tenant = %queue.tenant, destination = %due.destination.id, error = %locked,
                             "cannot decrypt the credential on this node; its deliveries are waiting");
-                        // The destination is held until it changes, or until this node starts with the key.
+                        // The destination is held until it changes or its shard is reloaded, for example when this node
+                        // restarts with the key.
                         self.queue.hold(queue, row);
                         return Ok(());
                     }
@@ -292,7 +298,7 @@ impl DeliveryLoop {
                 let batch = match (probes, rate) {
                     (true, _) => Batch::SINGLE,
                     (false, 0) => batch,
-                    // At most what the destination takes in a second.
+                    // A batch contains at most one second's worth of the rate limit.
                     (false, rate) => Batch {
                         events_max: batch.events_max.min(rate),
                         ..batch
@@ -311,7 +317,8 @@ impl DeliveryLoop {
                 };
                 let (slots, due) = (batch.slots(), batch.due);
                 let spec = due.first().map(|due| &due.destination.spec);
-                // Retries run on while a destination fails: what has used up its time does not wait for a turn.
+                // The retry window keeps running while a destination fails. A delivery that has exhausted it is not
+                // sent, so the limits on probes do not apply to it.
                 let window_over = probes && due.iter().all(|due| verdict::window_is_over(due, now));
                 let concurrency = match spec {
                     Some(spec) if !probes || window_over => {
@@ -349,8 +356,8 @@ impl DeliveryLoop {
         Ok(())
     }
 
-    /// The row to start: this one, which is due for longest; of a destination that fails, every second time one that was
-    /// never tried.
+    /// Chooses the row to start. This is normally `row`, which has been due the longest. If the destination is failing,
+    /// every second probe uses a delivery that was never attempted.
     fn chosen(&mut self, view: &View, queue: QueueKey, row: Row, now: Timestamp) -> Result<Row, StoreError> {
         if !self.queue.probes_untried(queue) {
             return Ok(row);

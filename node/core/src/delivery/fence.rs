@@ -9,14 +9,14 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use pushrail_model::ids::LogIndex;
 
-/// The attempts that were decided and have not started.
+/// Tracks the attempts that are scheduled but have not started.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct FenceTracker {
     pending: Arc<Mutex<BTreeMap<LogIndex, usize>>>,
 }
 
 impl FenceTracker {
-    /// Returns the guard of an attempt that was decided on a view of this index.
+    /// Returns the guard for an attempt that was scheduled on the view at `index`.
     pub(crate) fn guard(&self, index: LogIndex) -> FenceGuard {
         let mut pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
         *pending.entry(index).or_default() += 1;
@@ -26,7 +26,7 @@ impl FenceTracker {
         }
     }
 
-    /// Returns the fence, given that all later decisions use views of `present` or newer.
+    /// Returns the fence. All later decisions must use views at the index `present` or newer.
     pub(crate) fn fence(&self, present: LogIndex) -> LogIndex {
         let pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
         pending
@@ -35,7 +35,7 @@ impl FenceTracker {
     }
 }
 
-/// Keeps the fence at an index. Dropped when the attempt starts or is given up.
+/// Prevents the fence from passing an index. It is dropped when the attempt starts or is abandoned.
 #[derive(Debug)]
 pub(crate) struct FenceGuard {
     index: LogIndex,
@@ -43,7 +43,8 @@ pub(crate) struct FenceGuard {
 }
 
 impl FenceGuard {
-    /// Lets the fence pass while something slow runs. The caller then checks on a new view that its decision still holds.
+    /// Lets the fence advance while a slow operation runs. The caller must then check on a new view that its decision
+    /// is still valid.
     pub(crate) async fn released_during<T>(self, slow: impl Future<Output = T>) -> (Self, T) {
         let (tracker, index) = (
             FenceTracker {
@@ -56,7 +57,7 @@ impl FenceGuard {
         (tracker.guard(index), result)
     }
 
-    /// Index of the view that the attempt was decided on.
+    /// The index of the view on which the attempt was scheduled.
     pub(crate) fn index(&self) -> LogIndex {
         self.index
     }

@@ -12,12 +12,12 @@ use pushrail_raft::faulty::{self, Bug};
 
 use crate::delivery::backlog::Row;
 
-/// What the state says about a row.
+/// The result of checking a row against the state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Inspection {
-    /// Start it, under this epoch.
+    /// The delivery can start under this epoch.
     Due(Box<DueDelivery>, Epoch),
-    /// Nothing to start: the delivery has moved on.
+    /// The delivery has ended or was rescheduled, so there is nothing to start.
     Gone,
     /// The destination is paused or disabled.
     Held,
@@ -25,7 +25,7 @@ pub(crate) enum Inspection {
     NotOurs,
 }
 
-/// Inspects a row.
+/// Checks whether this node can start the delivery of a row now.
 pub(crate) fn inspect(
     view: &dyn Read,
     node: NodeId,
@@ -33,7 +33,8 @@ pub(crate) fn inspect(
     row: Row,
     now: Timestamp,
 ) -> Result<Inspection, StoreError> {
-    // A requested shard belongs to this node until it is released; `owned_shards` decides what still starts.
+    // A leaving shard belongs to this node until it is released. `owned_shards` decides which of its deliveries still
+    // start.
     let ownership = query::assignment::of(view, queue.shard)?.filter(|ownership| ownership.owner == node);
     let Some(ownership) = ownership else {
         return Ok(Inspection::NotOurs);
@@ -44,7 +45,7 @@ pub(crate) fn inspect(
     if due.destination.state.holds() && !faulty::has(Bug::IgnorePause) {
         return Ok(Inspection::Held);
     }
-    // It was rescheduled; its new row comes when it is due.
+    // If the delivery was rescheduled, its new row is read when it becomes due.
     match due.delivery.state {
         DeliveryState::Scheduled { due: at } if at <= now => {
             Ok(Inspection::Due(Box::new(due), ownership.epoch))

@@ -20,7 +20,7 @@ use crate::delivery::message::{Message, ReturnedDelivery};
 use crate::delivery::pace::ExchangeResult;
 use crate::delivery::recorder::{CompletedAttempt, RecorderHandle};
 
-/// What an exchange runs with.
+/// The shared handles that are needed to run an exchange.
 pub(crate) struct Launcher {
     pub(crate) context: Arc<AttemptContext>,
     pub(crate) attempts: Handle,
@@ -31,8 +31,8 @@ pub(crate) struct Launcher {
 }
 
 impl Launcher {
-    /// Spawns one exchange, which was decided on a view of index `decided_on` and uses `slots` of the node's slots. It is
-    /// `late` by that much, and only this node's threads have delayed it since `possible_since`.
+    /// Spawns one exchange, which was scheduled on the view at `decided_on` and uses `slots` of the node's slots.
+    /// `late` is how long it has been due. Any delay after `possible_since` counts as waiting for this node's threads.
     pub(crate) fn launch(
         &self,
         job: Job,
@@ -69,14 +69,16 @@ impl Launcher {
                     guard.result = result_of(&attempts);
                     guard.delivered = attempts.iter().filter(|one| one.outcome == Outcome::Delivered).count();
                     guard.timing.took = began.elapsed();
-                    // Order: the delivery loop learns of the end before it can learn of the recording.
+                    // Order: the delivery loop must learn that the exchange has ended before it learns that the
+                    // attempts are recorded.
                     drop(guard);
-                    // The next event of an ordering key waits for the record, and so does disabling a destination.
+                    // Recording is urgent if it unblocks the next event of an ordering key, or disables the
+                    // destination.
                     let is_urgent = is_ordered || attempts.iter().any(disables);
                     let attempts = attempts.into_iter().map(|attempt| CompletedAttempt { queue, kind, attempt });
                     recorder.record(attempts.collect(), if is_urgent { Urgency::Now } else { Urgency::CanWait });
                 }
-                // Abandoned: the shard's next owner repeats the attempt.
+                // The attempt is abandoned, and the shard's next owner will repeat it.
                 () = cancel.cancelled() => {}
             }
         });
@@ -87,8 +89,8 @@ fn disables(attempt: &Attempt) -> bool {
     matches!(&attempt.outcome, Outcome::Failed(failure) if failure.disables)
 }
 
-/// A destination that refuses an event works; so does one that asks for patience about some of them. What expired, or was
-/// stopped by a script, was not sent.
+/// Determines from an exchange's attempts whether the destination works. It is failing only if every event that was
+/// sent failed transiently. Events that expired or were stopped by a script were not sent, and are ignored.
 fn result_of(attempts: &[Attempt]) -> ExchangeResult {
     let failures = attempts.iter().map(|attempt| match &attempt.outcome {
         Outcome::Delivered => None,
@@ -117,8 +119,8 @@ struct EndGuard {
     queue: QueueKey,
     slots: usize,
     result: ExchangeResult,
-    // Empty after a panic: then its deliveries stay unrecorded here, so that this node does not repeat the panic
-    // for ever.
+    // This is empty after a panic. The deliveries then stay unrecorded on this node, so that it does not keep repeating
+    // the panic.
     returned: Vec<ReturnedDelivery>,
     delivered: usize,
     timing: Timing,
@@ -135,7 +137,7 @@ impl Drop for EndGuard {
             timing: self.timing,
             at: Instant::now(),
         };
-        // An error says that the loop has ended.
+        // Sending fails only if the loop has exited.
         self.messages.send(message).ok();
     }
 }

@@ -43,7 +43,7 @@ pub(crate) struct OpenLink {
 /// The result of opening a destination's link.
 pub(crate) enum Opened {
     Ready(OpenLink),
-    /// This version's adapter refuses the stored settings; the attempt records that.
+    /// This version's adapter rejects the stored settings. The attempt records the error.
     Invalid(Vec<Invalid>),
     /// This node cannot decrypt the credential: nothing starts, and due deliveries wait.
     Locked(Locked),
@@ -58,7 +58,7 @@ impl LinkCache {
         }
     }
 
-    /// Returns the link of a destination as `view` shows it, at the state's time `now`.
+    /// Returns the link for a destination that was read from `view`. `now` is the state's time.
     pub(crate) fn open(
         &self,
         view: &dyn Read,
@@ -105,7 +105,7 @@ impl LinkCache {
     fn insert(&self, queue: QueueKey, link: CachedLink) {
         let mut cached = self.lock();
         if cached.len() >= LINKS_MAX && !cached.contains_key(&queue) {
-            // Evicts any link: tracking the least used is not worth it.
+            // Evict an arbitrary link. Tracking which one is least used is not worth the cost.
             let one = cached.keys().next().copied();
             one.and_then(|one| cached.remove(&one));
         }

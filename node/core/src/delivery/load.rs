@@ -1,5 +1,5 @@
-//! Measures a node's deliveries for the leader: their rate, by which it balances shards, and how late they are for lack
-//! of CPU, by which it slows down batch publishers. The logic is pure.
+//! Measures a node's delivery rate, and how late its deliveries are for lack of CPU. The leader uses the rate to
+//! balance shards, and the lag slows down batch publishers. The logic is pure.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -13,14 +13,14 @@ const AVERAGE_OVER: Duration = Duration::from_secs(3);
 const BUSIEST: usize = 8;
 /// A delivery that starts within this time is not late.
 const ON_TIME: Duration = Duration::from_millis(100);
-/// The most that one late delivery counts, so that an old backlog does not stop publishers.
+/// The most that one late delivery adds to the lag, so that an old backlog does not block publishers.
 const LATE_MAX: Duration = Duration::from_secs(5);
 /// Handing an exchange between threads takes less than this, unless the threads wait for a core.
 const OVERHEAD_MIN: Duration = Duration::from_micros(250);
-/// The lag is an average over at least this many exchanges, so that a few late ones hardly count.
+/// The lag is averaged over at least this many exchanges, so that a few late ones have little effect.
 const EXCHANGES_MIN: u32 = 100;
 
-/// Where the time of one exchange went.
+/// The timings of one exchange.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Timing {
     /// How long its first delivery had been due when it started.
@@ -46,7 +46,7 @@ impl LoadMeter {
     pub(crate) fn add(&mut self, shard: ShardId, delivered: usize, timing: Timing) {
         *self.delivered.entry(shard).or_default() += delivered;
         self.exchanges += 1;
-        // If the receiver takes nearly all of the time, more CPU would not shorten its backlog.
+        // If nearly all of the time is spent waiting for the receiver, more CPU would not shorten its backlog.
         if timing.overhead >= OVERHEAD_MIN.max(timing.took / 4) {
             self.lag += timing.late.saturating_sub(ON_TIME).min(LATE_MAX);
         }

@@ -16,7 +16,7 @@ pub(crate) enum Message {
     /// An exchange has ended.
     Ended {
         queue: QueueKey,
-        /// Slots of the node that it took.
+        /// The number of the node's slots that it used.
         slots: usize,
         result: ExchangeResult,
         /// Deliveries to start again.
@@ -26,7 +26,7 @@ pub(crate) enum Message {
         timing: Timing,
         at: Instant,
     },
-    /// This node's state shows these attempts as recorded.
+    /// This node has applied the attempts of these deliveries.
     Recorded(Recorded),
     /// A proposal to release shards has succeeded or failed.
     Released,
@@ -34,16 +34,16 @@ pub(crate) enum Message {
     Stop(Shutdown),
 }
 
-/// A delivery to start again, as if it had not been started.
+/// A delivery to requeue, as if it had never been started.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ReturnedDelivery {
     pub(crate) seq: EventSeq,
-    /// The largest batch for its next attempt, if this one was rejected.
+    /// The maximum batch size for its next attempt, if this batch was rejected.
     pub(crate) batch_max: Option<usize>,
     /// The rejection, which is recorded with its next attempt.
     pub(crate) refusal: Option<Refusal>,
-    /// The event with its ordering key that will be retried first, and the largest batch if that has happened before
-    /// with another event.
+    /// The failed event with the same ordering key that will be retried first, and a maximum batch size. The size
+    /// applies only if this delivery was previously requeued behind a different event.
     pub(crate) behind: Option<(EventSeq, usize)>,
 }
 
@@ -59,11 +59,13 @@ impl ReturnedDelivery {
     }
 }
 
-/// When the loop stops its work.
+/// The deadlines of the loop's shutdown.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Shutdown {
-    /// From then on it delivers for none of the shards that it still has.
+    /// From this time, the loop stops delivering for its shards, except for leaving shards that wait for a hanging
+    /// attempt.
     pub(crate) drop_shards_at: Instant,
-    /// From then on it starts no attempt at all, so that short ones end before hanging ones are abandoned.
+    /// From this time, the loop starts no attempts at all, so that short attempts can finish before hanging ones are
+    /// abandoned.
     pub(crate) no_starts_at: Instant,
 }

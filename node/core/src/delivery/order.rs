@@ -1,7 +1,9 @@
-//! Decides which attempts of a batch are recorded when events of one ordering key share it. The functions are pure.
+//! Decides which attempts of a batch are recorded when it has several events with the same ordering key. The functions
+//! are pure.
 //!
-//! Invariant: the state accepts a delivery's attempt only in its turn. So the attempts of one key are recorded in their
-//! order, up to and including the first failure. The deliveries behind that failure have had no attempt.
+//! Invariant: the state machine accepts an attempt only if its delivery is the next one for its ordering key. The
+//! attempts of one key are therefore recorded in order, up to and including the first failure. The deliveries behind
+//! that failure are requeued without a recorded attempt.
 
 use std::collections::HashMap;
 
@@ -74,7 +76,8 @@ pub(crate) fn in_turn(
                 behind: Some((*head, smaller(batch.len()))),
                 ..ReturnedDelivery::unsent(seq)
             }),
-            // No retry delays the next batch. At this size, it would fail again at once for each of its events.
+            // No retry delays the next batch, so it must be smaller. At the same size, it would immediately fail again,
+            // once for each of its events.
             Some(None) => returned.push(ReturnedDelivery {
                 batch_max: Some(smaller(batch.len())),
                 ..ReturnedDelivery::unsent(seq)
@@ -84,7 +87,8 @@ pub(crate) fn in_turn(
     kept
 }
 
-/// Returns a delivery to be sent alone, if this attempt would end it although a follower may be the cause.
+/// Requeues a delivery to be sent alone, if this attempt would dead-letter it but a follower may have caused the
+/// failure.
 fn alone(due: &DueDelivery, attempt: &Attempt, events: usize) -> Option<ReturnedDelivery> {
     let (Verdict::DeadLetter(_), Outcome::Failed(failure)) = (&attempt.verdict, &attempt.outcome) else {
         return None;

@@ -12,12 +12,12 @@ use crate::delivery::sealing::Sealing;
 use crate::keyring::Keyring;
 use crate::transform::{self, Request};
 
-/// What is sent for one delivery.
+/// The content to send for one delivery.
 pub(super) struct Outgoing<'a> {
     pub(super) body: Bytes,
     pub(super) content_type: String,
     pub(super) overrides: Option<Overrides>,
-    /// What the transform has returned just now, to be kept.
+    /// The transform's output if it ran for this attempt. It is stored with the attempt.
     pub(super) transformed: Option<Transformed>,
     pub(super) sealing: Sealing<'a>,
 }
@@ -26,16 +26,16 @@ pub(super) struct Outgoing<'a> {
 pub(super) enum Withheld {
     /// A filter could not be evaluated.
     FilterFailed(String),
-    /// The transform failed. These words alone may repeat the payload.
+    /// The transform failed. This is the only variant whose message may contain the payload.
     TransformFailed(String),
-    /// The transform said so.
+    /// The transform cancelled the delivery.
     Cancelled,
-    /// This node cannot make it; another one may.
+    /// This node cannot prepare the content, but another node may be able to.
     Unavailable(String),
 }
 
 impl Withheld {
-    /// The failure of its attempt, and the error in words.
+    /// Returns the failure to record for the attempt, and the error message.
     pub(super) fn failure(&self) -> (Failure, &str) {
         let script = (FailureClass::Permanent, Cause::Script);
         let ((class, cause), why, detail) = match self {
@@ -70,7 +70,7 @@ pub(super) fn runs_transform(due: &DueDelivery) -> bool {
     due.transformed.is_none() && !due.destination.spec.transform.is_empty()
 }
 
-/// Makes what is sent for deliveries to one destination, in order.
+/// Builds the content for each of a destination's deliveries, in order.
 pub(super) async fn make<'a>(
     scripts: &Scripts,
     keyring: &Keyring,
@@ -101,10 +101,11 @@ pub(super) async fn make<'a>(
     made
 }
 
-/// What is stored for a delivery.
+/// Builds a delivery's content from the stored payload or the stored output of its transform.
 fn stored<'a>(keyring: &Keyring, due: &'a DueDelivery) -> Result<Outgoing<'a>, Withheld> {
     let event = &due.event.new;
-    // A later run is a replay: somebody has decided that the event is to go there.
+    // A filter error applies only to the first run. A later run is a replay, in which a user has chosen to send the
+    // event.
     if due.delivery.run.0 == 1
         && let Some(why) = event.filter_error(due.destination.number)
     {
@@ -131,7 +132,7 @@ fn stored<'a>(keyring: &Keyring, due: &'a DueDelivery) -> Result<Outgoing<'a>, W
     })
 }
 
-/// What a transform has just returned.
+/// Builds a delivery's content from the output of a transform that has just run.
 fn fresh<'a>(output: Output, kind: &str, sealing: Sealing<'a>) -> Option<Outgoing<'a>> {
     let request = Request::of(&output);
     let transformed = Transformed {

@@ -22,24 +22,24 @@ use crate::delivery::message::Message;
 use crate::delivery::queue::Queue;
 use crate::shards::ownership::{NodeShards, OwnershipChange};
 
-/// Time for loading shards in one round.
+/// The time budget for loading shards in one round.
 const LOAD_TIME: Duration = Duration::from_millis(2);
-/// In this time all shards are read again from their beginnings, in case hints were lost.
+/// All shards are reread from the beginning within this period, in case hints were lost.
 const SWEEP_TIME: Duration = Duration::from_secs(300);
-/// Shards released by one command.
+/// The maximum number of shards that one command releases.
 const RELEASE_MAX: usize = 256;
-/// Pause between two proposals to release, and how long one waits for this node's state.
+/// The pause between two release proposals. The next constant limits the wait for this node to apply one.
 const RELEASE_PAUSE: Duration = Duration::from_millis(100);
 const RELEASE_APPLY_WAIT: Duration = Duration::from_secs(1);
 
-/// How long a leaving shard's other destinations are served while it waits for a hanging attempt: longer than an
-/// attempt takes by default. Without a limit, new hanging attempts could keep the shard here for ever.
+/// How long a leaving shard keeps serving its other destinations while it waits for a hanging attempt. This is longer
+/// than the default attempt timeout. Without a limit, new hanging attempts could delay the release forever.
 const SERVE_LEAVING: Duration = Duration::from_secs(30);
 
 /// What a release needs: the runtime, the replica, and the channel to the delivery loop.
 type ReleaseContext<'a> = (&'a Handle, &'a Replica, &'a UnboundedSender<Message>);
 
-/// The shards of this node and the work that they need.
+/// This node's shards, and which of them must be loaded or released.
 pub(crate) struct OwnedShards {
     node: NodeId,
     shards: NodeShards,
@@ -52,7 +52,7 @@ pub(crate) struct OwnedShards {
     release_at: Instant,
     // Shards that the leader wants released.
     requested: BTreeMap<ShardId, Requested>,
-    // The node is stopping and takes no more shards.
+    // Whether the node is stopping and accepts no more shards.
     stopping: bool,
     swept: Option<ShardId>,
     sweep_at: Instant,
@@ -101,7 +101,7 @@ impl OwnedShards {
         self.changed.extend(self.shards.leaving().map(|(shard, _)| shard));
     }
 
-    /// Drops a shard that belongs to another node, as a row has shown, until the assignment is read again.
+    /// Drops a shard that an inspection found to belong to another node, until the assignment is read again.
     pub(crate) fn not_ours(&mut self, queue: &mut Queue, shard: ShardId) {
         queue.drop_shard(shard);
         self.shards.forget(shard);
@@ -146,8 +146,8 @@ impl OwnedShards {
         }
     }
 
-    /// Serves the other destinations of a leaving shard that waits for a hanging attempt: it cannot be released
-    /// before, and they would stand still. With `quiet`, none are served.
+    /// Serves the other destinations of a leaving shard that is waiting for a hanging attempt. The shard cannot be
+    /// released until that attempt ends, so they would otherwise be stalled. If `quiet` is true, none are served.
     pub(crate) fn serve_leaving(&mut self, queue: &mut Queue, now: Timestamp, quiet: bool) {
         for (shard, _) in self.shards.leaving() {
             let Some(requested) = self.requested.get_mut(&shard) else {
@@ -283,7 +283,7 @@ impl OwnedShards {
         self.to_load.extend(self.swept);
     }
 
-    /// Releases requested shards without unrecorded deliveries.
+    /// Releases the leaving shards that have no unrecorded deliveries.
     pub(crate) fn release(&mut self, queue: &Queue, (tasks, replica, messages): ReleaseContext<'_>) {
         if self.releasing || Instant::now() < self.release_at {
             return;
@@ -309,7 +309,7 @@ impl OwnedShards {
             {
                 Ok(proposed) => {
                     debug!(shards = count, index = %proposed.index, "shards released");
-                    // Waits for this node's state; otherwise the next round would release them again.
+                    // Wait until this node has applied the release. Otherwise the next round would propose it again.
                     replica
                         .await_applied(proposed.index, RELEASE_APPLY_WAIT)
                         .await
@@ -322,13 +322,13 @@ impl OwnedShards {
     }
 }
 
-/// Reports the end of a release to the delivery loop, even after a panic; shards that it left are released next
-/// time.
+/// Notifies the delivery loop that a release has ended, even after a panic. Any shards that were not released are
+/// included in the next proposal.
 struct Released(UnboundedSender<Message>);
 
 impl Drop for Released {
     fn drop(&mut self) {
-        // An error says that the loop has ended.
+        // Sending fails only if the loop has exited.
         self.0.send(Message::Released).ok();
     }
 }

@@ -8,16 +8,16 @@ use pushrail_model::limits::{FAILING_FOR, FAILURES_MAX};
 use pushrail_model::shard::ShardId;
 use pushrail_model::time::{Span, Timestamp};
 
-/// The first pause between two probes. Each next one is twice as long.
+/// The initial pause between two probes. It doubles after each failed probe.
 const PROBE_PAUSE_MIN: Span = Span::from_secs(1);
 const PROBE_PAUSE_MAX: Span = Span::from_secs(30);
 
-/// What an exchange says about its destination.
+/// What an exchange shows about the health of its destination.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ExchangeResult {
-    /// The destination works, whatever it said about the events.
+    /// The destination works, even if it rejected some events.
     Works,
-    /// All events failed for a reason that passes.
+    /// All events failed with a transient error.
     Fails,
     /// Nothing was sent.
     Unknown,
@@ -26,26 +26,26 @@ pub(crate) enum ExchangeResult {
 /// The limits of one destination.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct PaceLimits {
-    /// Events a second; 0: no limit.
+    /// The maximum number of events per second, or 0 for no limit.
     pub(crate) rate: u32,
-    /// Its longest retry delay: probes do not come later than retries would.
+    /// The destination's longest retry delay. The pause between probes never exceeds it.
     pub(crate) longest_delay: Span,
 }
 
-/// The paces of all destinations that have a rate limit or fail.
+/// The pacing state of all destinations that have a rate limit or are failing.
 #[derive(Debug, Default)]
 pub(crate) struct Paces(HashMap<QueueKey, Pace>);
 
 #[derive(Clone, Copy, Debug)]
 struct Pace {
     limits: PaceLimits,
-    /// Before this, its rate limit allows no more events.
+    /// The earliest time at which the rate limit allows more events.
     rate_allows_at: Timestamp,
-    /// Exchanges in a row that failed.
+    /// The number of consecutive failed exchanges.
     failures: u32,
-    /// The first of them.
+    /// When the first of the consecutive failures occurred.
     failing_since: Timestamp,
-    /// Single events that it was to get since.
+    /// The number of probes scheduled since then.
     probes: u32,
     next_probe_at: Timestamp,
 }
@@ -57,7 +57,7 @@ impl Pace {
 }
 
 impl Paces {
-    /// Notes that so many events are being sent.
+    /// Notes that `events` events are being sent.
     pub(crate) fn sent(&mut self, queue: QueueKey, events: usize, limits: PaceLimits, now: Timestamp) {
         let pace = self.0.entry(queue).or_insert(Pace {
             limits,
@@ -99,25 +99,26 @@ impl Paces {
         }
     }
 
-    /// Whether a destination gets single events only.
+    /// Whether a destination is failing and receives only single events as probes.
     pub(crate) fn is_probing(&self, queue: QueueKey) -> bool {
         self.0.get(&queue).is_some_and(|pace| pace.probes > 0)
     }
 
-    /// Whether the next single event is one that was never tried: those that failed may be what the destination cannot take,
-    /// and must not hold back the others. Every second one is that which is due for longest.
+    /// Whether the next probe should be an event that was never attempted. The destination may be unable to accept the
+    /// events that failed, and they must not block the others. Such probes alternate with the event that has been due
+    /// the longest.
     pub(crate) fn probes_untried(&self, queue: QueueKey) -> bool {
         self.0.get(&queue).is_some_and(|pace| pace.probes % 2 == 1)
     }
 
-    /// Forgets the failures of a destination that somebody has changed: it may work now.
+    /// Resets the failures of a destination that was updated, because it may work now.
     pub(crate) fn forgive(&mut self, queue: QueueKey) {
         if let Some(pace) = self.0.get_mut(&queue) {
             pace.forgive();
         }
     }
 
-    /// Before this, nothing is sent to a destination.
+    /// Returns the earliest time at which anything may be sent to a destination.
     pub(crate) fn allows_at(&self, queue: QueueKey) -> Timestamp {
         self.0
             .get(&queue)

@@ -21,7 +21,7 @@ use crate::delivery::pace::{ExchangeResult, PaceLimits, Paces};
 use crate::delivery::round_robin::InFlight;
 use crate::delivery::unrecorded::{Unrecorded, UnrecordedDeliveries};
 
-/// Rows read ahead for all destinations; beyond this, reads are as short as possible.
+/// The target for the total number of rows read ahead. Above it, each read is as short as possible.
 const AHEAD_TOTAL_WANTED: usize = 65_536;
 
 /// What the delivery loop does next.
@@ -36,7 +36,7 @@ pub(crate) enum Step {
         /// The number of rows.
         limit: usize,
     },
-    /// Start this delivery and answer with [`Queue::started`], [`Queue::skipped`] or [`Queue::hold`].
+    /// Start this delivery, and report the result with [`Queue::started`], [`Queue::skipped`] or [`Queue::hold`].
     Start {
         /// The destination.
         queue: QueueKey,
@@ -45,12 +45,12 @@ pub(crate) enum Step {
     },
 }
 
-/// How much may be in flight.
+/// The limits on work in flight.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Bounds {
-    /// Attempts at a time.
+    /// The maximum number of slots that attempts use at a time.
     pub(crate) in_flight: usize,
-    /// Unrecorded deliveries at a time.
+    /// The maximum number of unrecorded deliveries.
     pub(crate) unrecorded: usize,
 }
 
@@ -63,20 +63,20 @@ pub(crate) struct Queue {
     states: BacklogStates,
     in_flight: InFlight,
     paces: Paces,
-    /// The latest time that it was told.
+    /// The time that was last passed to [`Queue::next`].
     now: Timestamp,
     unrecorded: UnrecordedDeliveries,
     ahead_total: usize,
     refused: HashMap<(QueueKey, EventSeq), RefusedDelivery>,
 }
 
-/// A delivery whose batch was refused because of another event; kept until its own attempt is recorded.
+/// A delivery whose batch was rejected because of another event. The entry is kept until its own attempt is recorded.
 #[derive(Debug, Default)]
 struct RefusedDelivery {
-    /// Largest batch for its next attempt. It shrinks with each refusal until the rejected event is alone.
+    /// The maximum batch size for its next attempt. It shrinks with each rejection until the rejected event is alone.
     batch_max: Option<usize>,
     refusals: Vec<Refusal>,
-    /// The event with its ordering key behind which it last failed.
+    /// The event with the same ordering key whose failure last caused this delivery to be requeued.
     behind: Option<EventSeq>,
 }
 
@@ -102,8 +102,9 @@ impl Queue {
         self.shards.insert(shard);
     }
 
-    /// Notes that a row of this destination is due at `due`. This may be below the cursor: the leader sets the
-    /// times, and this node's clock may be ahead. Then the cursor goes back, and unrecorded deliveries are skipped.
+    /// Notes that a row of this destination is due at `due`. The row may be below the cursor, because the leader sets
+    /// the times and this node's clock may be ahead. In that case, the cursor moves back, and unrecorded deliveries are
+    /// skipped when their rows are read again.
     pub(crate) fn note_due(&mut self, queue: QueueKey, due: Timestamp) {
         if !self.shards.contains(&queue.shard) {
             return;
@@ -115,8 +116,8 @@ impl Queue {
         self.update_state(queue, None);
     }
 
-    /// Like [`Queue::note_due`], for a row that is due now and is the only new one. If nothing else waits at its
-    /// destination, it starts without a read.
+    /// Like [`Queue::note_due`], but for a single new row that is due now. If the destination has no backlog, the
+    /// delivery starts without a read.
     pub(crate) fn note_row(&mut self, queue: QueueKey, row: Row) {
         if !self.shards.contains(&queue.shard) || self.backlogs.contains_key(&queue) {
             return self.note_due(queue, row.0);
@@ -128,7 +129,7 @@ impl Queue {
         self.update_state(queue, None);
     }
 
-    /// Resumes a destination that was changed; its next row shows whether it is still held.
+    /// Resumes a destination that was changed. Inspecting its next row determines whether it must be held again.
     pub(crate) fn resume(&mut self, queue: QueueKey) {
         self.paces.forgive(queue);
         if let Some(backlog) = self.backlogs.get_mut(&queue) {
@@ -202,7 +203,7 @@ impl Queue {
         self.states.first_waiting().map(|(due, _)| due)
     }
 
-    /// Takes in the rows of a [`Step::Read`]; fewer than `limit` means that there are no more.
+    /// Adds the rows that a [`Step::Read`] returned. Fewer than `limit` rows means that there are no more.
     pub(crate) fn filled(&mut self, queue: QueueKey, rows: &[Row], limit: usize, now: Timestamp) {
         let Some(backlog) = self.backlogs.get_mut(&queue) else {
             return;
@@ -213,8 +214,8 @@ impl Queue {
         self.update_state(queue, Some(now));
     }
 
-    /// Notes that a [`Step::Start`] sent all these rows in one exchange. The destination takes `concurrency`
-    /// exchanges at a time, and this one takes `slots` of the node.
+    /// Notes that a [`Step::Start`] sent all these rows in one exchange. The destination allows `concurrency` exchanges
+    /// at a time, and this one uses `slots` of the node's slots.
     pub(crate) fn started(
         &mut self,
         queue: QueueKey,
@@ -236,7 +237,7 @@ impl Queue {
         self.update_state(queue, Some(now));
     }
 
-    /// Notes the deliveries that were sent before their turn, behind a started one with their ordering key.
+    /// Notes the deliveries that were sent before they were due, behind a started delivery with the same ordering key.
     pub(crate) fn followed(&mut self, queue: QueueKey, followers: &[EventSeq], now: Timestamp) {
         for seq in followers {
             self.unrecorded.insert(queue, *seq, NEVER, now);
@@ -258,7 +259,7 @@ impl Queue {
         }
     }
 
-    /// Takes what has gathered behind this row, if its batch has waited before.
+    /// Removes and returns the summary of the waiting batch that starts at `first`, if there is one.
     pub(crate) fn take_gathered(&mut self, queue: QueueKey, first: Row) -> Option<Gathered> {
         self.backlogs.get_mut(&queue)?.take_gathered(first)
     }
@@ -272,7 +273,7 @@ impl Queue {
         narrowed.min(batch).min(room).max(1)
     }
 
-    /// The refused batches that this delivery was part of, for the record of its next attempt.
+    /// Returns the rejections of the batches that contained this delivery, to be recorded with its next attempt.
     pub(crate) fn refusals(&self, queue: QueueKey, seq: EventSeq) -> Vec<Refusal> {
         let refused = self.refused.get(&(queue, seq));
         refused
@@ -285,7 +286,7 @@ impl Queue {
         self.unrecorded.contains(queue, seq)
     }
 
-    /// Whether a row's delivery is unrecorded. If so, the row is read again after the recording.
+    /// Whether a row's delivery has started and is not recorded yet. If so, the row is read again once it is recorded.
     pub(crate) fn is_started(&mut self, queue: QueueKey, row: Row) -> bool {
         self.unrecorded.note_row(queue, row.1, row.0)
     }
@@ -295,7 +296,8 @@ impl Queue {
         self.update_state(queue, Some(now));
     }
 
-    /// Holds a destination at this row, because a [`Step::Start`] found it paused or disabled.
+    /// Holds a destination at this row, because a [`Step::Start`] could not start it. The destination is paused or
+    /// disabled, this node cannot decrypt its credential, or it has a hanging attempt in a leaving shard.
     pub(crate) fn hold(&mut self, queue: QueueKey, row: Row) {
         self.put_back(queue, row);
         if let Some(backlog) = self.backlogs.get_mut(&queue) {
@@ -304,13 +306,13 @@ impl Queue {
         }
     }
 
-    /// Goes on from this row, which [`Queue::started`] passed over.
+    /// Moves the cursor back to a row that [`Queue::started`] skipped.
     pub(crate) fn go_back(&mut self, queue: QueueKey, row: Row, now: Timestamp) {
         self.put_back(queue, row);
         self.update_state(queue, Some(now));
     }
 
-    /// Keeps the row of a [`Step::Start`] for later, because another one of its destination starts instead.
+    /// Puts the row of a [`Step::Start`] back, so that it is read again later.
     pub(crate) fn put_back(&mut self, queue: QueueKey, row: Row) {
         if let Some(backlog) = self.backlogs.get_mut(&queue) {
             self.ahead_total -= backlog.ahead();
@@ -318,18 +320,18 @@ impl Queue {
         }
     }
 
-    /// Whether a destination fails for so long that it gets single events only.
+    /// Whether a destination has been failing for so long that it receives only single events as probes.
     pub(crate) fn is_probing(&self, queue: QueueKey) -> bool {
         self.paces.is_probing(queue)
     }
 
-    /// Whether its next single event is one that was never tried.
+    /// Whether a destination's next probe should be an event that was never attempted.
     pub(crate) fn probes_untried(&self, queue: QueueKey) -> bool {
         self.paces.probes_untried(queue)
     }
 
-    /// Notes that a [`Step::Start`] is about to send so many events to a destination with these limits; before
-    /// [`Queue::started`].
+    /// Notes that a [`Step::Start`] is about to send `events` events to a destination with these limits. Call this
+    /// before [`Queue::started`].
     pub(crate) fn pace(&mut self, queue: QueueKey, events: usize, limits: PaceLimits, now: Timestamp) {
         self.paces.sent(queue, events, limits, now);
     }
@@ -342,8 +344,8 @@ impl Queue {
         self.update_state(queue, Some(now));
     }
 
-    /// Puts a delivery back: it sent nothing, or was refused because of another event of its batch. Then its next
-    /// batch is smaller.
+    /// Requeues a delivery that was not sent, or that failed because of another event in its batch. In the second case,
+    /// its next batch may be smaller.
     pub(crate) fn returned(&mut self, queue: QueueKey, returned: ReturnedDelivery) {
         if let Some(batch_max) = returned.batch_max {
             let before = self.refused.entry((queue, returned.seq)).or_default();
@@ -352,18 +354,19 @@ impl Queue {
         }
         if let Some((head, batch_max)) = returned.behind {
             let before = self.refused.entry((queue, returned.seq)).or_default();
-            // In an outage the same event stays first. If it got through and the next fails too, the batch is the cause.
+            // During an outage, the same event keeps failing first. If that event succeeded and now another one fails,
+            // the batch itself is the cause.
             if before.behind.replace(head).is_some_and(|earlier| earlier != head) {
                 before.batch_max = Some(batch_max);
             }
         }
         if let Some(Unrecorded { due, seen_again, .. }) = self.unrecorded.remove(queue, returned.seq) {
-            // A follower's turn may have come meanwhile.
+            // A follower may have become due in the meantime.
             self.note_due(queue, due.min(seen_again.unwrap_or(NEVER)));
         }
     }
 
-    /// Notes that this node's state shows the attempt of a delivery.
+    /// Notes that this node has applied the attempt of a delivery.
     pub(crate) fn recorded(&mut self, queue: QueueKey, seq: EventSeq) {
         self.refused.remove(&(queue, seq));
         if let Some(Unrecorded {
@@ -375,7 +378,7 @@ impl Queue {
         }
     }
 
-    /// The unrecorded deliveries of a shard.
+    /// The number of unrecorded deliveries in a shard.
     pub(crate) fn unrecorded_in(&self, shard: ShardId) -> usize {
         self.unrecorded.count_in(shard)
     }
@@ -397,12 +400,12 @@ impl Queue {
         self.unrecorded.count() >= self.bounds.unrecorded
     }
 
-    /// All unrecorded deliveries.
+    /// The total number of unrecorded deliveries.
     pub(crate) fn unrecorded(&self) -> usize {
         self.unrecorded.count()
     }
 
-    /// Attempts in flight, in slots of the node.
+    /// The number of the node's slots that attempts in flight are using.
     pub(crate) fn in_flight(&self) -> usize {
         self.in_flight.total()
     }
@@ -421,14 +424,14 @@ impl Queue {
         }
     }
 
-    /// Updates a backlog's state after a change. Without a time, a ready backlog stays ready: frequent hints must
-    /// not cost a destination its turn.
+    /// Updates a backlog's state after a change. If `now` is `None`, a ready backlog stays ready, so that frequent
+    /// hints do not cost a destination its turn.
     fn update_state(&mut self, queue: QueueKey, now: Option<Timestamp>) {
         let Some(backlog) = self.backlogs.get(&queue) else {
             return;
         };
         if backlog.head().is_none() {
-            // A hint brings it back. Unrecorded deliveries are kept elsewhere.
+            // A hint recreates the backlog when it is needed. Unrecorded deliveries are tracked separately.
             self.forget(queue);
             return;
         }

@@ -1,6 +1,6 @@
-//! Records attempts in the log. A log entry costs as much as dozens of attempts, so the recorder collects the attempts
-//! of all partitions, and lets the leader add them to an entry that a publisher causes. An attempt that something is
-//! waiting for is recorded immediately. It is reported as recorded only once this node has applied it.
+//! Records attempts in the log. A log entry costs as much as dozens of attempts, so the recorder batches the attempts
+//! of all partitions, and lets the leader add them to an entry with published events. Urgent attempts are proposed
+//! immediately. An attempt is reported as recorded only once this node has applied it.
 //!
 //! Invariant: no outcome is dropped while the process is running, and the queue treats a delivery as unrecorded until
 //! its outcome is applied. `delivery.unrecorded_max` limits the number of unrecorded deliveries.
@@ -37,9 +37,10 @@ const PROPOSALS_MAX: usize = 4;
 /// The first and the longest delay before a failed proposal is repeated.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
-/// How long attempts are collected. The leader may add as much again, and a crash repeats the attempts of that time.
+/// How long attempts are collected before they are proposed. The leader may delay them by the same time again. After a
+/// crash, the attempts made during this time are repeated.
 const COLLECT: Duration = Duration::from_millis(50);
-/// How long one wait for the local state takes. It is repeated.
+/// The timeout of one wait for this node to apply a proposal. The wait is repeated after a timeout.
 const APPLY_WAIT: Duration = Duration::from_secs(5);
 
 /// A completed attempt.
@@ -49,7 +50,7 @@ pub(crate) struct CompletedAttempt {
     pub(crate) attempt: Attempt,
 }
 
-/// Deliveries whose attempts this node's state shows as recorded.
+/// The deliveries whose attempts this node has applied.
 pub(crate) type Recorded = Vec<(QueueKey, EventSeq)>;
 
 enum Input {
@@ -60,8 +61,8 @@ enum Input {
 /// Sends completed attempts to the recorder, which runs until all handles are dropped.
 #[derive(Clone)]
 pub(crate) struct RecorderHandle {
-    // The queue's count of unrecorded deliveries bounds this channel by `delivery.unrecorded_max`. Sending fails only if
-    // the recorder was aborted: the process is exiting, and another node will repeat the attempts.
+    // The queue's count of unrecorded deliveries bounds this channel by `delivery.unrecorded_max`. Sending fails only
+    // if the recorder was aborted: the process is exiting, and another node will repeat the attempts.
     inputs: UnboundedSender<Input>,
 }
 
@@ -77,8 +78,8 @@ impl RecorderHandle {
     }
 }
 
-/// Returns a handle and the recorder to spawn. The recorder calls `recorded` for every recorded proposal, and exits when
-/// all handles are dropped and all attempts are recorded.
+/// Returns a handle and the recorder to spawn. The recorder calls `recorded` for every recorded proposal, and exits
+/// when all handles are dropped and all attempts are recorded.
 pub(crate) fn new(
     replica: Replica,
     recorded: impl Fn(Recorded) + Clone + Send + 'static,
@@ -117,10 +118,10 @@ async fn run(
                 }
             },
             () = async { sleep_until(due.unwrap_or_else(Instant::now)).await }, if due.is_some() => {}
-            // `joined` passes a panic on. Otherwise these attempts would never be recorded.
+            // `joined` propagates a panic. Otherwise these attempts would silently never be recorded.
             Some(task) = proposing.join_next() => {
                 let Some((urgency, (index, deliveries))) = joined(task) else { return };
-                // The next proposal need not wait for this node's state.
+                // The next proposal does not need to wait until this node has applied this one.
                 pending.proposed(urgency);
                 let (replica, recorded) = (replica.clone(), recorded.clone());
                 applying.spawn(async move {
@@ -135,17 +136,18 @@ async fn run(
     }
 }
 
-/// The attempts that are not proposed yet, and the decision when to propose them.
+/// Holds the attempts that have not been proposed yet, and decides when to propose them.
 #[derive(Default)]
 struct Pending {
     urgent: VecDeque<CompletedAttempt>,
-    /// Urgent attempts have one proposal in flight, which keeps their order.
+    /// At most one proposal of urgent attempts is in flight, which preserves their order.
     is_proposing_urgent: bool,
     others: VecDeque<CompletedAttempt>,
     others_due: Option<Instant>,
     others_in_flight: usize,
     hurries: bool,
-    /// Whether an urgent proposal, even an empty one, must end the wait of those that the leader holds back.
+    /// Whether to send an urgent proposal, even an empty one, so that the leader stops delaying the non-urgent
+    /// proposals.
     nudges: bool,
 }
 
@@ -193,7 +195,7 @@ impl Pending {
     }
 }
 
-/// Takes as many attempts as one proposal holds.
+/// Removes and returns as many attempts as fit in one proposal.
 fn take_proposal(waiting: &mut VecDeque<CompletedAttempt>) -> Vec<CompletedAttempt> {
     let mut bytes = 0;
     let mut taken = Vec::new();

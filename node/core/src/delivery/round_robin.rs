@@ -11,7 +11,7 @@ use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::TenantNo;
 use pushrail_model::shard::Partition;
 
-/// A tenant as keys name it.
+/// Identifies a tenant as the store's keys do.
 type TenantKey = (Partition, TenantNo);
 
 fn tenant_of(queue: QueueKey) -> TenantKey {
@@ -33,7 +33,7 @@ struct DestinationSlots {
 }
 
 impl InFlight {
-    /// Adds an exchange with a destination that takes `concurrency` at a time.
+    /// Adds an exchange with a destination that allows `concurrency` exchanges at a time.
     pub(crate) fn add(&mut self, queue: QueueKey, concurrency: usize, slots: usize) {
         self.total += slots;
         *self.tenants.entry(tenant_of(queue)).or_default() += slots;
@@ -68,8 +68,8 @@ impl InFlight {
         self.total
     }
 
-    /// Whether a destination has reached its concurrency. The attempts in flight tell its concurrency; without one,
-    /// there is room for one.
+    /// Whether a destination has reached its concurrency limit. The limit is known only while an exchange is in flight,
+    /// and an idle destination always has room for one.
     pub(crate) fn is_full(&self, queue: QueueKey) -> bool {
         self.destinations
             .get(&queue)
@@ -87,7 +87,7 @@ impl InFlight {
     }
 }
 
-/// The ready destinations, in turn.
+/// The ready destinations, in round-robin order.
 #[derive(Debug, Default)]
 pub(crate) struct RoundRobin {
     order: Rotation<TenantKey>,
@@ -95,7 +95,7 @@ pub(crate) struct RoundRobin {
 }
 
 impl RoundRobin {
-    /// Adds a destination that has something to start. One that is there already keeps its turn.
+    /// Adds a destination that has something to start. If it is already present, it keeps its turn.
     pub(crate) fn join(&mut self, queue: QueueKey) {
         let tenant = tenant_of(queue);
         self.order.join(tenant);
@@ -114,10 +114,10 @@ impl RoundRobin {
         }
     }
 
-    /// The next destination that may take one more of the node's `slots`.
+    /// Returns the next destination that may use another of the node's `slots`.
     pub(crate) fn next(&self, in_flight: &InFlight, slots: usize) -> Option<QueueKey> {
         let free = slots.saturating_sub(in_flight.total());
-        // Each skipped tenant uses at least as many slots as are free, so there are only few of them.
+        // Each skipped tenant uses at least as many slots as are free, so only a few tenants are skipped.
         self.order
             .iter()
             .filter(|tenant| in_flight.of(**tenant) < free)

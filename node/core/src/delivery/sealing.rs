@@ -10,7 +10,7 @@ use pushrail_model::payload::Payload;
 
 use crate::keyring::{Keyring, Locked};
 
-/// How the data of one event are kept.
+/// Whether an event's data is stored as plaintext or encrypted, and with which key.
 #[derive(Clone, Copy)]
 pub(super) enum Sealing<'a> {
     Plain,
@@ -18,7 +18,7 @@ pub(super) enum Sealing<'a> {
 }
 
 impl<'a> Sealing<'a> {
-    /// That of a delivery's event.
+    /// Returns the encryption that applies to a delivery's event.
     pub(super) fn of(keyring: &Keyring, due: &'a DueDelivery) -> Result<Self, Locked> {
         let Some(working_key) = &due.working_key else {
             return Ok(Self::Plain);
@@ -30,7 +30,7 @@ impl<'a> Sealing<'a> {
         })
     }
 
-    /// The bytes out of what is kept.
+    /// Decompresses or decrypts a stored payload.
     pub(super) fn open(&self, kept: &Payload) -> Option<Bytes> {
         match self {
             Self::Plain => payload::open(kept).ok(),
@@ -38,7 +38,7 @@ impl<'a> Sealing<'a> {
         }
     }
 
-    /// What is kept of these bytes.
+    /// Compresses or encrypts bytes for storage.
     pub(super) fn keep(&self, plain: Bytes) -> Option<Payload> {
         match self {
             Self::Plain => Some(compress(plain)),
@@ -46,7 +46,7 @@ impl<'a> Sealing<'a> {
         }
     }
 
-    /// Seals an answer together with the error in words: both may repeat a private payload.
+    /// Encrypts the response excerpt and the error message of a private event, because both may contain its payload.
     pub(super) fn conceal(&self, observed: &mut Observed) {
         if matches!(self, Self::Plain) || (observed.excerpt.is_empty() && observed.detail.is_empty()) {
             return;

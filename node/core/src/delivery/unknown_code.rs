@@ -1,5 +1,6 @@
-//! Decides whether an unknown error code is reason to split a batch. The first time it is not, because most such codes
-//! are about the server. If it repeats, one bad event may be using up the retries of the others.
+//! Decides whether to split a batch that failed with an unknown error code. The first such failure does not split it,
+//! because most of these codes describe a problem with the server. If the failure repeats, one bad event may be using
+//! up the retries of the others.
 
 use pushrail_machine::query;
 use pushrail_machine::query::due::DueDelivery;

@@ -7,8 +7,9 @@ use pushrail_model::ids::{DestinationNo, EventSeq, TenantNo};
 use pushrail_model::shard::ShardId;
 use pushrail_model::time::{Span, Timestamp};
 
-/// An attempt that takes longer than this counts as hanging. Most end well within it, so a leaving shard usually
-/// empties at once. A hanging attempt may take its whole time limit, and other destinations need not wait for it.
+/// An attempt that takes longer than this counts as hanging. Most attempts are much faster, so a leaving shard is
+/// usually released quickly. A hanging attempt may run until its timeout, and the shard's other destinations do not
+/// have to wait for it.
 const HANGING: Span = Span::from_secs(1);
 
 /// A delivery that was started and is not recorded yet.
@@ -18,8 +19,8 @@ pub(crate) struct Unrecorded {
     pub(crate) due: Timestamp,
     /// When it was started.
     pub(crate) started: Timestamp,
-    /// The queue met a row of this delivery again, due at this time. It may be a new row, so it is checked after
-    /// the recording.
+    /// The due time of a row of this delivery that the queue encountered after it started. The row may be new, so it is
+    /// checked again once the attempt is recorded.
     pub(crate) seen_again: Option<Timestamp>,
 }
 
@@ -28,7 +29,7 @@ pub(crate) struct Unrecorded {
 pub(crate) struct UnrecordedDeliveries {
     all: HashMap<(QueueKey, EventSeq), Unrecorded>,
     in_shard: HashMap<ShardId, usize>,
-    // By shard and age.
+    // The same deliveries, sorted by shard and start time.
     by_age: BTreeSet<(ShardId, Timestamp, QueueKey, EventSeq)>,
 }
 
@@ -62,8 +63,8 @@ impl UnrecordedDeliveries {
             .map(|(_, _, queue, _)| *queue)
     }
 
-    /// Notes that the queue met a row of this delivery. Returns `true` if it is unrecorded and must not be started
-    /// again.
+    /// Notes that the queue encountered a row of this delivery. Returns `true` if the delivery is unrecorded and must
+    /// not be started again.
     pub(crate) fn note_row(&mut self, queue: QueueKey, seq: EventSeq, due: Timestamp) -> bool {
         match self.all.get_mut(&(queue, seq)) {
             Some(delivery) => {
@@ -79,7 +80,7 @@ impl UnrecordedDeliveries {
         self.all.contains_key(&(queue, seq))
     }
 
-    /// Removes a delivery that was recorded, or that sent nothing.
+    /// Removes a delivery that was recorded or requeued.
     pub(crate) fn remove(&mut self, queue: QueueKey, seq: EventSeq) -> Option<Unrecorded> {
         let delivery = self.all.remove(&(queue, seq))?;
         self.by_age.remove(&(queue.shard, delivery.started, queue, seq));
@@ -92,12 +93,12 @@ impl UnrecordedDeliveries {
         Some(delivery)
     }
 
-    /// All unrecorded deliveries.
+    /// The total number of unrecorded deliveries.
     pub(crate) fn count(&self) -> usize {
         self.all.len()
     }
 
-    /// The unrecorded deliveries of one shard.
+    /// The number of unrecorded deliveries in one shard.
     pub(crate) fn count_in(&self, shard: ShardId) -> usize {
         self.in_shard.get(&shard).copied().unwrap_or(0)
     }

@@ -11,9 +11,11 @@ use pushrail_model::retry::{Jitter, RetryPolicy};
 use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::verdict::{DeathReason, Verdict};
 
-/// If a receiver asks to wait beyond the window, the last attempt is due this long before the window's end; in a
-/// short window, a tenth of it. The state counts the delay from the recording of the failure and refuses a retry
-/// behind the window, and recording can take as long as an election.
+/// If a receiver's `Retry-After` reaches beyond the retry window, the last attempt is due this long before the window
+/// ends. The margin is at most a tenth of the window.
+///
+/// The margin is needed because the state machine counts the delay from when the failure is recorded, and rejects a
+/// retry beyond the window. Recording can take as long as an election.
 const MARGIN_MAX: Span = Span::from_secs(10);
 
 /// What the verdict depends on besides the outcome.
@@ -21,9 +23,9 @@ const MARGIN_MAX: Span = Span::from_secs(10);
 pub(crate) struct VerdictInput<'a> {
     /// The destination's policy.
     pub(crate) policy: &'a RetryPolicy,
-    /// Which attempt of the run this was.
+    /// The number of this attempt within its run.
     pub(crate) number: AttemptNumber,
-    /// The used part of the policy's window.
+    /// How much of the retry window has elapsed.
     pub(crate) window_used: Span,
     /// The delay that the receiver asked for.
     pub(crate) retry_after: Option<Span>,
@@ -50,10 +52,10 @@ fn retry(failure: &Failure, input: &VerdictInput<'_>) -> Verdict {
     let left = Span(policy.window.0.saturating_sub(input.window_used.0));
     let margin = Span(policy.window.0 / 10).min(MARGIN_MAX);
     let last = Span(left.0.saturating_sub(margin.0));
-    // A delay that the receiver asked for is kept in full within the window, but it never shortens the policy's
-    // own. Without one, "too many requests" and "too slow" get the policy's minimum delay.
+    // A delay that the receiver requested is honored in full within the window, but never shortens the policy's delay.
+    // If it requested none, a failure that calls for slowing down waits at least the policy's minimum delay.
     let after = match input.retry_after {
-        // Once only: after that attempt, `last` is zero.
+        // This happens only once, because `last` is zero after that attempt.
         Some(asked) if asked > last && last > delay => last,
         Some(asked) => delay.max(asked),
         None if failure.slow_down => delay.max(policy.min_delay),
@@ -74,8 +76,8 @@ pub(crate) fn window_is_over(due: &DueDelivery, now: Timestamp) -> bool {
     window_used(&due.delivery, &due.destination, now) > due.destination.spec.retry.window
 }
 
-/// Returns how much of its window a delivery has used at `now`. The window stands still while the destination is
-/// held.
+/// Returns how much of its retry window a delivery has used at `now`. The window is paused while the destination is
+/// paused or disabled.
 pub(crate) fn window_used(delivery: &Delivery, destination: &Destination, now: Timestamp) -> Span {
     let held = destination
         .held_until(now)
@@ -84,7 +86,7 @@ pub(crate) fn window_used(delivery: &Delivery, destination: &Destination, now: T
     Span(now.since(delivery.first_due).0.saturating_sub(held))
 }
 
-/// From when on a delivery is sent no more. A replay that began after that time sends it all the same.
+/// Returns the time from which a delivery is no longer sent. A replay that started after that time ignores the expiry.
 pub(crate) fn expiry(due: &DueDelivery) -> Option<Timestamp> {
     let expires_at = due.event.new.details.expires_at;
     expires_at.filter(|at| due.delivery.run.0 == 1 || due.delivery.first_due < *at)
@@ -224,7 +226,7 @@ mod tests {
                 Some(secs(3)),
                 retry(secs(5), &standard),
             ),
-            // In full, beyond the cap of six hours.
+            // A requested delay is honored in full, even beyond the cap of six hours.
             (
                 transient(true),
                 &standard,
@@ -265,7 +267,7 @@ mod tests {
                 Some(secs(1)),
                 dead_letter(DeathReason::AttemptsExhausted),
             ),
-            // An explicit list, to the letter.
+            // An explicit list of delays is followed exactly.
             (
                 transient(false),
                 &explicit,
@@ -342,15 +344,15 @@ mod tests {
         };
         let day = 86_400;
 
-        // wait, used, window → after
+        // requested delay, window used, window → actual delay
         for (asked, used, window, expected) in [
             (secs(day), 0, day, Some(86_390)),
             (secs(day), 400, day, Some(85_990)),
             (Span(u64::MAX), 0, day, Some(86_390)),
-            // It would fit, but no longer when the failure is recorded.
+            // The delay fits the window now, but would no longer fit once the failure is recorded.
             (secs(86_399), 0, day, Some(86_390)),
             (secs(60), 0, 30, Some(27)),
-            // No attempt is left.
+            // There is no time left for another attempt.
             (secs(day), 86_390, day, None),
             (secs(day), 86_500, day, None),
             (secs(60), 27, 30, None),

@@ -31,9 +31,9 @@ use crate::operations::quotas::Quotas;
 use crate::operations::routing::{Filtered, Routing, RoutingTables};
 use crate::operations::{filters, private};
 
-/// How often an event is routed before publishing fails.
+/// The maximum number of times that an event is routed before publishing fails.
 const ROUNDS: usize = 3;
-/// Time for all rounds: callers are promised an answer within 5 s.
+/// The time limit for all rounds. Callers are guaranteed a response within 5 s.
 pub(crate) const ANSWER_WITHIN: Duration = Duration::from_millis(4_900);
 
 /// The receipt of an accepted event.
@@ -45,11 +45,11 @@ pub(crate) struct Accepted {
     pub(crate) token: Token,
 }
 
-/// Bytes of the events that one node accepts at a time. One tenant gets at most half, which is half of what a key for
-/// all tenants may have in flight.
+/// The maximum total size of the events that one node is publishing at a time. One tenant gets at most half of it. That
+/// share is half of what an API key for all tenants may have in flight.
 pub(super) const PUBLISHING_BYTES_MAX: usize = 128 * 1024 * 1024;
 
-/// The memory of an event while it is being accepted. The fixed part stands for its request.
+/// Estimates an event's memory while it is being published. The constant accounts for the rest of its request.
 pub(super) fn bytes(event: &v1::NewEvent) -> usize {
     event.payload.len() + 1024
 }
@@ -64,7 +64,7 @@ pub(super) fn pause(lag: Duration, events: usize, until: Instant) -> Duration {
     pause.min(until.saturating_duration_since(Instant::now()) / 5)
 }
 
-/// What publishing needs of the node.
+/// The parts of the node that publishing uses.
 pub(crate) struct Publisher<'a, L> {
     pub(crate) log: &'a L,
     pub(crate) node: NodeId,
@@ -74,7 +74,7 @@ pub(crate) struct Publisher<'a, L> {
     pub(crate) hash_key: &'a OnceLock<u64>,
     pub(crate) scripts: &'a Scripts,
     pub(crate) keyring: &'a Keyring,
-    /// Whether these are notices of Pushrail itself: they use up no quota.
+    /// Whether the events are Pushrail's own notices, which do not count toward quotas.
     pub(crate) are_notices: bool,
 }
 
@@ -118,7 +118,8 @@ impl<L: Log> Publisher<'_, L> {
                 break;
             }
         }
-        // This is certain: the state refused these because of their routes.
+        // The remaining events were certainly not accepted: the state machine rejected them because their routes had
+        // changed.
         let unsettled = || Err(ApiError::RoutingUnsettled);
         results
             .into_iter()
@@ -198,7 +199,8 @@ impl<L: Log> Publisher<'_, L> {
         tenants
     }
 
-    /// Reads rows that every event needs: they are in memory, so this stays on the thread.
+    /// Looks up the tenants and their routes. Every event needs these rows, so they are in memory, and reading them
+    /// needs no blocking thread.
     fn look_up<'t>(
         &self,
         tenants: impl Iterator<Item = &'t TenantId>,
@@ -280,7 +282,7 @@ impl<L: Log> Publisher<'_, L> {
     }
 }
 
-/// Assigns the answers of one command to its events. Events whose routes changed stay pending.
+/// Assigns the results of one command to its events. Events whose routes changed stay pending.
 fn settle(
     places: &[usize],
     outcome: Result<(Response, Token), ApiError>,

@@ -11,12 +11,12 @@ use pushrail_model::ids::{DestinationNo, LogIndex, TenantId, TenantNo};
 use pushrail_model::route::{DecisionReason, Route, RoutingDecision};
 use pushrail_model::tenant::Tenant;
 
-/// How the types of notices begin.
+/// The prefix of the event types of notices.
 pub(crate) const NOTICES: &str = "pushrail.";
 /// The maximum number of cached tenants. One with a few routes uses about half a kilobyte.
 const TENANTS_MAX: usize = 32_768;
 
-/// What the filters of an event gave, or why they could not be evaluated.
+/// The result of each of an event's filters, or the reason why it could not be evaluated.
 pub(crate) type Filtered = Vec<Result<bool, String>>;
 
 /// The routing of one event.
@@ -35,20 +35,21 @@ pub(crate) struct Routed {
 pub(crate) struct Routing {
     pub(crate) tenant: TenantNo,
     pub(crate) revision: LogIndex,
-    /// For whom payloads are sealed.
+    /// The public keys to which private payloads are encrypted.
     pub(crate) recipients: Vec<String>,
     routes: Vec<Route>,
-    /// The routes that have a filter, by their place, with its source.
+    /// The index and the filter's source code of each route that has a filter.
     filters: Vec<(usize, Arc<str>)>,
 }
 
 impl Routing {
-    /// Routes an event of this type. A notice goes only where a route asks for notices by name.
+    /// Routes an event of this type. A notice matches only routes whose pattern starts with [`NOTICES`].
     pub(crate) fn decide(&self, event_type: &EventType, is_notice: bool, filtered: Filtered) -> Routed {
         decide(&self.routes, event_type, is_notice, filtered)
     }
 
-    /// The filters to evaluate for an event of this type, in the order in which [`Routing::decide`] takes their results.
+    /// Returns the filters to evaluate for an event of this type, in the order in which [`Routing::decide`] expects
+    /// their results.
     pub(crate) fn filters(&self, event_type: &EventType, is_notice: bool) -> Vec<Arc<str>> {
         let wanted = self
             .filters
@@ -57,13 +58,14 @@ impl Routing {
         wanted.map(|(_, source)| Arc::clone(source)).collect()
     }
 
-    /// Whether any route asks for notices.
+    /// Whether any route subscribes to notices.
     pub(crate) fn wants_notices(&self) -> bool {
         self.routes.iter().any(names_notices)
     }
 }
 
-/// Whether a route asks for notices: one for all events does not, since it may be older than they are.
+/// Whether a route subscribes to notices. A route for all events does not, because it may have been created before
+/// notices were introduced.
 fn names_notices(route: &Route) -> bool {
     route.pattern.as_str().starts_with(NOTICES)
 }
@@ -72,8 +74,8 @@ fn type_matches(route: &Route, event_type: &EventType, is_notice: bool) -> bool 
     (!is_notice || names_notices(route)) && route.pattern.matches(event_type)
 }
 
-/// Routes an event: each matching route chooses its destination, and only the first one delivers. A route whose filter
-/// failed chooses it too, so that there is a delivery to become a dead letter.
+/// Routes an event. Each matching route selects its destination, and each destination gets only one delivery. A route
+/// whose filter failed also selects its destination, so that the failure can be recorded as a dead letter.
 fn decide(routes: &[Route], event_type: &EventType, is_notice: bool, filtered: Filtered) -> Routed {
     let mut routed = Routed::default();
     let (mut matched, mut chosen) = (BTreeSet::new(), BTreeSet::new());
@@ -105,8 +107,8 @@ fn decide(routes: &[Route], event_type: &EventType, is_notice: bool, filtered: F
     routed
 }
 
-/// Caches the routes of tenants that publish here. Reads the tenant's row each time, and its routes only after a
-/// change.
+/// Caches the routes of the tenants that publish on this node. It reads the tenant's row each time, but its routes only
+/// after they change.
 #[derive(Default)]
 pub(crate) struct RoutingTables {
     tenants: Mutex<HashMap<TenantId, Arc<Routing>>>,
@@ -120,7 +122,7 @@ impl RoutingTables {
             .transpose()
     }
 
-    /// The same, for a tenant whose row has been read from `view`.
+    /// Like [`RoutingTables::of`], but for a tenant whose row has already been read from `view`.
     pub(crate) fn of_tenant(&self, view: &dyn Read, tenant: &Tenant) -> Result<Arc<Routing>, StoreError> {
         let id = &tenant.id;
         let known = self.lock().get(id).map(Arc::clone);

@@ -12,16 +12,16 @@ use tonic_types::{ErrorDetails, PreconditionViolation, StatusExt as _};
 
 use crate::operations::error::{ApiError, ObjectType, describe_limit};
 
-/// Retry delay while a leader may be elected.
+/// The retry delay for errors that a leader election may resolve.
 const RETRY_ELECTION: Duration = Duration::from_millis(500);
-/// Retry delay after a short delay of this node.
+/// The retry delay for errors that usually resolve quickly, such as this node being behind.
 const RETRY_SOON: Duration = Duration::from_millis(100);
-/// Retry delay while disks are full.
+/// The retry delay while disks are full.
 const RETRY_DISK: Duration = Duration::from_secs(30);
-/// The trailer that stops gRPC's built-in retries; any negative value does.
+/// The trailer that disables gRPC's built-in retries when its value is negative.
 const RETRY_PUSHBACK: &str = "grpc-retry-pushback-ms";
 
-/// The most field violations that an error lists.
+/// The maximum number of field violations that an error lists.
 const VIOLATIONS_MAX: usize = 20;
 /// Errors can quote the request, so their parts are cut at these lengths.
 pub(crate) const FIELD_BYTES_MAX: usize = 256;
@@ -31,11 +31,11 @@ pub(crate) const MESSAGE_BYTES_MAX: usize = 2048;
 /// The type of the failed call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Call {
-    /// It changes nothing.
+    /// The call changes nothing.
     Read,
-    /// It may have taken effect, as the error says. A repeat is harmless.
+    /// The call may have taken effect, which the error reports. Repeating it is harmless.
     Write,
-    /// It may have taken effect, and a repeat may do so again.
+    /// The call may have taken effect, and repeating it may apply it twice.
     UnkeyedWrite,
 }
 
@@ -65,7 +65,7 @@ fn status(error: &ApiError, call: Call) -> Status {
     let mut may_double = false;
     if call != Call::Read {
         let accepted = match error {
-            // It was accepted, long ago.
+            // An earlier copy of this request was accepted, and what it created has since been deleted.
             ApiError::Removed { .. } => None,
             ApiError::Unknown { .. } | ApiError::ReadBackFailed { .. } | ApiError::FencePending { .. } => {
                 Some(Accepted::Unknown)
@@ -113,7 +113,8 @@ fn status(error: &ApiError, call: Call) -> Status {
         }
     }
     let mut details = ErrorDetails::new();
-    // Generic clients repeat a call on `RetryInfo` and do not know `accepted`. These errors have no other details.
+    // Generic clients retry when they see `RetryInfo`, and ignore `accepted`, so it is omitted if a retry could apply
+    // the call twice. These errors have no other details.
     if !may_double {
         add_details(error, &mut details, &mut metadata);
     }
@@ -178,7 +179,7 @@ pub(crate) fn reason(error: &ApiError) -> Reason {
     }
 }
 
-/// Shortens a text to about `bytes_max` by removing its middle, because the limit is often named at its end.
+/// Shortens a string to about `bytes_max` bytes by removing its middle, because the end often states the limit.
 pub(crate) fn clip(text: &str, bytes_max: usize) -> String {
     if text.len() <= bytes_max {
         return text.to_owned();
@@ -337,8 +338,8 @@ fn message(error: &ApiError) -> String {
     }
 }
 
-/// Removes *not accepted* and the like from a cause: they concern a part of the operation and could contradict the
-/// whole message.
+/// Removes prefixes such as *not accepted* from a cause. They describe only one step of the operation, and could
+/// contradict the full message.
 fn without_verdicts(why: &str) -> String {
     [
         "not accepted: ",
@@ -420,7 +421,7 @@ fn add_details(error: &ApiError, details: &mut ErrorDetails, metadata: &mut Hash
         | ApiError::Stopping => {
             details.set_retry_info(Some(RETRY_SOON));
         }
-        // The caller gets no details of this node's failure; they go to its log.
+        // The details of this node's failure are logged, and are not returned to the caller.
         ApiError::Unreadable { why } => tracing::error!(error = %why, "failed to read this node's state"),
         ApiError::FormatNeeded { needed, .. } | ApiError::FieldNeedsFormat { needed, .. } => {
             metadata.insert("format".to_owned(), needed.to_string());

@@ -10,14 +10,14 @@ const DAMAGE: u8 = 65;
 pub const INTERNAL: u8 = 70;
 /// The node was permanently removed from the cluster. It will not start again with this directory.
 const REMOVED: u8 = 77;
-/// The disk failed to write, sync or read: it should be checked first.
+/// The disk failed to write, sync or read. It should be checked before the node is restarted.
 const DISK: u8 = 74;
 
 /// The node stopped on request.
 pub const STOPPED: u8 = 0;
 /// Any other failure.
 pub const FAILED: u8 = 1;
-/// The configuration is wrong: flags, environment, file, or a file that these name.
+/// The configuration is invalid. This covers flags, the environment, the file, and any file that they refer to.
 pub(crate) const MISCONFIGURED: u8 = 2;
 
 pub(super) fn code(cause: Cause) -> u8 {
@@ -37,7 +37,7 @@ pub fn end(code: u8) -> ! {
     signal_hook::low_level::exit(code.into())
 }
 
-/// The message for the process log, and what to do.
+/// Returns the message for the process log, including what the operator should do.
 pub(super) fn message(cause: Cause) -> String {
     match cause {
         Cause::Disk => {

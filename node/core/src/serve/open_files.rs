@@ -4,7 +4,8 @@
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tracing::warn;
 
-/// Open files of a busy node: the state's files (1,024) and connections to receivers, clients and peers.
+/// The number of open files that a busy node needs: 1,024 for the state, plus connections to receivers, clients and
+/// peers.
 const WANTED: u64 = 8192;
 
 /// Raises the limit as far as possible, and warns if that is not enough.

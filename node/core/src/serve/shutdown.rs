@@ -13,9 +13,9 @@ use crate::serve::Running;
 
 /// The time for calls in progress when the node stops. It is longer than any response takes.
 const CALLS_LIMIT: Duration = Duration::from_secs(6);
-/// After this long without a lease, the node gives up on recording attempts. It is twice the time of an election.
+/// After this long without a lease, the node gives up on recording attempts. It is twice as long as an election takes.
 const QUORUM_LOST_TIME: Duration = Duration::from_secs(3);
-/// How often this is checked.
+/// How often the lease and the other nodes are checked during shutdown.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 impl Running {
@@ -54,11 +54,11 @@ impl Running {
     }
 }
 
-/// Stays as a voter while other stopping nodes record their attempts: without this one they might have no majority.
+/// Keeps this node voting while other stopping nodes record their attempts. Without it, they might lose the majority.
 async fn await_other_nodes(replica: &Replica, limit: Duration) {
     replica.recorded();
     let others_record = async {
-        // Without a leader there is no majority.
+        // The status is unavailable if there is no leader. The majority is then already lost, so waiting does not help.
         while let Ok(status) = replica.cluster_status().await {
             let records = |member: &MemberStatus| {
                 let report = member.report.as_ref().filter(|(_, ago)| *ago < LEASE);

@@ -23,17 +23,17 @@ use crate::telemetry::chain;
 
 /// How often the leader checks the assignment.
 const INTERVAL: Duration = Duration::from_millis(200);
-/// Moves in one command, which keeps it short work.
+/// The maximum number of moves in one command, so that it is quick to apply.
 const MOVES_MAX: usize = 256;
-/// Largest number of shards that are being released; the others keep being served.
+/// The maximum number of shards that are being released at a time. The other shards keep delivering.
 const RELEASES_MAX: usize = 128;
 /// How long the same members must be live before healthy shards move for balance.
 const STABLE_TIME: Duration = Duration::from_secs(2);
 /// How long the first assignment waits for members that have not reported yet.
 const FIRST_WAIT: Duration = Duration::from_secs(1);
 
-/// Balances shards until it is dropped; does nothing while another node leads. Returns only if it cannot go on,
-/// with the reason: the node must stop.
+/// Balances shards while this node is the leader, until the future is dropped. Returns only on a fatal error, with the
+/// reason. The node must then stop.
 pub(crate) async fn run(replica: Replica, clock: Arc<dyn Clock>) -> String {
     let (mut stability, mut relief) = (Stability::default(), Relief::default());
     let mut changes = replica.changes();
@@ -76,8 +76,8 @@ pub(crate) async fn run(replica: Replica, clock: Arc<dyn Clock>) -> String {
     }
 }
 
-/// Applies the moves. A node whose lease expired gets no new lease until its shards are reassigned: it would still
-/// act as their owner, and the next owner would repeat its attempts.
+/// Applies the moves. A node whose lease expired gets no new lease until its shards are reassigned. Otherwise it would
+/// still act as their owner, and the next owner would repeat its attempts.
 async fn apply_moves(
     replica: &Replica,
     term: u64,
@@ -151,8 +151,8 @@ fn is_behind(member: &MemberView) -> bool {
     member.report.as_ref().is_some_and(|report| report.behind)
 }
 
-/// Returns the live members that can own shards: not drained, stopping or leaving the cluster. If there are none,
-/// drained nodes serve.
+/// Returns the live members that can own shards, which are those that are not drained, stopping or leaving the cluster.
+/// If there are none, it returns the drained members.
 fn eligible(live: &BTreeSet<NodeId>, members: &[MemberView]) -> BTreeSet<NodeId> {
     let those = |wanted: fn(&MemberReport) -> bool| -> BTreeSet<NodeId> {
         let members = members
@@ -168,7 +168,7 @@ fn eligible(live: &BTreeSet<NodeId>, members: &[MemberView]) -> BTreeSet<NodeId>
     eligible
 }
 
-/// Further conditions for moves.
+/// The conditions that determine which moves are allowed.
 #[derive(Clone, Copy, Debug)]
 struct Conditions {
     settled: bool,
@@ -178,7 +178,7 @@ struct Conditions {
 }
 
 impl Conditions {
-    /// Whether shards may leave healthy nodes.
+    /// Whether the cluster is stable enough to move shards away from healthy nodes.
     fn is_calm(self) -> bool {
         self.settled && self.stable_for >= STABLE_TIME
     }
@@ -197,9 +197,9 @@ fn choose_moves(
         .map(|member| member.node)
         .collect();
     let is_member = |node: NodeId| members.iter().any(|member| member.node == node);
-    // Nodes that cannot hold a lease any more, or are no members; known only once the leader is settled.
+    // Whether a node's lease has expired or it is no longer a member. This is known only once the leader is settled.
     let has_lost_lease = |node: NodeId| conditions.settled && (over.contains(&node) || !is_member(node));
-    // A silent node that may still hold a lease keeps its shards.
+    // An unresponsive node that may still hold a lease keeps its shards.
     let silent = |node: NodeId| !over.contains(&node) && !live.contains(&node) && is_member(node);
     let eligible = eligible(live, members);
     let locations: BTreeMap<ShardId, NodeId> = assignment
@@ -233,8 +233,7 @@ fn choose_moves(
         let how = match ownership {
             None if may_begin => MoveKind::Give,
             Some(ownership) if has_lost_lease(ownership.owner) => MoveKind::Give,
-            // A stopping node releases all shards at once; otherwise they would stand still until its lease
-            // expires.
+            // A stopping node releases all its shards at once. Otherwise they would be stalled until its lease expires.
             Some(ownership) if live.contains(&ownership.owner) && !eligible.contains(&ownership.owner) => {
                 MoveKind::Ask
             }

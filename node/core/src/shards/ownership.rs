@@ -11,7 +11,7 @@ use pushrail_model::shard::{Ownership, ShardId};
 pub(crate) enum OwnershipChange {
     /// This node owns the shard from now on, or again under a new epoch.
     Gained,
-    /// This node must release the shard: it starts nothing more and finishes its attempts.
+    /// This node must release the shard. It finishes the attempts in flight first.
     Leaving,
     /// Another node owns the shard.
     Lost,
@@ -40,7 +40,7 @@ impl NodeShards {
         }
     }
 
-    /// Notes the present owner of a shard.
+    /// Notes the current owner of a shard, and returns what changed for this node.
     pub(crate) fn observe(&mut self, shard: ShardId, ownership: Option<Ownership>) -> OwnershipChange {
         let Some(ownership) = ownership.filter(|ownership| ownership.owner == self.node) else {
             return match self.held.remove(&shard) {
@@ -97,7 +97,7 @@ impl NodeShards {
         self.held.values().filter(|held| !held.leaving).count()
     }
 
-    /// The next shard above `shard` that this node delivers for, starting over at the end.
+    /// Returns the next shard after `shard` that this node delivers for, wrapping around at the end.
     pub(crate) fn next_after(&self, shard: Option<ShardId>) -> Option<ShardId> {
         let delivers = |(shard, held): (&ShardId, &HeldShard)| (!held.leaving).then_some(*shard);
         let above = self
@@ -139,7 +139,7 @@ mod tests {
             (owned(1, 2, Some(3)), OwnershipChange::Same),
             (owned(3, 3, None), OwnershipChange::Lost),
             (owned(1, 4, None), OwnershipChange::Gained),
-            // Given away and back while it was not looking.
+            // The shard moved to another node and back between two observations.
             (owned(1, 6, None), OwnershipChange::Gained),
         ];
         for (row, (ownership, expected)) in steps.into_iter().enumerate() {

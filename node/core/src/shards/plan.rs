@@ -12,8 +12,8 @@ use pushrail_model::shard::{Partition, ShardId};
 use crate::shards::slots::SlotCounts;
 use crate::shards::spread::spread_extras;
 
-/// Returns the shards that should move and their new nodes. `at` has the present or next node of each shard; a
-/// shard that is missing there, or whose node is not live, is unassigned.
+/// Returns the shards that should move and their new nodes. `at` maps each shard to its current or next node. A shard
+/// is unassigned if it is missing from `at` or its node is not live.
 pub fn plan(live: &BTreeSet<NodeId>, at: &BTreeMap<ShardId, NodeId>) -> BTreeMap<ShardId, NodeId> {
     let nodes: Vec<NodeId> = live.iter().copied().collect();
     if nodes.is_empty() {
@@ -35,8 +35,8 @@ pub fn plan(live: &BTreeSet<NodeId>, at: &BTreeMap<ShardId, NodeId>) -> BTreeMap
         return BTreeMap::new();
     }
 
-    // Every node gets `base` shards of a partition, and some nodes one more. A node that has more than `base` keeps
-    // one of them if it gets an extra, which saves a move.
+    // Every node gets `base` shards of a partition, and some nodes get one extra. Giving the extra to a node that
+    // already has more than `base` saves a move.
     let keeps: Vec<Vec<bool>> = partitions
         .values()
         .map(|shards_of| {
@@ -114,7 +114,7 @@ impl PartitionShards {
             ));
         }
         let mut moves = Vec::with_capacity(surplus.len());
-        // The pair comes first whose node has the fewest shards of that slot, relative to the other nodes.
+        // First choose the pair whose node has the fewest shards of that slot, relative to the other nodes.
         while let Some((_, of_surplus, of_lacking)) = (0..surplus.len())
             .flat_map(|shard| (0..lacking.len()).map(move |node| (shard, node)))
             .map(|(shard, node)| (slots.excess(surplus[shard], lacking[node], nodes), shard, node))
@@ -197,7 +197,7 @@ mod tests {
         let back = plan(&all, &at);
         apply(&mut at, &back);
 
-        // One in three, as few as make it even.
+        // A third of the shards move, which is the minimum for an even distribution.
         assert!(back.values().all(|node| *node == NodeId(2)));
         assert!((341..=342).contains(&back.len()), "{}", back.len());
         assert_even(&at, &all);
@@ -208,7 +208,7 @@ mod tests {
         assert!(plan(&BTreeSet::new(), &BTreeMap::new()).is_empty());
     }
 
-    /// The least that evenness within each partition alone would take: no plan can do with less.
+    /// Returns the number of moves needed to balance each partition separately, which is a lower bound for any plan.
     fn least(at: &BTreeMap<ShardId, NodeId>, live: &BTreeSet<NodeId>) -> usize {
         let mut total = 0;
         for number in 0..pushrail_model::shard::PARTITIONS {
@@ -251,7 +251,7 @@ mod tests {
             assert_even(&at, &live);
             assert_eq!(needless, 0);
             assert!(moves.len() >= least);
-            // Evenness over all partitions together can cost one move more in a partition, never two.
+            // Balancing across all partitions costs at most one more move per partition.
             assert!(moves.len() <= least + 64, "{} of at least {least}", moves.len());
             assert!(plan(&live, &at).is_empty());
         }

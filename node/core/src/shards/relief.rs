@@ -15,12 +15,13 @@ use crate::shards::slots::Swap;
 
 /// A node is overloaded if it delivers twice as much as another, and at least this many more events per second.
 const DIFFERENCE_MIN: u32 = 100;
-/// How long a node must be overloaded. After a swap, this is also the time for the reported rates to follow.
+/// How long a node must be overloaded before shards are swapped. After a swap, this also gives the reported rates time
+/// to adjust.
 const LASTS: Duration = Duration::from_secs(10);
 /// How long a shard stays on the node to which it was moved.
 const STAYS: Duration = Duration::from_secs(10 * 60);
 
-/// The leader's memory of overloads and swaps.
+/// Tracks the overloaded node and the recent swaps on the leader.
 #[derive(Debug, Default)]
 pub(crate) struct Relief {
     overloaded: Option<(NodeId, Instant)>,
@@ -73,7 +74,8 @@ impl Relief {
                 });
                 shards.next().map(|(shard, _)| *shard)
             };
-            // A shard with most of the difference would only move the overload, and a small one is not worth moving.
+            // Moving a shard that accounts for most of the difference would only move the overload, and a shard with a
+            // low rate is not worth moving.
             let busy = loads[&heavy].busiest.iter().filter(|(shard, rate)| {
                 (difference / 20..=difference / 4 * 3).contains(rate)
                     && at.get(shard) == Some(&heavy)
@@ -108,8 +110,8 @@ mod tests {
 
     const NODES: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 
-    /// Balances for an hour, with these rates in shards that node 1 owns at first. `is_busy` tells for each second
-    /// whether they deliver. Returns the nodes' sorted rates and the number of swaps.
+    /// Simulates an hour of balancing. Node 1 initially owns shards with these rates, and `is_busy` returns whether
+    /// they deliver in a given second. Returns the nodes' sorted rates and the number of swaps.
     fn simulate(rates: &[u32], is_busy: impl Fn(u64) -> bool) -> (Vec<u32>, usize) {
         let mut at = plan(&NODES.into(), &BTreeMap::new());
         let of_first = at

@@ -1,7 +1,8 @@
-//! Spreads each slot over the nodes. A destination's slot depends only on its name, so if every tenant has a destination
-//! called `webhook`, one slot of each partition has all the work. The functions are pure.
+//! Spreads each slot over the nodes. A destination's slot depends only on its name, so if every tenant has a
+//! destination called `webhook`, one slot of each partition has all the work. The functions are pure.
 //!
-//! Shards are swapped within their partition. That keeps the counts even, so no leader of any release undoes a swap.
+//! Shards are swapped within their partition. That keeps the counts even, so a leader that runs an older release does
+//! not undo a swap.
 
 use std::collections::{BTreeMap, BTreeSet};
 

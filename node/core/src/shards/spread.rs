@@ -4,8 +4,9 @@
 //! This is a minimum-cost flow problem from partitions to nodes. With 64 partitions and a few nodes, successive
 //! shortest paths (Bellman-Ford) are fast enough.
 
-/// Returns for each partition and node whether it gets an extra. `keeps[p][n]`: giving an extra of partition p to
-/// node n saves a move. `extras[p]`: the number of extras of p, below the number of nodes.
+/// Returns whether each node gets an extra shard of each partition. `keeps[p][n]` is true if giving an extra of
+/// partition `p` to node `n` saves a move. `extras[p]` is the number of extras of `p`, which is less than the number of
+/// nodes.
 pub(crate) fn spread_extras(keeps: &[Vec<bool>], extras: &[usize], nodes: usize) -> Vec<Vec<bool>> {
     let total: usize = extras.iter().sum();
     let fair = total / nodes.max(1);
@@ -30,8 +31,8 @@ struct Flow<'a> {
     fair: usize,
 }
 
-/// How the cheapest path reaches a node: through which partition, and from which node (`None`: from the giving
-/// partition).
+/// The last step of the cheapest path to a node. It moves an extra of `partition` away from the node `from`, or assigns
+/// the new extra if `from` is `None`.
 #[derive(Clone, Copy)]
 struct Step {
     cost: i64,
@@ -40,7 +41,7 @@ struct Step {
 }
 
 impl Flow<'_> {
-    /// More than all moves together can save: an even spread comes first.
+    /// The cost of an uneven spread. It exceeds the savings of all moves together, so an even spread takes priority.
     const UNEVEN: i64 = 1 << 20;
 
     fn gain(&self, partition: usize, node: usize) -> i64 {
@@ -62,7 +63,7 @@ impl Flow<'_> {
         }
     }
 
-    /// The cost of one more extra for a node: none up to its fair share, high beyond.
+    /// Returns the cost of one more extra for a node. It is zero up to the node's fair share, and high beyond that.
     fn load(&self, node: usize) -> i64 {
         let taken = self.taken.get(node).copied().unwrap_or(0);
         match taken {
@@ -146,7 +147,7 @@ impl Flow<'_> {
 mod tests {
     use super::*;
 
-    /// The most moves that any even spread saves, by trying every one.
+    /// Returns the most moves that any even spread saves, by brute force.
     fn best(keeps: &[Vec<bool>], extras: &[usize], nodes: usize, taken: &mut Vec<usize>) -> Option<usize> {
         let Some((row, rest)) = keeps.split_first() else {
             let even = taken.iter().max()? - taken.iter().min()? <= 1;

@@ -6,10 +6,11 @@ use pushrail_machine::query::upkeep::buckets;
 
 use crate::upkeep::{Interrupted, RetentionRun};
 
-/// Commands found by one query.
+/// The maximum number of commands that one query returns.
 const COMMANDS_MAX: usize = 256;
 
-/// Drops all expired buckets; returns the number of keys, requests, days of attempts and hours of counts.
+/// Deletes all expired buckets. Returns the total number of keys, requests, days of attempts and hours of counts that
+/// were deleted.
 pub(super) async fn drop_all(retention: &RetentionRun) -> Result<u64, Interrupted> {
     let keys = drop_those(retention, Bucketed::IdempotencyKeys, "idempotency_keys").await?;
     let attempts = drop_those(retention, Bucketed::Attempts, "attempt_days").await?;

@@ -22,9 +22,9 @@ use crate::keyring::{Keyring, Locked};
 use crate::metrics::CREDENTIALS_SEALED_ANEW_TOTAL;
 use crate::upkeep::settings::read;
 
-/// Rows per round: a hundred thousand destinations take half a minute.
+/// The number of rows per round. At this rate, scanning 100,000 destinations takes about half a minute.
 const ROWS: usize = 1000;
-/// Time for this node's state to show a command.
+/// How long to wait for this node to apply a command.
 const APPLIED_WITHIN: Duration = Duration::from_secs(2);
 
 /// The destinations that remain to be checked.
@@ -35,7 +35,7 @@ pub(crate) struct Credentials {
     term: Option<u64>,
     /// While all destinations are being scanned, the key after which the scan continues.
     scan: Option<Option<Vec<u8>>>,
-    /// Single destinations, by the time at which they are checked.
+    /// The destinations to check individually, sorted by when they are due.
     due: BTreeSet<(Timestamp, DestinationRef)>,
 }
 
@@ -50,7 +50,7 @@ impl Credentials {
         }
     }
 
-    /// Returns the single destinations to check now.
+    /// Returns the destinations that are due for an individual check.
     fn take_due(&mut self, term: u64, now: Timestamp) -> Vec<DestinationRef> {
         let hints = self.changes.take();
         if self.term.take() != Some(term) || hints.is_none() {
@@ -130,14 +130,14 @@ impl Credentials {
 /// Why a credential is rewritten.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Why {
-    /// It is not sealed with the first key.
+    /// It is not encrypted with the keyring's first key.
     Key,
-    /// The overlap of a previous one has ended.
+    /// A previous credential has expired.
     Time,
 }
 
-/// Returns a destination's rewritten credentials if they need it. Credentials that this node cannot open stay as
-/// they are; the next leader may have the key.
+/// Returns a destination's rewritten credentials, if they need rewriting. Credentials that this node cannot decrypt are
+/// left unchanged, because the next leader may have the key.
 fn rewrap(
     view: &dyn Read,
     keyring: &Keyring,

@@ -33,7 +33,7 @@ pub(super) async fn expire(retention: &RetentionRun) -> Result<u64, Interrupted>
             expired += result.dropped;
             moved |= result.moved;
         }
-        // Nothing is left, or the state refuses the rest.
+        // Nothing is left, or the state machine rejects the rest.
         if !moved {
             return Ok(expired);
         }

@@ -5,7 +5,7 @@ use pushrail_machine::query::api_keys;
 
 use crate::upkeep::{Interrupted, RetentionRun};
 
-/// Drops old records, if there are any.
+/// Deletes old records, if there are any.
 pub(super) async fn drop_all(retention: &RetentionRun) -> Result<(), Interrupted> {
     let is_due = retention.query(|_, read, now| api_keys::has_old_denied(read, now));
     if !is_due.await? {

@@ -14,7 +14,7 @@ use crate::upkeep::{Interrupted, RetentionRun};
 /// The actor in the change log; it has no address.
 const ACTOR: &str = "pushrail";
 
-/// Disables destinations all of whose attempts have failed for as long as they allow.
+/// Disables the destinations whose attempts have all failed for their configured period.
 pub(super) async fn disable(retention: &RetentionRun) -> Result<(), Interrupted> {
     let found = retention
         .query(|_, read, now| failing::too_long(read, now))
@@ -41,7 +41,7 @@ pub(super) async fn disable(retention: &RetentionRun) -> Result<(), Interrupted>
     Ok(())
 }
 
-/// Makes dead letters of deliveries that disabled destinations have held for as long as dead letters are kept.
+/// Dead-letters the deliveries that a disabled destination has held for the retention period of dead letters.
 pub(super) async fn give_up_held(retention: &RetentionRun) -> Result<(), Interrupted> {
     let node = retention.replica.node();
     loop {
@@ -60,7 +60,7 @@ pub(super) async fn give_up_held(retention: &RetentionRun) -> Result<(), Interru
                     .count();
             }
         }
-        // Nothing is left, or the state refuses the rest.
+        // Nothing is left, or the state machine rejects the rest.
         if given_up == 0 {
             return Ok(());
         }

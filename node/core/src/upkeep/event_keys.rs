@@ -9,7 +9,8 @@ use tracing::debug;
 use crate::keyring::Keyring;
 use crate::upkeep::settings::read;
 
-/// Checks the keys behind `after`, and moves that on. An error means that the node cannot read its state.
+/// Checks the next page of keys after `after`, and advances `after`. An error means that the node cannot read its
+/// state.
 pub(super) async fn advance(
     replica: &Replica,
     term: u64,

@@ -7,7 +7,7 @@ use pushrail_model::time::Timestamp;
 
 use crate::upkeep::{Interrupted, RetentionRun};
 
-/// Drops or retains all expired events; returns the number of dropped ones.
+/// Deletes all expired events, except for those that must be retained. Returns the number of deleted events.
 pub(super) async fn drop_all(retention: &RetentionRun) -> Result<u64, Interrupted> {
     let mut dropped = 0;
     let mut place = 0;
@@ -20,12 +20,13 @@ pub(super) async fn drop_all(retention: &RetentionRun) -> Result<u64, Interrupte
         };
         let result = retention.propose("events", Command::DropEvents(command)).await?;
         dropped += result.dropped;
-        // Stays with the same tenant while events are dropped; refused ones wait for the next run.
+        // Stay with the same tenant while there is progress. If a command changes nothing, that tenant waits for the
+        // next run.
         place = if result.moved { of } else { of + 1 };
     }
 }
 
-/// Finds the first tenant from `place` on with expired events.
+/// Finds the first tenant with expired events, starting at the index `place`.
 fn first_from(
     read: &dyn Read,
     keepers: &[Keeper],

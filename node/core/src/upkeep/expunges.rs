@@ -7,7 +7,7 @@ use pushrail_raft::replica::Replica;
 
 use crate::upkeep::settings::read;
 
-/// Steps per round, so that other work gets its turn.
+/// The maximum number of steps per round, so that other work is not starved.
 const STEPS: usize = 16;
 
 /// Continues an unfinished erasure. An error means that the node cannot read its state.

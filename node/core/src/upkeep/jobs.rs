@@ -29,20 +29,21 @@ use crate::convert;
 use crate::telemetry::chain;
 use crate::upkeep::jobs::pace::Pace;
 
-/// How often the leader advances jobs: a job handles at most some 2,500 deliveries a second.
+/// How often the leader advances jobs. This limits a job to about 2,500 deliveries per second.
 const INTERVAL: Duration = Duration::from_millis(100);
-/// Jobs advanced at a time; others wait until earlier ones end.
+/// The maximum number of jobs that one round advances. The next round continues with the others.
 const JOBS_MAX: usize = 64;
-/// A replay waits while more deliveries than this are due at its destination, so that new events wait behind no
-/// more than these and one step.
+/// A replay waits while more than this many deliveries are due at its destination. New events therefore wait behind at
+/// most this many deliveries plus one step.
 const DUE_AHEAD_MAX: usize = 256;
-/// Deliveries that a round reads ahead for a job, to pass by those that it leaves alone: some 20 ms.
+/// The maximum number of deliveries that a round reads ahead for a job, in order to skip those that the job does not
+/// affect. This takes about 20 ms.
 const READ_AHEAD_MAX: usize = 20_000;
-/// Time for this node's state to show a command.
+/// How long to wait for this node to apply a command.
 const APPLIED_WITHIN: Duration = Duration::from_secs(2);
 
-/// Runs until it is dropped; does nothing while another node leads. Returns only if it cannot go on, with the
-/// reason: the node must stop.
+/// Advances jobs while this node is the leader, until the future is dropped. Returns only on a fatal error, with the
+/// reason. The node must then stop.
 pub(crate) async fn run(replica: Replica) -> String {
     let mut memory = Memory::default();
     loop {
@@ -88,15 +89,15 @@ pub(crate) async fn run(replica: Replica) -> String {
 /// What the leader remembers from earlier rounds.
 #[derive(Debug, Default)]
 struct Memory {
-    /// All dead letters are counted by cause.
+    /// Whether all dead letters have been counted by cause.
     counted: bool,
-    /// All failed attempts are in their index.
+    /// Whether all failed attempts have been indexed.
     indexed: bool,
-    /// Nothing below these rows is due at a destination, so a round never reads finished deliveries.
+    /// For each destination, a row below which nothing is due, so that a round never reads finished deliveries.
     heads: HashMap<QueueKey, (Timestamp, EventSeq)>,
     /// The last job of the previous round; the next round starts after it, so that waiting jobs block no others.
     last: Option<JobPlace>,
-    /// How much each job with a rate limit may take.
+    /// The allowance of each job that has a rate limit.
     paces: HashMap<JobPlace, Pace>,
 }
 
@@ -126,7 +127,7 @@ fn next_steps(view: &dyn Read, memory: &mut Memory) -> Result<Vec<Command>, Stor
     memory.last = running
         .last()
         .map(|(partition, tenant, job)| (*partition, *tenant, job.number));
-    // If these are all jobs, other destinations have none.
+    // If this round covers all running jobs, the entries for other jobs and destinations can be discarded.
     let running_all = running.len() < JOBS_MAX;
     let mut looked_at_all = running_all;
     let mut heads = HashMap::new();
@@ -175,7 +176,8 @@ fn next_steps(view: &dyn Read, memory: &mut Memory) -> Result<Vec<Command>, Stor
     Ok(steps)
 }
 
-/// How many deliveries a step may add at the destination where the job is. If it was removed, the step ends the job.
+/// Returns how many deliveries a step may add at the job's current destination. If that destination was deleted, the
+/// step still runs, so that it can end the job.
 fn room(
     view: &dyn Read,
     (partition, tenant): (Partition, TenantNo),
@@ -184,7 +186,7 @@ fn room(
     heads: &mut HashMap<QueueKey, (Timestamp, EventSeq)>,
 ) -> Result<usize, StoreError> {
     let number = match job.destination {
-        // One over a whole tenant goes from one destination to the next.
+        // A job for a whole tenant processes one destination after another.
         DestinationNo(0) => job.cursor.destination,
         number => number,
     };
@@ -204,14 +206,15 @@ fn room(
         .unwrap_or((Timestamp::ZERO, EventSeq::ZERO));
     let now = query::clock(view)?;
     let due = due::after(view, queue, from, now, DUE_AHEAD_MAX + 1)?;
-    // Later deliveries become due at the state's present time or after it.
+    // Later deliveries become due no earlier than the state's current time.
     heads.insert(queue, due.first().copied().unwrap_or((now, EventSeq::ZERO)));
     let recent = query::health::recent(view, (partition, tenant), destination.number, now)?;
     let ahead = in_a_second(&destination.spec, recent).min(DUE_AHEAD_MAX);
     Ok(if due.len() <= ahead { ahead } else { 0 })
 }
 
-/// How many events a destination takes in a second, or at once where it is slower: by its rate limit and its recent attempts.
+/// Estimates how many events a destination handles per second, from its rate limit and its recent attempts. If requests
+/// take longer than a second, the number of events that it handles concurrently is used instead.
 fn in_a_second(spec: &DestinationSpec, recent: Counted) -> usize {
     let together = registry::adapter(&spec.kind).map_or(1, |adapter| adapter.spec().batch.events_max);
     let at_once = u64::from(convert::destination::concurrency(spec)) * together as u64;

@@ -10,11 +10,11 @@ use tracing::{debug, info, warn};
 
 use crate::upkeep::settings::read;
 
-/// Steps per round, so that other work gets its turn.
+/// The maximum number of steps per round, so that other work is not starved.
 const STEPS: usize = 32;
-/// Destinations per round; the others follow later.
+/// The maximum number of destinations per round. The others are handled in later rounds.
 const DESTINATIONS: usize = 8;
-/// Time for this node's state to show a step.
+/// How long to wait for this node to apply a step.
 const APPLIED_WITHIN: Duration = Duration::from_secs(2);
 
 /// Continues unfinished removals. An error means that the node cannot read its state.
@@ -48,7 +48,7 @@ pub(crate) async fn advance(replica: &Replica, term: u64) -> Result<(), String> 
                 index = %proposed.index,
                 "deletion completed"
             );
-            // The next round must not find it again.
+            // Wait until the step is applied, so that the next round does not find this destination again.
             replica.await_applied(proposed.index, APPLIED_WITHIN).await.ok();
             break;
         }

@@ -5,10 +5,10 @@ use pushrail_machine::query::upkeep::requests::{self, Place};
 
 use crate::upkeep::{Interrupted, RetentionRun};
 
-/// Rows read by one query.
+/// The maximum number of rows that one query reads.
 const ROWS_MAX: usize = 4096;
 
-/// Drops old records; returns their number.
+/// Deletes old records, and returns their number.
 pub(super) async fn drop_all(retention: &RetentionRun) -> Result<u64, Interrupted> {
     let mut dropped = 0;
     let mut place = Some(Place::default());

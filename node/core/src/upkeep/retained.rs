@@ -8,7 +8,7 @@ use pushrail_model::time::Timestamp;
 
 use crate::upkeep::{Interrupted, RetentionRun};
 
-/// Events read by one query: one or a few rows each.
+/// The maximum number of events that one query reads. Each takes one or a few rows.
 const EVENTS_MAX: usize = 4096;
 
 /// The position in the retained events of all tenants.
@@ -18,7 +18,7 @@ struct Place {
     after: Option<EventSeq>,
 }
 
-/// Checks all retained events; returns the number of dropped ones.
+/// Checks all retained events, and returns how many were deleted.
 pub(super) async fn drop_all(retention: &RetentionRun) -> Result<u64, Interrupted> {
     let mut dropped = 0;
     let mut place = Place::default();
@@ -39,7 +39,7 @@ pub(super) async fn drop_all(retention: &RetentionRun) -> Result<u64, Interrupte
     }
 }
 
-/// Returns the next command from `place` on and the next position; `None` at the end.
+/// Returns the next position and the next command, starting at `place`. Returns `None` at the end.
 fn next_from(
     read: &dyn Read,
     keepers: &[Keeper],

@@ -37,7 +37,7 @@ pub(super) async fn run(replica: Replica, keyring: Arc<Keyring>) -> String {
     }
 }
 
-/// Reads this node's present state; the store may block.
+/// Reads this node's current state on a blocking thread.
 pub(super) async fn read<T: Send + 'static>(
     replica: &Replica,
     query: impl FnOnce(&View) -> Result<T, StoreError> + Send + 'static,

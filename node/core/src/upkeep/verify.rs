@@ -11,9 +11,9 @@ use tracing::debug;
 
 use crate::telemetry::chain;
 
-/// The longest time between two looks at the schedule.
+/// The maximum interval between two checks of the schedule.
 const INTERVAL_MAX: Duration = Duration::from_secs(10 * 60);
-/// The shortest one.
+/// The minimum interval between two checks of the schedule.
 const INTERVAL_MIN: Duration = Duration::from_secs(1);
 
 /// Runs until it is dropped. Returns only if the state cannot be read, with the reason.

@@ -10,7 +10,7 @@ mod fairness;
 mod random;
 mod reading;
 
-/// Queue and store together, driven as by the delivery loop.
+/// A queue and its store, driven in the same way as by the delivery loop.
 struct World {
     queue: Queue,
     rows: BTreeMap<QueueKey, BTreeSet<Row>>,
@@ -82,7 +82,8 @@ impl World {
                     self.queue.filled(queue, &rows, limit, self.now);
                 }
                 Some(Step::Start { queue, row }) if self.held.contains(&queue) => self.queue.hold(queue, row),
-                // Read ahead while it was open, and recorded since: the owner sees that it is gone.
+                // The row was read ahead, and its attempt has been recorded since. The delivery loop would find that it
+                // is gone.
                 Some(Step::Start { queue, row }) if !self.rows[&queue].contains(&row) => {
                     self.queue.skipped(queue, self.now);
                 }

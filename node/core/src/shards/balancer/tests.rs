@@ -38,7 +38,7 @@ fn decide(
     choose_moves(&live, members, assignment, conditions)
 }
 
-/// Spread evenly over these.
+/// Returns an assignment that spreads the shards evenly over these nodes.
 fn spread(nodes: &[u64]) -> BTreeMap<ShardId, Ownership> {
     let nodes = nodes.iter().copied().map(NodeId).collect();
     plan(&nodes, &BTreeMap::new())
@@ -223,7 +223,7 @@ fn a_node_that_is_about_to_stop_is_asked_for_all_its_shards_at_once_and_gets_non
         leaving: true,
         ..MemberReport::default()
     });
-    // Another one is on its way to it.
+    // Another shard is being moved to node 2.
     let (going, ownership) = assignment
         .iter_mut()
         .find(|(_, ownership)| ownership.owner == NodeId(3))

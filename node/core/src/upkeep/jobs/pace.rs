@@ -3,19 +3,19 @@
 
 use std::time::{Duration, Instant};
 
-/// What a job may save up while it waits: no burst follows.
+/// A waiting job accumulates at most this much allowance, which prevents a burst afterwards.
 const SAVED_MAX: Duration = Duration::from_secs(1);
-/// Steps a second that are enough for any rate: each is an entry of the log.
+/// The target number of steps per second. It is low because each step is a log entry.
 const STEPS_PER_SECOND: u64 = 4;
-/// Deliveries that are worth a step in any case.
+/// An allowance of this many deliveries is always enough for a step, whatever the rate.
 const STEP_WANTED: u64 = 128;
-/// Micros of a second: what one delivery costs.
+/// The cost of one delivery in units of allowance. It equals the number of microseconds in a second.
 const DELIVERY: u64 = 1_000_000;
 
 /// The allowance of one job, in millionths of a delivery.
 #[derive(Debug)]
 pub(super) struct Pace {
-    /// Deliveries a second.
+    /// The limit in deliveries per second.
     rate: u64,
     saved: u64,
     at: Instant,
@@ -23,7 +23,7 @@ pub(super) struct Pace {
 }
 
 impl Pace {
-    /// Creates the allowance of a job that has taken so many deliveries when it is seen first.
+    /// Creates the allowance for a job that has already processed `taken` deliveries.
     pub(super) fn new(rate: u32, taken: u64, now: Instant) -> Self {
         let mut pace = Self {
             rate: rate.into(),
@@ -35,7 +35,7 @@ impl Pace {
         pace
     }
 
-    /// Returns how many deliveries the next step may take, given how many it took so far; 0 if it must wait.
+    /// Returns how many deliveries the next step may process, or 0 if it must wait. `taken` is the job's total so far.
     pub(super) fn allowed(&mut self, taken: u64, now: Instant) -> usize {
         let waited = now.saturating_duration_since(self.at).min(SAVED_MAX);
         let waited = u64::try_from(waited.as_micros()).unwrap_or(DELIVERY);
@@ -50,7 +50,7 @@ impl Pace {
         usize::try_from(allowed).unwrap_or(usize::MAX)
     }
 
-    /// Deliveries that are worth a step at this rate.
+    /// Returns the smallest allowance that justifies a step at this rate.
     fn wanted(&self) -> u64 {
         (self.rate / STEPS_PER_SECOND).clamp(1, STEP_WANTED)
     }
@@ -60,7 +60,8 @@ impl Pace {
 mod tests {
     use super::*;
 
-    /// What a job takes within `seconds` if it always takes what it may, looked at ten times a second.
+    /// Returns how many deliveries a job processes in `seconds`, if it is polled ten times per second and always uses
+    /// its full allowance.
     fn taken_within(rate: u32, seconds: u64) -> u64 {
         let start = Instant::now();
         let mut pace = Pace::new(rate, 0, start);

@@ -141,7 +141,7 @@ fn a_shard_that_is_dropped_starts_nothing_and_remembers_what_is_open() {
     world.publish(queue, [row(901, 3)]);
     assert_eq!(world.start(9), []);
 
-    // Back again, and the first is still not recorded.
+    // The shard returns to this node while the first delivery is still unrecorded.
     world.queue.take_shard(queue.shard);
     world.queue.note_due(queue, Timestamp(900));
     assert_eq!(world.start(9), [(queue, row(900, 2))]);

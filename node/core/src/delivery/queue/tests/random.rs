@@ -17,7 +17,7 @@ proptest::proptest! {
             match what {
                 0..=2 => {
                     index += 1;
-                    // Some below the cursor, some ahead of time.
+                    // Some rows are below the cursor, and some are in the future.
                     let row = row((world.now.0 + amount).saturating_sub(20), index);
                     if what == 0 && row.0 <= world.now {
                         world.publish_only(queue, row);
@@ -51,7 +51,7 @@ proptest::proptest! {
             assert_eq!(world.queue.unrecorded(), under_way.len() + unrecorded.len());
         }
 
-        // At the end everything comes to its turn.
+        // Finally, advance the clock so that every remaining row is due.
         world.now = Timestamp(1_000_000);
         loop {
             for (queue, row) in under_way.drain(..) {

@@ -41,7 +41,7 @@ fn a_due_time_below_the_cursor_lowers_it_and_nothing_starts_twice() {
     world.publish(queue, [row(1000, 1), row(1000, 2)]);
     assert_eq!(world.start(9).len(), 2);
 
-    // The leader's time was behind ours.
+    // The leader's clock was behind this node's.
     world.publish(queue, [row(998, 3)]);
 
     assert_eq!(world.start(9), [(queue, row(998, 3))]);
@@ -59,7 +59,7 @@ fn a_retry_far_ahead_hides_nothing_that_is_due_now() {
     }
     assert_eq!(world.start(9), [(queue, row(900, 3))]);
 
-    // While the third is under way: a retry an hour from now, and after it a new event.
+    // While the third delivery is in flight, add a retry an hour from now and then a new event.
     world.publish(queue, [row(3_600_000_000, 1)]);
     world.publish(queue, [row(1001, 9)]);
     world.now = Timestamp(1001);
@@ -99,7 +99,7 @@ fn a_retry_that_is_due_before_its_record_is_seen_starts_once_it_is() {
     world.start(9);
     world.end(queue);
 
-    // The state has moved the row, and the hint is here before the recorder has said so.
+    // The state has rescheduled the row, and the hint arrives before the recorder's confirmation.
     world.rows.get_mut(&queue).unwrap().clear();
     world.publish(queue, [row(1001, 1)]);
     world.now = Timestamp(1001);
