@@ -50,7 +50,8 @@ pub(crate) struct Options {
     /// What to measure [default: all]
     #[arg(value_name = "MODE")]
     modes: Vec<Mode>,
-    /// Start this many new nodes on this machine for each mode, instead of using --server, and report their CPU and memory
+    /// Start this many new nodes on this machine for each mode, instead of using --server, and report their CPU and
+    /// memory
     #[arg(long, value_name = "NUMBER", value_parser = number(1, 5))]
     nodes: Option<u32>,
     /// The binary that these nodes run, to compare versions [default: this one]
@@ -130,7 +131,7 @@ pub(crate) async fn run(session: &mut Session, options: Options) -> Result<(), C
     let mut terminated = signal(SignalKind::terminate()).map_err(failed("listen for signals"))?;
     tokio::select! {
         report = measure_all(session, &options) => session.show(&report?.output()),
-        // Dropping the measurement stops its nodes.
+        // Dropping the benchmark's future stops the nodes that it started.
         _ = terminated.recv() => Err(session.with_pending(CliError::interrupted())),
     }
 }

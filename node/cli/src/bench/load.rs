@@ -13,12 +13,12 @@ use crate::bench::tenants::Tenants;
 use crate::error::CliError;
 use crate::session::Trying as _;
 
-/// Room for the fields that every payload has.
+/// The smallest payload that has room for the fixed fields.
 pub(super) const PAYLOAD_BYTES_MIN: usize = 128;
-/// Payloads are cut from this much text, so that neighbours do not compress each other.
+/// Payloads are random slices of a text of this size, so that adjacent payloads do not compress well together.
 const TEXT_BYTES: usize = 4 * 1024 * 1024;
 
-/// The callers of one measurement. They use all nodes that the client knows in turn.
+/// Generates the load for one measurement. Calls are distributed round-robin over all nodes that the client knows.
 pub(super) struct Load<'a> {
     clients: Vec<Client>,
     tenants: &'a Tenants,
@@ -36,7 +36,7 @@ impl<'a> Load<'a> {
         receiver: &'a Receiver,
         options: &'a Options,
     ) -> Self {
-        // It compresses to about half, as JSON documents do.
+        // This text compresses to about half its size, like a typical JSON document.
         let mut text = String::new();
         while text.len() < TEXT_BYTES {
             text.push_str(" one item with the number ");
@@ -53,17 +53,17 @@ impl<'a> Load<'a> {
         }
     }
 
-    /// The number of events so far.
+    /// The number of events generated so far.
     pub(super) fn events(&self) -> usize {
         self.made.get()
     }
 
-    /// Takes the times from call to acknowledgement.
+    /// Returns and clears the latencies from call to acknowledgement.
     pub(super) fn take_latencies(&self) -> Vec<Duration> {
         self.latencies.take()
     }
 
-    /// Makes calls of these numbers of events, `callers` at a time.
+    /// Makes one call for each batch size in `sizes`, with up to `callers` calls in flight.
     pub(super) async fn saturate(
         &self,
         callers: u32,
@@ -73,7 +73,8 @@ impl<'a> Load<'a> {
         calls.buffer_unordered(callers as usize).try_collect().await
     }
 
-    /// Publishes at the steady rate. A slow response does not delay the next call, which would hide it.
+    /// Publishes at a fixed rate. A slow response does not delay the next call, because that would understate the
+    /// latency.
     pub(super) async fn steady(&self) -> Result<(), CliError> {
         let (began, step) = (
             tokio::time::Instant::now(),

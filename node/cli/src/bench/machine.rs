@@ -20,13 +20,13 @@ use crate::ports::loopback;
 const TIME_MAX: Duration = Duration::from_secs(1);
 const CONNECTIONS: usize = 64;
 
-/// The machine that runs the command.
+/// The baseline performance of the machine that runs the benchmark.
 #[derive(Serialize)]
 pub(super) struct Machine {
     pub(super) cores: usize,
-    /// Payloads appended to a file, each followed by `fdatasync`.
+    /// The rate of payloads appended to a file, each followed by `fdatasync`.
     pub(super) fdatasync_per_second: f64,
-    /// Payloads posted over loopback, with sender and receiver on one thread.
+    /// The rate of payloads posted over loopback, with the sender and the receiver on one thread.
     pub(super) http_requests_per_second: f64,
 }
 

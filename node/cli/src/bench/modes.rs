@@ -35,7 +35,7 @@ pub(super) enum Mode {
 }
 
 impl Mode {
-    /// Its name on the command line.
+    /// Returns the mode's name on the command line.
     pub(super) fn name(self) -> String {
         self.to_possible_value()
             .expect("no mode is hidden")
@@ -44,10 +44,10 @@ impl Mode {
     }
 }
 
-/// What one measurement works with.
+/// The context of one measurement.
 pub(super) struct Run<'a> {
     pub(super) client: &'a Client,
-    /// The nodes, if they were started for it.
+    /// The nodes, if the benchmark started them.
     pub(super) nodes: Option<&'a Nodes>,
     pub(super) tenants: &'a Tenants,
     pub(super) receiver: &'a Receiver,
@@ -79,7 +79,7 @@ impl Run<'_> {
             published_per_second: rate(published),
             delivered_per_second: rate(delivered),
             acknowledged_ms: Percentiles::of(load.take_latencies()),
-            // Under full load this would only tell the length of the backlog.
+            // Under full load, this latency would only reflect the length of the backlog.
             received_ms: Percentiles::of(self.receiver.latencies(arrived)).filter(|_| mode == Mode::Latency),
             cpu_ms_per_event: cpu.map(|cpu| per_event(cpu.nodes + cpu.benchmark)),
             node_cpu_ms_per_event: cpu.map(|cpu| per_event(cpu.nodes)),
@@ -93,7 +93,7 @@ impl Run<'_> {
     }
 
     async fn prepare(&self, mode: Mode, load: &Load<'_>) -> Result<(), CliError> {
-        // One event to each destination shows that its shard has an owner, and opens the connections.
+        // Sending one event to each destination confirms that its shard has an owner, and opens the connections.
         load.saturate(CALLERS, iter::repeat_n(1, self.tenants.webhooks.len()))
             .await?;
         self.receiver.await_all().await?;

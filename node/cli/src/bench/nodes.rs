@@ -18,7 +18,7 @@ const POLL: Duration = Duration::from_millis(50);
 /// The unit of times in `/proc`.
 const TICK: Duration = Duration::from_millis(10);
 
-/// A running cluster; it is killed and removed when it is dropped.
+/// A running cluster. Dropping it kills the nodes and deletes their data.
 pub(super) struct Nodes {
     pub(super) client: Client,
     processes: Vec<Child>,
@@ -28,9 +28,9 @@ pub(super) struct Nodes {
 /// The CPU time that was used.
 #[derive(Clone, Copy, Default)]
 pub(super) struct CpuTime {
-    /// By the nodes and their child processes.
+    /// The time used by the nodes and their child processes.
     pub(super) nodes: Duration,
-    /// By the callers and the receiver.
+    /// The time used by the callers and the receiver.
     pub(super) benchmark: Duration,
 }
 
@@ -149,7 +149,7 @@ impl Nodes {
         Some(time)
     }
 
-    /// The most resident memory that any node has had.
+    /// Returns the highest peak of resident memory among the nodes.
     pub(super) fn peak_memory_bytes(&self) -> Option<u64> {
         let peak = |process: &Child| {
             let status = fs::read_to_string(format!("/proc/{}/status", process.id())).ok()?;
@@ -195,7 +195,7 @@ fn spawn(
             &member.http,
         ])
         .args(settings.iter().flat_map(|setting| ["--set", setting]))
-        // The settings of a real node on this machine are not meant for these.
+        // These nodes must not inherit the settings of a real node on this machine.
         .env_clear()
         .envs(std::env::vars_os().filter(|(name, _)| !name.as_encoded_bytes().starts_with(b"PUSHRAIL_")))
         .stdin(Stdio::null())

@@ -23,7 +23,7 @@ use tokio_util::task::AbortOnDropHandle;
 use crate::bench::failed;
 use crate::error::CliError;
 
-/// How a payload begins.
+/// The prefix of every payload.
 const HEAD: &str = r#"{"number":"#;
 const BODY_BYTES_MAX: usize = 1024 * 1024;
 /// After this long without an arrival, the remaining events count as missing.
@@ -31,19 +31,20 @@ const SILENCE_MAX: Duration = Duration::from_secs(30);
 
 /// The response time of a slow webhook.
 const SLOW: Duration = Duration::from_millis(100);
-/// Thousands of tenants connect at once, and a connection that is dropped here would be delayed by a second.
+/// The listen backlog is large because thousands of tenants connect at once, and a dropped connection is retried only
+/// after a second.
 const LISTEN_BACKLOG: u32 = 4096;
 
 /// How a webhook responds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Behavior {
-    /// With 200, immediately.
+    /// Responds with 200 immediately.
     Instant,
-    /// With 200, after 100 ms.
+    /// Responds with 200 after 100 ms.
     Slow,
-    /// With 503.
+    /// Responds with 503.
     Failing,
-    /// Never.
+    /// Never responds.
     Hanging,
 }
 
@@ -84,14 +85,14 @@ struct Arrivals {
     published: Vec<Option<Instant>>,
     /// The number of published events whose webhooks accept them.
     expected: usize,
-    /// In the order of arrival.
+    /// The latencies from call to arrival, in order of arrival.
     latencies: Vec<Duration>,
 }
 
 impl Receiver {
     pub(super) async fn start(address: SocketAddr, uses_tls: bool) -> Result<Self, CliError> {
         let tried = format!("listen on {address}");
-        // Every tenant has its own connections.
+        // Every tenant has its own connections, so the receiver needs many file descriptors.
         let files = getrlimit(Resource::Nofile);
         let current = files.maximum;
         setrlimit(Resource::Nofile, Rlimit { current, ..files })
@@ -132,7 +133,7 @@ impl Receiver {
         lock(&self.arrivals).latencies.len()
     }
 
-    /// The times from call to arrival, without the first `skipped`.
+    /// Returns the latencies from call to arrival, except for the first `skipped`.
     pub(super) fn latencies(&self, skipped: usize) -> Vec<Duration> {
         lock(&self.arrivals).latencies[skipped..].to_vec()
     }
@@ -169,7 +170,7 @@ fn listen(address: SocketAddr) -> std::io::Result<TcpListener> {
     socket.listen(LISTEN_BACKLOG)
 }
 
-/// Returns the server's side of TLS, and its self-signed certificate in PEM format.
+/// Returns a TLS acceptor and its self-signed certificate in PEM format.
 fn tls(address: SocketAddr) -> Result<(TlsAcceptor, String), Box<dyn std::error::Error>> {
     let pair = rcgen::generate_simple_self_signed([address.ip().to_string()])?;
     let config = ServerConfig::builder_with_provider(Arc::new(default_provider()))

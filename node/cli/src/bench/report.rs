@@ -25,7 +25,7 @@ MEMORY    highest peak of any node (with --nodes)";
 /// The results of one run.
 #[derive(Serialize)]
 pub(super) struct Report {
-    /// The number of fresh nodes; none for a running cluster.
+    /// The number of nodes that the benchmark started, or `None` for an existing cluster.
     pub(super) nodes: Option<u32>,
     pub(super) payload_bytes: usize,
     pub(super) machine: Machine,
@@ -58,7 +58,7 @@ pub(super) struct Percentiles {
 }
 
 impl Percentiles {
-    /// Takes the nearest ranks; `None` without any value.
+    /// Computes the percentiles by the nearest-rank method. Returns `None` if `times` is empty.
     pub(super) fn of(mut times: Vec<Duration>) -> Option<Self> {
         times.sort_unstable();
         let at = |percent: usize| {

@@ -12,13 +12,13 @@ use crate::pending::Pending;
 use crate::session::Trying as _;
 use crate::times;
 
-/// The shortest retention.
+/// The shortest retention period that a tenant can have.
 const RETENTION: Duration = Duration::from_secs(24 * 60 * 60);
 const FILTER: &str = "data.total > 100 && ['CH', 'DE'].includes(data.country)";
 /// The number of concurrent calls that create, change or delete the webhooks.
 const CALLS: usize = 64;
 
-/// One webhook. It receives its tenant's events whose type is its name.
+/// One webhook. It receives those events of its tenant whose type equals the webhook's name.
 pub(super) struct Webhook {
     pub(super) tenant: String,
     pub(super) name: String,
@@ -152,7 +152,8 @@ impl Tenants {
                 destination: webhook.name.clone(),
                 ..Default::default()
             };
-            // It may never have been created. If it remains, deleting the tenant reports that.
+            // The error is ignored because the webhook may never have been created. If it still exists, deleting the
+            // tenant fails and reports that.
             Ok(client.delete_destination(request).await.ok())
         })
         .await?;
@@ -168,7 +169,7 @@ impl Tenants {
     }
 }
 
-/// Makes a call for each item, several at a time, up to the first error.
+/// Makes a call for each item, several at a time, and stops at the first error.
 async fn for_each<'a, T, R, F: Future<Output = Result<R, CliError>>>(
     items: &'a [T],
     call: impl Fn(&'a T) -> F,
