@@ -181,7 +181,7 @@ impl<'a> Text<'a> {
         self.starts.get(at).copied().unwrap_or(at)
     }
 
-    /// Returns the length of the longest beginning of `secret` that this text ends with.
+    /// Returns the length of the longest prefix of `secret` that this text ends with.
     fn begun(&self, secret: &[u8]) -> usize {
         let most = secret.len().saturating_sub(1).min(self.bytes.len());
         let mut lengths = (HIDDEN.len()..=most).rev();
