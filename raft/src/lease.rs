@@ -21,7 +21,7 @@ use tokio::sync::{Notify, watch};
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
-use crate::config::LEASE_INTERVAL;
+use crate::config::{LEASE, LEASE_INTERVAL};
 use crate::directory::disk::DiskSpace;
 use crate::error::ReadError;
 use crate::faulty::{self, Bug};
@@ -275,8 +275,11 @@ impl LeaseKeeper {
         decided.unwrap_or_else(|| self.reported().disk.is_some_and(DiskSpace::is_low))
     }
 
-    /// Returns the delivery lag that the leader last announced.
+    /// Returns the delivery lag that the leader last announced, or zero if that was too long ago.
     pub(crate) fn delivery_lag(&self) -> Duration {
+        if self.unanswered().is_none_or(|time| time >= LEASE) {
+            return Duration::ZERO;
+        }
         self.held
             .lock()
             .unwrap_or_else(PoisonError::into_inner)

@@ -27,6 +27,10 @@ async fn a_destination_that_fails_and_recovers_is_told_of_once_under_two_leaders
 
     api.publish(event("acme", "orders.made", "{}")).await.unwrap();
     world.arrived(&desk, 1).await;
+    // The notice would be repeated if the leader died before it recorded the attempt.
+    harness::audit::settled(&api, std::slice::from_ref(&desk), SOON)
+        .await
+        .unwrap();
     let leader = world.cluster.leader().await;
     world.cluster.kill(leader);
     world.receiver.script(&hook.path, Behaviour::default());

@@ -284,6 +284,7 @@ async fn a_tenant_goes_only_when_it_is_empty_and_its_name_begins_anew() {
     let api = world.api();
     let published = api.publish(event("acme", "orders.paid", "{}")).await.unwrap();
     world.arrived(&hook, 1).await;
+    world.comes_to_rest().await;
     let removal = v1::DeleteTenantRequest {
         tenant: "acme".to_owned(),
         version: 0,

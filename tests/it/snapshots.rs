@@ -171,6 +171,7 @@ async fn a_copy_of_the_state_arrives_whole_whoever_is_killed_meanwhile() {
     .await;
     assert!(installed.unwrap() > 0);
     world.arrived(&hook, LARGE).await;
+    world.comes_to_rest().await;
     world.cluster.check();
     same_state_everywhere(&mut world.cluster).await;
 }

@@ -79,7 +79,7 @@ pub(crate) struct Delivery {
     cancel: CancellationToken,
     recorder: JoinHandle<()>,
     outcome: oneshot::Receiver<Result<(), String>>,
-    _attempts: OwnedRuntime,
+    attempts: OwnedRuntime,
 }
 
 impl Delivery {
@@ -146,7 +146,7 @@ impl Delivery {
             cancel,
             recorder,
             outcome,
-            _attempts: attempts,
+            attempts,
         })
     }
 
@@ -155,12 +155,14 @@ impl Delivery {
     /// The node keeps delivering until other nodes have taken over its shards. It then waits for the attempts in flight
     /// and records them. If there are no other members, it stops starting attempts immediately. `cut_off` resolves when
     /// the node gives up on reaching a majority, and nothing is recorded after that.
+    ///
+    /// Returns the runtime of the attempts. It may run the tasks behind scripts and drivers, which calls still use.
     pub(crate) async fn stop(
         mut self,
         limit: Duration,
         other_members: OtherMembers,
         cut_off: impl Future<Output = ()>,
-    ) {
+    ) -> OwnedRuntime {
         let now = Instant::now();
         let until = now + limit;
         let drop_shards_at = match other_members {
@@ -197,5 +199,6 @@ impl Delivery {
                 self.recorder.abort();
             }
         }
+        self.attempts
     }
 }

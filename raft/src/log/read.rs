@@ -9,10 +9,27 @@ use futures::stream;
 use openraft::storage::RaftLogReader;
 
 use crate::log::store::LogStore;
+use crate::supervisor::blocking;
 use crate::types::{LogEntry, TypeConfig, Vote};
 
 /// The number of bytes of entries to read at once, so that a backlog is never loaded in full.
 const READ_BYTES: usize = 1024 * 1024;
+
+/// The number of newest entries that are certainly or almost certainly in memory.
+const CACHED_ENTRIES: u64 = 8;
+
+/// Reads the next entries. Older ones may be on disk, and a slow disk must not block the threads that send heartbeats.
+async fn load(log: &LogStore, start: u64, end: u64) -> io::Result<Vec<LogEntry>> {
+    if start >= end
+        || log
+            .last()
+            .is_none_or(|last| last.index.saturating_sub(start) < CACHED_ENTRIES)
+    {
+        return log.entries(start, end, READ_BYTES);
+    }
+    let log = log.clone();
+    blocking(move || log.entries(start, end, READ_BYTES)).await
+}
 
 fn bounds(range: &impl RangeBounds<u64>) -> (u64, u64) {
     let start = match range.start_bound() {
@@ -42,7 +59,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<LogEntry>> {
-        self.entries(start, end, READ_BYTES)
+        load(self, start, end).await
     }
 
     async fn entries_stream<B>(&mut self, range: B) -> impl Stream<Item = io::Result<LogEntry>> + Send
@@ -57,7 +74,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
             end,
         };
         stream::try_unfold(unread, |mut unread| async move {
-            Ok(unread.next()?.map(|entry| (entry, unread)))
+            Ok(unread.next().await?.map(|entry| (entry, unread)))
         })
     }
 }
@@ -71,11 +88,11 @@ struct Unread {
 }
 
 impl Unread {
-    fn next(&mut self) -> io::Result<Option<LogEntry>> {
+    async fn next(&mut self) -> io::Result<Option<LogEntry>> {
         if let Some(entry) = self.loaded.next() {
             return Ok(Some(entry));
         }
-        self.loaded = self.log.entries(self.next, self.end, READ_BYTES)?.into_iter();
+        self.loaded = load(&self.log, self.next, self.end).await?.into_iter();
         match self.loaded.as_slice().last() {
             Some(last) => self.next = last.log_id.index + 1,
             None => return Ok(None),

@@ -86,6 +86,8 @@ pub(crate) struct Context<'t, 'b> {
     pub(crate) change_chain: ChangeChain,
     /// For each order group that the entry has read, an event below which it has no delivery; filled by `ordering`.
     pub(crate) group_starts: BTreeMap<OrderedKey, EventSeq>,
+    /// The cluster time before any command advanced it.
+    began: Timestamp,
     events: u32,
     counting: Option<CauseCounting>,
     tenant_context: BTreeMap<(Partition, TenantNo), Option<TenantContext>>,
@@ -117,6 +119,7 @@ impl<'t, 'b> Context<'t, 'b> {
             record_order: RecordOrder::default(),
             change_chain: ChangeChain::default(),
             group_starts: BTreeMap::new(),
+            began: now,
             events: 0,
             counting: None,
             tenant_context: BTreeMap::new(),
@@ -297,7 +300,7 @@ impl<'t, 'b> Context<'t, 'b> {
     /// earliest due time for each queue.
     pub(crate) fn finish(self) -> Result<Vec<Hint>, StoreError> {
         let health = self.tally.write(self.txn)?;
-        let health = health.into_iter().map(|of| Hint::Health { of, at: self.now });
+        let health = health.into_iter().map(|of| Hint::Health { of, at: self.began });
         self.change_chain.write(self.txn, self.format)?;
         let index = self.index.0 + self.id_offset;
         self.record_order.write(self.txn, self.now, index);

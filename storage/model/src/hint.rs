@@ -41,7 +41,7 @@ pub enum Hint {
     Health {
         /// The destination.
         of: DestinationRef,
-        /// The cluster time of the change.
+        /// The cluster time of the entry. The change has this time or a later one.
         at: Timestamp,
     },
     /// A destination was created or changed, for example paused, resumed or disabled.

@@ -28,7 +28,7 @@ use crate::delivery::batching::Collector;
 use crate::delivery::inspect::{Inspection, inspect};
 use crate::delivery::launch::Launcher;
 use crate::delivery::link_cache::{LinkCache, Opened};
-use crate::delivery::load::LoadMeter;
+use crate::delivery::load::{LoadMeter, ThreadTimes};
 use crate::delivery::message::{Message, Shutdown};
 use crate::delivery::owned_shards::OwnedShards;
 use crate::delivery::pace::PaceLimits;
@@ -140,10 +140,7 @@ impl DeliveryLoop {
                 Some(event) = self.messages.recv() => self.on_message(event),
                 () = tokio::time::sleep(wait) => {}
             }
-            // Waiting for the recorder counts as a delay that this node causes.
-            if !self.queue.waits_for_recorder() {
-                self.idle_at = Instant::now();
-            }
+            self.idle_at = Instant::now();
         }
     }
 
@@ -345,7 +342,12 @@ impl DeliveryLoop {
                     decided: now,
                     window_over,
                 };
-                let late = now.since(row.0).as_duration();
+                // The wait for a rate limit is intended.
+                let late = if rate == 0 {
+                    now.since(row.0).as_duration()
+                } else {
+                    Duration::ZERO
+                };
                 self.launcher
                     .launch(job, slots, view.applied(), late, self.idle_at);
             }
@@ -386,7 +388,7 @@ impl DeliveryLoop {
             .oldest_due()
             .map_or(Duration::ZERO, |due| self.state_now().since(due).as_duration());
         let shards = self.owned.count();
-        let load = Some(self.load.report(elapsed));
+        let load = Some(self.load.report(elapsed, ThreadTimes::now()));
         self.replica().report_work(Work {
             depth,
             oldest_due_age: age,

@@ -1,5 +1,5 @@
 //! Measures a node's delivery rate, and how late its deliveries are for lack of CPU. The leader uses the rate to
-//! balance shards, and the lag slows down batch publishers. The logic is pure.
+//! balance shards, and the lag slows down batch publishers.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -31,10 +31,32 @@ pub(crate) struct Timing {
     pub(crate) took: Duration,
 }
 
+/// How long a thread has been running, and how long it has waited for a core.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct ThreadTimes {
+    running: Duration,
+    waiting: Duration,
+}
+
+impl ThreadTimes {
+    /// Returns the times of the calling thread, if the kernel reports them.
+    pub(crate) fn now() -> Option<Self> {
+        let text = std::fs::read_to_string("/proc/thread-self/schedstat").ok()?;
+        let mut times = text
+            .split(' ')
+            .map(|nanos| nanos.parse().ok().map(Duration::from_nanos));
+        Some(Self {
+            running: times.next()??,
+            waiting: times.next()??,
+        })
+    }
+}
+
 /// The measurements of one node.
 #[derive(Debug, Default)]
 pub(crate) struct LoadMeter {
     rates: HashMap<ShardId, f64>,
+    thread: ThreadTimes,
     // The sums since the last report.
     delivered: HashMap<ShardId, usize>,
     exchanges: u32,
@@ -47,13 +69,20 @@ impl LoadMeter {
         *self.delivered.entry(shard).or_default() += delivered;
         self.exchanges += 1;
         // If nearly all of the time is spent waiting for the receiver, more CPU would not shorten its backlog.
-        if timing.overhead >= OVERHEAD_MIN.max(timing.took / 4) {
+        if delivered > 0 && timing.overhead >= OVERHEAD_MIN.max(timing.took / 4) {
             self.lag += timing.late.saturating_sub(ON_TIME).min(LATE_MAX);
         }
     }
 
-    /// Returns the current load. `elapsed` is the time since the last report.
-    pub(crate) fn report(&mut self, elapsed: Duration) -> DeliveryLoad {
+    /// Returns the current load. `elapsed` is the time since the last report, and `thread` has the times of the delivery
+    /// loop's thread. There is no lag while that thread finds a free core.
+    pub(crate) fn report(&mut self, elapsed: Duration, thread: Option<ThreadTimes>) -> DeliveryLoad {
+        if let Some(now) = thread {
+            let before = std::mem::replace(&mut self.thread, now);
+            if now.waiting.saturating_sub(before.waiting) < now.running.saturating_sub(before.running) / 2 {
+                self.lag = Duration::ZERO;
+            }
+        }
         let seconds = elapsed.as_secs_f64().max(0.001);
         let weight = 1.0 - (-seconds / AVERAGE_OVER.as_secs_f64()).exp();
         self.rates.values_mut().for_each(|rate| *rate *= 1.0 - weight);
@@ -98,8 +127,8 @@ mod tests {
             took: Duration::from_millis(took_ms),
         };
         (0..exchanges).for_each(|_| meter.add(shard(1), 1, timing));
-        let lag = meter.report(STEP).lag;
-        assert_eq!(meter.report(STEP).lag, Duration::ZERO);
+        let lag = meter.report(STEP, None).lag;
+        assert_eq!(meter.report(STEP, None).lag, Duration::ZERO);
         lag
     }
 
@@ -108,7 +137,7 @@ mod tests {
         let mut meter = LoadMeter::default();
         let mut step = |shards: u16| {
             (1..=shards).for_each(|number| meter.add(shard(number), number.into(), Timing::default()));
-            meter.report(STEP)
+            meter.report(STEP, None)
         };
 
         let busy = (0..120).map(|_| step(10)).last().unwrap();
@@ -132,5 +161,26 @@ mod tests {
         assert_eq!(lag_of(500, 90, 5000, 2), Duration::ZERO, "on time");
         assert_eq!(lag_of(500, 2100, 5000, 100), Duration::ZERO, "a slow receiver");
         assert_eq!(lag_of(500, 2100, 100, 0), Duration::ZERO, "an idle machine");
+    }
+
+    #[test]
+    fn there_is_no_lag_while_the_delivery_thread_finds_a_core() {
+        let mut meter = LoadMeter::default();
+        let timing = Timing {
+            late: Duration::from_secs(2),
+            overhead: Duration::from_millis(5),
+            took: Duration::ZERO,
+        };
+
+        let has_lag = [(100, 10), (200, 110), (300, 120)].map(|(running, waiting)| {
+            meter.add(shard(1), 1, timing);
+            let [running, waiting] = [running, waiting].map(Duration::from_millis);
+            !meter
+                .report(STEP, Some(ThreadTimes { running, waiting }))
+                .lag
+                .is_zero()
+        });
+
+        assert_eq!(has_lag, [false, true, false]);
     }
 }

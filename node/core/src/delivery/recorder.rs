@@ -14,6 +14,7 @@ use pushrail_model::attempt::Attempt;
 use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::{EventSeq, LogIndex};
 use pushrail_model::limits::{COMMAND_ATTEMPTS_MAX, ENTRY_BYTES_WANTED};
+use pushrail_model::outcome::{Observed, Outcome};
 use pushrail_model::response::{AttemptAnswer, Response};
 use pushrail_model::verdict::Verdict;
 use pushrail_raft::error::ReadError;
@@ -200,16 +201,30 @@ fn take_proposal(waiting: &mut VecDeque<CompletedAttempt>) -> Vec<CompletedAttem
     let mut bytes = 0;
     let mut taken = Vec::new();
     while let Some(completed) = waiting.front() {
-        let observed = &completed.attempt.observed;
-        bytes += ATTEMPT_BYTES + observed.excerpt.len() + observed.detail.len();
-        let transformed = completed.attempt.transformed.as_ref();
-        bytes += transformed.map_or(0, |sent| sent.body.bytes.len() + sent.request.bytes.len());
+        bytes += size(&completed.attempt);
         if taken.len() == PROPOSAL_ATTEMPTS_MAX || (bytes > PROPOSAL_BYTES_WANTED && !taken.is_empty()) {
             break;
         }
         taken.extend(waiting.pop_front());
     }
     taken
+}
+
+/// Returns the approximate size of an attempt in a command. It counts every field whose length can vary.
+fn size(attempt: &Attempt) -> usize {
+    let observed = |observed: &Observed| ATTEMPT_BYTES + observed.excerpt.len() + observed.detail.len();
+    let why = match &attempt.outcome {
+        Outcome::Failed(failure) => failure.why.len(),
+        Outcome::Delivered => 0,
+    };
+    let refusals = attempt.refusals.iter();
+    let refusals = refusals.map(|refusal| observed(&refusal.observed) + refusal.failure.why.len());
+    let transformed = attempt.transformed.as_ref();
+    observed(&attempt.observed)
+        + why
+        + refusals.sum::<usize>()
+        + attempt.event_type.as_ref().map_or(0, |name| name.as_str().len())
+        + transformed.map_or(0, |sent| sent.body.bytes.len() + sent.request.bytes.len())
 }
 
 /// Returns the commands for attempts that are sorted by partition.

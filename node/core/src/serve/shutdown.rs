@@ -35,7 +35,7 @@ impl Running {
             OtherMembers::None
         };
         // Order: calls in progress and finished attempts still need the replica.
-        tokio::join!(
+        let ((), _attempts) = tokio::join!(
             self.api_listener.stop(CALLS_LIMIT.min(limit)),
             self.delivery
                 .stop(limit, other_members, quorum_lost(self.replica.clone()))

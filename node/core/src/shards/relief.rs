@@ -18,6 +18,8 @@ const DIFFERENCE_MIN: u32 = 100;
 /// How long a node must be overloaded before shards are swapped. After a swap, this also gives the reported rates time
 /// to adjust.
 const LASTS: Duration = Duration::from_secs(10);
+/// After a longer gap between two checks, it is unknown whether an overload has lasted.
+const GAP_MAX: Duration = Duration::from_secs(2);
 /// How long a shard stays on the node to which it was moved.
 const STAYS: Duration = Duration::from_secs(10 * 60);
 
@@ -25,7 +27,10 @@ const STAYS: Duration = Duration::from_secs(10 * 60);
 #[derive(Debug, Default)]
 pub(crate) struct Relief {
     overloaded: Option<(NodeId, Instant)>,
+    checked: Option<Instant>,
     moved: BTreeMap<ShardId, Instant>,
+    /// The rate that each node must reach before it gets more busy shards. A node that cannot deliver looks idle.
+    expected: BTreeMap<NodeId, (u32, Instant)>,
 }
 
 impl Relief {
@@ -47,7 +52,17 @@ impl Relief {
             .iter()
             .map(|(node, load)| (*node, load.deliveries_per_second));
         let mut rates: BTreeMap<NodeId, u32> = rates.collect();
-        let before = self.overloaded.take();
+        self.expected.retain(|_, (_, at)| now.duration_since(*at) < STAYS);
+        rates.retain(|node, rate| {
+            self.expected
+                .get(node)
+                .is_none_or(|(expected, _)| *rate >= *expected)
+        });
+        let is_continuous = self
+            .checked
+            .replace(now)
+            .is_some_and(|at| now.duration_since(at) <= GAP_MAX);
+        let before = self.overloaded.take().filter(|_| is_continuous);
         let Some((heavy, _)) = rates
             .iter()
             .max_by_key(|(_, rate)| **rate)
@@ -88,6 +103,8 @@ impl Relief {
             };
             rates.entry(heavy).and_modify(|total| *total -= rate);
             rates.entry(light).and_modify(|total| *total += rate);
+            let before = loads[&light].deliveries_per_second;
+            self.expected.insert(light, (before.midpoint(rates[&light]), now));
             self.moved.extend([(busy, now), (idle, now)]);
             swaps.push([(busy, light), (idle, heavy)]);
         }
@@ -158,5 +175,27 @@ mod tests {
         assert_eq!(simulate(&[5000], |_| true).1, 0);
         assert_eq!(simulate(&[30; 3], |_| true).1, 0);
         assert_eq!(simulate(&[500; 6], |second| second % 20 < 8).1, 0);
+    }
+
+    #[test]
+    fn a_node_that_does_not_deliver_what_it_got_gets_no_more() {
+        let nodes = [NODES[0], NODES[1]];
+        let mut at = plan(&nodes.into(), &BTreeMap::new());
+        let (mut relief, start) = (Relief::default(), Instant::now());
+
+        let rounds = (0..300).filter(|second| {
+            let own = at.iter().filter(|(_, node)| **node == nodes[0]);
+            let busy = DeliveryLoad {
+                deliveries_per_second: 4000,
+                busiest: own.step_by(9).take(8).map(|(shard, _)| (*shard, 500)).collect(),
+                lag: Duration::ZERO,
+            };
+            let loads = [(nodes[0], busy), (nodes[1], DeliveryLoad::default())].into();
+            let swaps = relief.swaps(&at, &loads, start + Duration::from_secs(*second));
+            at.extend(swaps.iter().flatten().copied());
+            !swaps.is_empty()
+        });
+
+        assert_eq!(rounds.count(), 1);
     }
 }

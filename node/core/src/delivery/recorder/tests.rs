@@ -1,9 +1,9 @@
 //! Tests when the recorder proposes which attempts.
 
 use bytes::Bytes;
+use pushrail_model::attempt::Refusal;
 use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::ids::{AttemptNumber, DestinationNo, Epoch, NodeId, Run, TenantNo};
-use pushrail_model::outcome::{Observed, Outcome};
 use pushrail_model::shard::{Partition, ShardId};
 use pushrail_model::time::{Span, Timestamp};
 
@@ -140,4 +140,29 @@ fn a_command_holds_a_bounded_number_of_attempts_of_one_partition() {
     });
 
     assert_eq!(shapes.collect::<Vec<_>>(), [(0, 256), (0, 256), (0, 87), (7, 1)]);
+}
+
+#[test]
+fn the_responses_of_rejected_batches_count_towards_the_size() {
+    let rejected = |index| {
+        let mut completed = completed_attempt(index, 0);
+        completed.attempt.refusals.push(Refusal {
+            first: completed.attempt.delivery.seq,
+            place: 0,
+            start: Timestamp::ZERO,
+            took: Span::ZERO,
+            events: 8,
+            failure: pushrail_adapters::rules::unknown_kind(),
+            observed: completed_attempt(index, 16 * 1024).attempt.observed,
+        });
+        completed
+    };
+
+    let taken = take_proposal(&mut (0..1000).map(rejected).collect());
+
+    assert!(
+        taken.len() * 16 * 1024 <= PROPOSAL_BYTES_WANTED,
+        "{}",
+        taken.len()
+    );
 }
