@@ -144,7 +144,7 @@ fn an_entry_that_is_no_key_is_refused_without_repeating_it() {
     ] {
         let error = Keyring::parse(&wrong, "credentials.keys").unwrap_err();
         let words = error.to_string();
-        assert!(words.starts_with("key 1 of credentials.keys"), "{words}");
+        assert!(words.starts_with("key 1 in credentials.keys"), "{words}");
         assert!(!words.contains("c2VjcmV0") && !words.contains("AQEB"), "{words}");
     }
     let twice = format!("a:{},a:{}", encoded(1), encoded(2));

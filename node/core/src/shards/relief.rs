@@ -128,7 +128,7 @@ mod tests {
     const NODES: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 
     /// Simulates an hour of balancing. Node 1 initially owns shards with these rates, and `is_busy` returns whether
-    /// they deliver in a given second. Returns the nodes' sorted rates and the number of swaps.
+    /// they deliver in a given second. Returns the nodes' sorted rates and the number of times that a busy shard moved.
     fn simulate(rates: &[u32], is_busy: impl Fn(u64) -> bool) -> (Vec<u32>, usize) {
         let mut at = plan(&NODES.into(), &BTreeMap::new());
         let of_first = at
@@ -152,7 +152,11 @@ mod tests {
             if second % 300 == 299 && swaps.is_empty() {
                 swaps = spread(&at, &relief.fixed(&loads), 64);
             }
-            count += swaps.len();
+            count += swaps
+                .iter()
+                .flatten()
+                .filter(|(shard, _)| rates.contains_key(shard))
+                .count();
             at.extend(swaps.into_iter().flatten());
         }
         assert!(plan(&NODES.into(), &at).is_empty(), "the counts are still even");

@@ -137,12 +137,19 @@ mod tests {
     }
 
     #[test]
-    fn slots_stay_spread_when_a_node_leaves_and_returns() {
+    fn few_swaps_are_needed_when_a_node_leaves_and_returns() {
         for count in 3..=5 {
             let mut at = plan(&nodes(count), &BTreeMap::new());
             for live in [count - 1, count] {
                 at.extend(plan(&nodes(live), &at));
+                let swaps = spread(&at, &BTreeSet::new(), 64);
 
+                assert!(
+                    swaps.len() <= 16,
+                    "{} swaps for {live} of {count} nodes",
+                    swaps.len()
+                );
+                at.extend(swaps.into_iter().flatten());
                 assert!(is_even(&at), "{live} of {count} nodes");
             }
         }

@@ -301,7 +301,7 @@ async fn a_whole_log_of_another_directory_or_from_before_the_last_start_is_found
     let before = image(node.path(), Path::new(""));
     drop(open(node.path(), 1).unwrap());
 
-    for (log, told) in [(&namesake, "another data directory"), (&before, "older copy")] {
+    for (log, told) in [(&namesake, "a different data directory"), (&before, "older copy")] {
         let image = image(node.path(), Path::new(""));
         put_log(log.path(), image.path());
 
