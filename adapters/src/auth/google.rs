@@ -34,7 +34,7 @@ pub(crate) const KEY_FILE: &[Field] = &[
         name: "client_email",
         form: Form::Text(Form::WORD),
         presence: Presence::Required,
-        docs: "The service account's address. Pass the whole key file as the credential, unchanged.",
+        docs: "The service account's email address, from its JSON key file.",
         example: "pushrail@acme-prod.iam.gserviceaccount.com",
     },
     Field {
@@ -44,7 +44,7 @@ pub(crate) const KEY_FILE: &[Field] = &[
             check: |text| Key::parse(text).map(drop),
         }),
         presence: Presence::Required,
-        docs: "The service account's private key.",
+        docs: "The service account's private key, from the same key file.",
         example: "-----BEGIN PRIVATE KEY-----",
     },
     other("private_key_id", "The id of that key.", "4f0c"),

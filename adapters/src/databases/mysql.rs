@@ -47,7 +47,7 @@ pub struct MySql;
 static SPEC: Spec = Spec {
     kind: "mysql",
     family: Family::Databases,
-    summary: "Events as rows of a MySQL or MariaDB table, many in one insert.",
+    summary: "Writes events as rows to a MySQL or MariaDB table.",
     settings: &[
         Field {
             name: "url",
@@ -56,8 +56,10 @@ static SPEC: Spec = Spec {
                 port: PORT,
             },
             presence: Presence::Required,
-            docs: "The server and the database. The option `ssl-mode` is `VERIFY_IDENTITY` by default; see the section \
-                   on TLS.",
+            docs: "The server and the database. By default, the connection uses TLS and the server's certificate is \
+                   verified. Add `?ssl-mode=VERIFY_CA` to accept any host name in a certificate issued by \
+                   `ca_certificate`, `?ssl-mode=REQUIRED` to skip the verification, or `?ssl-mode=DISABLED` to \
+                   connect without TLS.",
             example: "mysql://db.example.com:3306/shop",
         },
         Field {
@@ -90,7 +92,8 @@ static SPEC: Spec = Spec {
     ],
     batch: BATCH,
     rate: 0,
-    repeat: "the column of the event's id is in a unique key of the table, and an existing row is left unchanged",
+    repeat: "you must create a primary key or unique key on the column that stores the event's id; Pushrail then \
+             skips an event that already has a row",
     own_rules: &[rules::RULES, crate::rules::OTHER_CODE, crate::rules::DRIVER],
 };
 

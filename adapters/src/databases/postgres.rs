@@ -46,7 +46,7 @@ pub struct Postgres;
 static SPEC: Spec = Spec {
     kind: "postgres",
     family: Family::Databases,
-    summary: "Events as rows of a PostgreSQL table, many in one insert.",
+    summary: "Writes events as rows to a PostgreSQL table.",
     settings: &[
         Field {
             name: "url",
@@ -55,8 +55,9 @@ static SPEC: Spec = Spec {
                 port: PORT,
             },
             presence: Presence::Required,
-            docs: "The hosts and the database, as for `psql`. The option `sslmode` is `verify-full` by default; see \
-                   the section on TLS.",
+            docs: "The hosts and the database. By default, the connection uses TLS and the server's certificate is \
+                   verified. Add `?sslmode=require` to skip the verification, or `?sslmode=disable` to connect \
+                   without TLS.",
             example: "postgres://db.example.com:5432/shop",
         },
         Field {
@@ -89,7 +90,8 @@ static SPEC: Spec = Spec {
     ],
     batch: BATCH,
     rate: 0,
-    repeat: "the column of the event's id is in a unique key of the table, and an existing row is left unchanged",
+    repeat: "you must create a primary key or unique key on the column that stores the event's id; Pushrail then \
+             skips an event that already has a row",
     own_rules: &[rules::RULES, crate::rules::OTHER_CODE, crate::rules::DRIVER],
 };
 

@@ -24,8 +24,8 @@ pub(crate) const CA_CERTIFICATE: Field = Field {
         check: |text| certificates(text).map(drop),
     }),
     presence: Presence::Default(""),
-    docs: "A private authority's or the server's own certificate, trusted in addition to the public authorities. Use \
-           `--set ca_certificate=\"$(cat ca.pem)\"`.",
+    docs: "The certificate of a private certificate authority, or the server's own, to trust in addition to the \
+           public authorities. Give the content of the PEM file, not its path.",
     example: "-----BEGIN CERTIFICATE-----",
 };
 

@@ -69,7 +69,7 @@ const KEY: Text = Text {
 static SPEC: Spec = Spec {
     kind: "kafka",
     family: Family::Queues,
-    summary: "Events as records of a Kafka topic.",
+    summary: "Writes events as records to a Kafka topic.",
     settings: &[
         Field {
             name: "brokers",

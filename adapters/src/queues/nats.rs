@@ -41,7 +41,7 @@ pub struct Nats;
 static SPEC: Spec = Spec {
     kind: "nats",
     family: Family::Queues,
-    summary: "Events as messages of a NATS JetStream stream.",
+    summary: "Publishes events as messages to a NATS JetStream stream.",
     settings: &[
         Field {
             name: "url",
@@ -77,7 +77,8 @@ static SPEC: Spec = Spec {
                 },
             }),
             presence: Presence::Default(""),
-            docs: "The output of `nsc generate creds`. Without it, Pushrail logs in with `seed`, `token` or `user`.",
+            docs: "The content of the user's `.creds` file. Without it, Pushrail logs in with `seed`, `token` or \
+                   `user`.",
             example: "-----BEGIN NATS USER JWT-----",
         },
         Field {
@@ -118,7 +119,8 @@ static SPEC: Spec = Spec {
     ],
     batch: BATCH,
     rate: 0,
-    repeat: "the header `Nats-Msg-Id` is the event's id; a repeat within the stream's `duplicate_window` adds a dot and a digest",
+    repeat: "the header `Nats-Msg-Id` is the event's id; a repeat within the stream's `duplicate_window` has a dot \
+             and a digest after the id, so compare the part before the dot",
     own_rules: &[rules::RULES, crate::rules::OTHER_CODE],
 };
 

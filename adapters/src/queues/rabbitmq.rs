@@ -54,7 +54,7 @@ pub struct RabbitMq;
 static SPEC: Spec = Spec {
     kind: "rabbitmq",
     family: Family::Queues,
-    summary: "Events as messages of a RabbitMQ exchange.",
+    summary: "Publishes events as messages to a RabbitMQ exchange.",
     settings: &[
         Field {
             name: "url",

@@ -52,7 +52,7 @@ pub struct Sqs;
 static SPEC: Spec = Spec {
     kind: "sqs",
     family: Family::Queues,
-    summary: "Events as messages of an Amazon SQS queue.",
+    summary: "Sends events as messages to an Amazon SQS queue.",
     settings: &[
         Field {
             name: "url",

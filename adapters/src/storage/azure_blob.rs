@@ -52,7 +52,7 @@ const CONTAINER: Text = Text {
 static SPEC: Spec = Spec {
     kind: "azure_blob",
     family: Family::Storage,
-    summary: "Events as blobs in a container of Azure Storage.",
+    summary: "Writes events as blobs to an Azure Storage container.",
     settings: &[
         Field {
             name: "container",

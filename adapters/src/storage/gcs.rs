@@ -48,7 +48,7 @@ const BUCKET: Text = Text {
 static SPEC: Spec = Spec {
     kind: "gcs",
     family: Family::Storage,
-    summary: "Events as objects in a bucket of Google Cloud Storage.",
+    summary: "Writes events as objects to a Google Cloud Storage bucket.",
     settings: &[
         Field {
             name: "bucket",

@@ -38,7 +38,7 @@ pub struct S3;
 static SPEC: Spec = Spec {
     kind: "s3",
     family: Family::Storage,
-    summary: "Events as objects in a bucket of Amazon S3 or a compatible store.",
+    summary: "Writes events as objects to a bucket in Amazon S3 or a compatible store.",
     settings: &[
         Field {
             name: "bucket",
@@ -84,8 +84,8 @@ static SPEC: Spec = Spec {
             name: "kms_key_id",
             form: Form::Text(KMS_KEY),
             presence: Presence::Default(""),
-            docs: "The KMS key that encrypts the objects. It implies `encryption=aws:kms`. Without it, `aws:kms` uses \
-                   Amazon's managed key, even if the bucket has a default key.",
+            docs: "The KMS key that encrypts the objects. It implies that `encryption` is `aws:kms`. Without it, \
+                   `aws:kms` uses Amazon's managed key, even if the bucket has a default key.",
             example: "arn:aws:kms:eu-central-1:123456789012:key/1234abcd-12ab-34cd-56ef-1234567890ab",
         },
         objects::BATCHES,

@@ -35,7 +35,7 @@ pub(super) const RULES: &[Rule] = &[
     rule(
         On::Code(OBJECT_EXISTS),
         Class::Delivered,
-        "the store reported that the object exists; see Repeats on the type's page",
+        "the store reported that the object already exists",
     ),
     rule(
         On::Code(TEST_OBJECT_EXISTS),

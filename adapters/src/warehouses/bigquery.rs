@@ -89,7 +89,7 @@ const TABLE: Text = Text {
 static SPEC: Spec = Spec {
     kind: "bigquery",
     family: Family::Warehouses,
-    summary: "Events as rows of a BigQuery table.",
+    summary: "Writes events as rows to a BigQuery table.",
     settings: &[
         Field {
             name: "project",

@@ -48,7 +48,7 @@ pub struct ClickHouse;
 static SPEC: Spec = Spec {
     kind: "clickhouse",
     family: Family::Warehouses,
-    summary: "Events as rows of a ClickHouse table, many in one insert over HTTP.",
+    summary: "Writes events as rows to a ClickHouse table.",
     settings: &[
         Field {
             name: "url",
@@ -94,7 +94,8 @@ static SPEC: Spec = Spec {
     ],
     batch: BATCH,
     rate: 0,
-    repeat: "the column `event_id` holds the event's id; a ReplacingMergeTree ordered by it keeps one row of each event",
+    repeat: "create the table as a ReplacingMergeTree ordered by the column `event_id`; ClickHouse then eventually \
+             keeps one row for each event",
     own_rules: &[rules::RULES, OTHER_CODE],
 };
 

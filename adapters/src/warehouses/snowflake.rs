@@ -64,7 +64,7 @@ const ACCOUNT: Text = Text {
 static SPEC: Spec = Spec {
     kind: "snowflake",
     family: Family::Warehouses,
-    summary: "Events as rows of a Snowflake table, many in one statement.",
+    summary: "Writes events as rows to a Snowflake table.",
     settings: &[
         Field {
             name: "account",

@@ -37,8 +37,8 @@ static SPEC: Spec = Spec {
             name: "url",
             form: Form::Url,
             presence: Presence::Required,
-            docs: "The URL to which events are sent. It must have a public address, unless the cluster's configuration \
-                   allows others.",
+            docs: "The URL to which events are sent. It must have a public address, unless the operator of this \
+                   service allows others.",
             example: "https://example.com/hooks/pushrail",
         },
         Field {
