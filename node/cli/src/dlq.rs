@@ -97,7 +97,8 @@ pub(crate) struct List {
     /// Count dead letters by cause instead of listing them
     #[arg(long, conflicts_with_all = ["cause", "status", "event_type", "since", "until", "oldest_first"])]
     by_cause: bool,
-    /// Only dead letters whose last attempt failed with this cause
+    /// Only dead letters whose last attempt failed with this cause. `bystander`: another event in the batch failed.
+    /// `duplicate`: the receiver already had the event. `missing`: the URL, table or queue does not exist
     #[arg(long, value_parser = filter_args::cause())]
     cause: Option<Cause>,
     /// Only dead letters whose last attempt had this response status, such as 401
@@ -126,7 +127,8 @@ pub(crate) struct Which {
     /// ID of the destination. Requires --all
     #[arg(long, value_parser = text, requires = "all", conflicts_with = "deliveries")]
     destination: Option<String>,
-    /// Only dead letters whose last attempt failed with this cause
+    /// Only dead letters whose last attempt failed with this cause. `bystander`: another event in the batch failed.
+    /// `duplicate`: the receiver already had the event. `missing`: the URL, table or queue does not exist
     #[arg(long, value_parser = filter_args::cause(), requires = "all", conflicts_with = "deliveries")]
     cause: Option<Cause>,
     /// Wait for the job to finish, and print its progress

@@ -112,6 +112,10 @@ Examples:
         request: RequestId,
     },
     /// List all tenants
+    #[command(after_help = "\
+Examples:
+  pushrail tenants list
+  pushrail tenants list --all -o name")]
     List {
         #[command(flatten)]
         pages: Pages,

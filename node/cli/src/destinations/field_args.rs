@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::Args;
 use clap::builder::StringValueParser;
 use pushrail_api::v1::{
-    CreateDestinationRequest, Destination, HealthStatus, Labels, ListDestinationsRequest,
+    CreateDestinationRequest, Destination, DestinationState, HealthStatus, Labels, ListDestinationsRequest,
     UpdateDestinationRequest,
 };
 use pushrail_model::limits;
@@ -28,7 +28,8 @@ use crate::times;
 /// The shared flags.
 #[derive(Debug, Args)]
 pub(super) struct FieldArgs {
-    /// Maximum number of concurrent requests, from 1 to 256. Snowflake treats 16 as 2 [new destinations: 16]
+    /// Maximum number of concurrent requests, from 1 to 256. For Snowflake, the default is 2, and setting 16 also
+    /// selects that default [new destinations: 16]
     #[arg(long, value_name = "NUMBER", value_parser = number(1, limits::DESTINATION_CONCURRENCY_MAX))]
     concurrency: Option<u32>,
     /// Maximum number of events per second, on average. 0 means no limit, unless the destination type has its own
@@ -183,13 +184,20 @@ pub(super) fn rows(destination: &Destination) -> Vec<(&'static str, String)> {
     ]
 }
 
-/// Describes when the destination is disabled automatically.
+/// Describes whether the destination is disabled, and when that happens automatically.
 fn disabled(destination: &Destination) -> String {
     let after = destination
         .disable_after
         .and_then(|after| Duration::try_from(after).ok());
-    match after.filter(|after| !after.is_zero()) {
-        Some(after) => format!("when every attempt has failed for {}", show_duration(after)),
+    let condition = match after.filter(|after| !after.is_zero()) {
+        Some(after) => format!("if every attempt fails for {}", show_duration(after)),
         None => "only if the receiver requests it".to_owned(),
+    };
+    match destination.state() {
+        DestinationState::Disabled => format!("yes; once resumed, it will be disabled again {condition}"),
+        DestinationState::Active
+        | DestinationState::Paused
+        | DestinationState::Removed
+        | DestinationState::Unspecified => format!("no; it will be disabled {condition}"),
     }
 }

@@ -125,9 +125,11 @@ pub(super) fn retries(policy: Option<&RetryPolicy>) -> String {
         return String::new();
     };
     let length = |length| times::length_of(length).map(times::length).unwrap_or_default();
+    let window = length(policy.window);
     let waits = match &policy.waits {
         Some(retry_policy::Waits::Exponential(waits)) => format!(
-            "{} after {} × {}ⁿ (jitter 50–100 %), each at most {}",
+            "up to {} within {window}; the delay starts at {}, grows by a factor of {} up to {}, \
+             and is randomly shortened by up to half",
             format::count(
                 usize::try_from(waits.retries()).unwrap_or_default(),
                 "retry",
@@ -137,16 +139,15 @@ pub(super) fn retries(policy: Option<&RetryPolicy>) -> String {
             waits.factor,
             length(waits.cap)
         ),
-        Some(retry_policy::Waits::Explicit(waits)) if waits.waits.is_empty() => "none".to_owned(),
+        Some(retry_policy::Waits::Explicit(waits)) if waits.waits.is_empty() => return "none".to_owned(),
         Some(retry_policy::Waits::Explicit(waits)) => {
             let waits: Vec<String> = waits.waits.iter().map(|wait| length(Some(*wait))).collect();
-            format!("after {}", waits.join(", "))
+            format!("within {window}, with delays of {}", waits.join(", "))
         }
-        None => String::new(),
+        None => format!("within {window}"),
     };
     format!(
-        "{waits}; within {}; at least {} after an overload",
-        length(policy.window),
+        "{waits}; if the receiver is overloaded, the delay is at least {}",
         length(policy.floor)
     )
 }
@@ -173,8 +174,8 @@ mod tests {
 
         assert_eq!(
             retries(Some(&policy)),
-            "10 retries after 5.0 s × 4ⁿ (jitter 50–100 %), each at most 6 h; within 1 d; \
-             at least 1 m after an overload"
+            "up to 10 retries within 1 d; the delay starts at 5.0 s, grows by a factor of 4 up to 6 h, \
+             and is randomly shortened by up to half; if the receiver is overloaded, the delay is at least 1 m"
         );
     }
 }

@@ -43,6 +43,10 @@ impl Operations {
         }
         let is_of_tenant = role.is_some_and(Role::is_of_tenant);
         let tenant: Option<TenantId> = match (is_of_tenant, request.tenant.as_str()) {
+            (true, "") => {
+                validator.reject("tenant", "is required, because this role applies to one tenant");
+                None
+            }
             (true, tenant) => validator.id("tenant", tenant),
             (false, "") => None,
             (false, _) => {
