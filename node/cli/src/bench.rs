@@ -24,6 +24,7 @@ use crate::bench::report::{Measured, Report};
 use crate::bench::tenants::Tenants;
 use crate::connection_args::{ConnectionArgs, Format, number};
 use crate::error::CliError;
+use crate::pending::Pending;
 use crate::session::Session;
 use crate::times;
 
@@ -31,7 +32,7 @@ use crate::times;
 #[derive(Debug, Args)]
 #[command(args_override_self = true)]
 #[command(after_help = "\
-The benchmark loads the cluster fully, which slows down other tenants. Each mode creates its own tenants and deletes
+The benchmark loads the cluster fully, which slows down other tenants. Each mode creates its own tenants and deletes \
 them afterwards. Their events stay on disk for a day.
 
 Examples:
@@ -55,7 +56,7 @@ pub(crate) struct Options {
     #[arg(long, value_name = "NUMBER", value_parser = number(1, 5))]
     nodes: Option<u32>,
     /// The binary that these nodes run, to compare versions [default: this one]
-    #[arg(long, value_name = "PATH", requires = "nodes")]
+    #[arg(long, value_name = "PATH", requires = "nodes", conflicts_with = "listen")]
     program: Option<PathBuf>,
     /// A directory on the disk to measure. With --nodes, the nodes store their data there
     #[arg(long, value_name = "DIR", default_value = "/var/tmp")]
@@ -72,15 +73,16 @@ pub(crate) struct Options {
     /// Size of a payload
     #[arg(long, value_name = "SIZE", default_value = "1KiB", value_parser = size)]
     size: usize,
-    /// Publish for many tenants with one webhook each. Of 100 webhooks, 94 respond after 100 ms, 5 fail and 1 hangs
-    #[arg(long, conflicts_with = "destinations")]
+    /// Publish for many tenants with one webhook each. Of 100 webhooks, 94 respond after 100 ms, 5 fail and 1 hangs,
+    /// so 94 % of the events are delivered (with --nodes)
+    #[arg(long, requires = "nodes", conflicts_with_all = ["destinations", "listen"])]
     many_tenants: bool,
     /// Number of tenants for --many-tenants
     #[arg(long, value_name = "NUMBER", default_value = "2000", value_parser = number(1, 100_000))]
     #[arg(requires = "many_tenants")]
     tenants: u32,
-    /// Use HTTPS for the webhooks
-    #[arg(long, requires = "nodes")]
+    /// Use HTTPS for the webhooks (with --nodes)
+    #[arg(long, requires = "nodes", conflicts_with = "listen")]
     tls_receiver: bool,
     /// Number of webhooks of the single tenant. Each event goes to one of them
     #[arg(long, value_name = "NUMBER", default_value = "1", value_parser = number(1, 200))]
@@ -97,7 +99,7 @@ pub(crate) struct Options {
     /// Give each route a filter that all events pass
     #[arg(long)]
     filters: bool,
-    /// The address for the receiver. The nodes must be able to reach it, and delivery.allowed_networks must allow it
+    /// The address for the receiver, without --nodes. The nodes must be able to reach it, and delivery.allowed_networks must allow it
     #[arg(
         long,
         value_name = "ADDRESS",
@@ -154,7 +156,7 @@ async fn measure_all(session: &Session, options: &Options) -> Result<Report, Cli
                 measure(&nodes.client, Some(&nodes), &tenants, &receiver, mode, options).await?
             }
             None => {
-                session.set_pending(Some(tenants.pending()));
+                session.set_pending(Some(Pending::Tenant(tenants.name.clone())));
                 let result = measure(&session.client, None, &tenants, &receiver, mode, options).await;
                 let removed = tenants.remove(&session.client).await;
                 result.and_then(|measured| removed.map(|()| measured))?

@@ -17,8 +17,6 @@ pub(crate) enum Pending {
     Members,
     /// A benchmark's tenant, which has not been deleted.
     Tenant(String),
-    /// The tenants of a benchmark, whose ids begin with this prefix.
-    Tenants(String),
     /// A job, which continues.
     Job {
         /// Its tenant.
@@ -46,9 +44,6 @@ impl Pending {
             Self::Tenant(tenant) => error
                 .noting([format!("tenant {tenant} may still exist")].into_iter())
                 .helping(&format!("pushrail tenants delete {tenant} --yes")),
-            Self::Tenants(prefix) => error
-                .noting([format!("tenants whose ids begin with {prefix} may remain")].into_iter())
-                .helping("pushrail tenants list"),
             Self::Job { tenant, job } => error
                 .noting([format!("job {job} continues in the background")].into_iter())
                 .helping(&format!("pushrail dlq jobs get {job} --tenant {tenant}")),

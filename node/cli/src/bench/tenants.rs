@@ -8,7 +8,6 @@ use pushrail_api::{Client, v1};
 use crate::bench::Options;
 use crate::bench::receiver::{Behavior, Receiver};
 use crate::error::CliError;
-use crate::pending::Pending;
 use crate::session::Trying as _;
 use crate::times;
 
@@ -28,7 +27,7 @@ pub(super) struct Webhook {
 /// The tenants of one measurement.
 pub(super) struct Tenants {
     /// The id of the only tenant, or the prefix of all ids.
-    name: String,
+    pub(super) name: String,
     ids: Vec<String>,
     pub(super) webhooks: Vec<Webhook>,
     filter: &'static str,
@@ -62,14 +61,6 @@ impl Tenants {
             ids,
             webhooks,
             filter: if options.filters { FILTER } else { "" },
-        }
-    }
-
-    /// Returns what remains in the cluster if the benchmark is interrupted.
-    pub(super) fn pending(&self) -> Pending {
-        match &self.ids[..] {
-            [only] => Pending::Tenant(only.clone()),
-            _ => Pending::Tenants(self.name.clone()),
         }
     }
 
