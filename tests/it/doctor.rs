@@ -56,5 +56,5 @@ async fn the_doctor_names_silent_nodes_a_lost_majority_and_damaged_files() {
     let damaged = [dir.join("log"), state_of(&dir)].map(|part| damage_largest(&part));
     let report = terminal.exits(1, "pushrail doctor --data-dir node-3");
     damaged.iter().for_each(|name| has(&report, name));
-    has(&report, "start the node with an empty one");
+    has(&report, "start the node on an empty one");
 }

@@ -109,7 +109,7 @@ async fn a_private_payload_is_delivered_retried_and_replayed_and_nowhere_in_plai
     );
     has(
         &terminal.fails(&format!("pushrail destinations preview hook --event {odd}")),
-        "sealed",
+        "is encrypted",
     );
     terminal.runs(&format!("for what in 'events list --payloads' 'events explain {event}' 'attempts list' 'dlq list' 'changes list' \
          'destinations preview hook'; do pushrail $what -o json; done >shown"));
