@@ -53,7 +53,7 @@ impl Port {
     /// # Panics
     /// Panics if the port is not a fixed one or is already reserved.
     pub fn exactly(number: u16) -> Self {
-        assert!(is_fixed(number), "port {number} may be given to anybody");
+        assert!(is_fixed(number), "port {number} is not a fixed port");
         let held =
             hold(number).unwrap_or_else(|error| panic!("port {number} is held by another harness: {error}"));
         Self {

@@ -35,7 +35,7 @@ const SESSION_TOKEN_BYTES_MAX: usize = 8192;
 /// The maximum size of a session token that nodes of data format 2 accept.
 const FORMAT_2_SESSION_TOKEN_BYTES_MAX: usize = 1024;
 
-/// A region as it is signed. Compatible services use names such as `default:eu`.
+/// The region name in the request signature. AWS-compatible services use names such as `default:eu`.
 pub(crate) const REGION: Text = Text {
     words: "a region of up to 256 letters, digits, `-`, `_`, `.` and `:`",
     check: |text| {

@@ -141,8 +141,8 @@ impl Eraser {
         let log = &self.trimmer.log;
         let began = Instant::now();
         while let Some(last) = log.last_before(offset) {
-            // Raise the index over time. The Raft core drops a postponed purge when it loses leadership, and then
-            // accepts only a higher index.
+            // Request a higher purge index over time. The Raft core drops a postponed purge when it loses leadership,
+            // and then ignores any request whose index is not higher than that one.
             self.trimmer
                 .purge(last + began.elapsed().as_secs() / RETRY_MIN.as_secs())
                 .await;

@@ -224,7 +224,7 @@ async fn exchange(
             failure.disables = false;
         }
     }
-    // If the request used the destination's own address and never reached it, the error cannot contain a payload.
+    // If no transform changed the URL and the connection failed, the error has no payload data to conceal.
     let unreached = !elsewhere
         && matches!(
             reply.fault,
