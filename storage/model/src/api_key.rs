@@ -33,7 +33,8 @@ impl Role {
 pub struct ApiKey {
     /// The key's id, which is also part of its secret.
     pub id: ApiKeyId,
-    /// The hash of the secret, which only the key's owner knows. The secret has too much entropy to be guessed from it.
+    /// The hash of the key's secret. Only the key's owner knows the secret, which has too much entropy to be guessed
+    /// from the hash.
     pub secret_hash: u128,
     /// The key's permissions.
     pub role: Role,

@@ -13,11 +13,11 @@ use crate::verdict::Verdict;
 pub struct Exchange {
     /// The first event of the batch.
     pub first: EventSeq,
-    /// The index of the first event's delivery in that event's list of destinations.
+    /// The index of this destination in the first event's list of destinations. It is part of that event's delivery id.
     pub place: u16,
-    /// The run of the first event's delivery.
+    /// The run (series of attempts) that the first event's delivery was in when the batch was sent.
     pub run: Run,
-    /// The number of the first event's attempt within that run.
+    /// The attempt number of the batch's first event, within its delivery's run.
     pub number: AttemptNumber,
     /// The number of events in the batch.
     pub events: u32,
@@ -28,11 +28,11 @@ pub struct Exchange {
 /// A batch that the destination rejected because of one of its events. The other events are sent again.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal {
-    /// The first event of the batch. The response is stored only with this event.
+    /// The first event of the batch. The destination's response is stored once, in this event's attempt record.
     pub first: EventSeq,
-    /// The index of the first event's delivery in that event's list of destinations.
+    /// The index of this destination in the first event's list of destinations. It is part of that event's delivery id.
     pub place: u16,
-    /// When the request started, in cluster time as the shard's owner knew it.
+    /// When the request started, according to the sending node's estimate of the cluster time.
     pub start: Timestamp,
     /// The duration of the request.
     pub took: Span,
@@ -49,7 +49,8 @@ pub struct Refusal {
 pub struct Attempt {
     /// The delivery that was attempted.
     pub delivery: DeliveryKey,
-    /// The delivery's index in its event's list of destinations. `None` in records that predate this field.
+    /// The index of the delivery's destination in the event's list of destinations. `None` in records that were written
+    /// before this field existed.
     pub place: Option<u16>,
     /// The event's type, stored here because attempts can outlive their event. `None` in records that predate this
     /// field.
@@ -62,7 +63,7 @@ pub struct Attempt {
     pub epoch: Epoch,
     /// The node that made the attempt.
     pub node: NodeId,
-    /// When the attempt started, in cluster time as the shard's owner knew it.
+    /// When the attempt started, according to the sending node's estimate of the cluster time.
     pub start: Timestamp,
     /// The duration of the attempt.
     pub took: Span,
@@ -74,9 +75,11 @@ pub struct Attempt {
     pub verdict: Verdict,
     /// The batch request that the attempt was part of, or `None` if the event was sent alone.
     pub exchange: Option<Exchange>,
-    /// Earlier batches with this event that were rejected, oldest first. They do not count as attempts.
+    /// Earlier batches that contained this event and that the destination rejected, oldest first. They do not count as
+    /// attempts.
     pub refusals: Vec<Refusal>,
-    /// The attempt that ran the transform whose result was sent, or `None` if the event was sent as published.
+    /// The attempt that ran the destination's transform and produced the content that this attempt sent. `None` if the
+    /// event was sent as published.
     pub transformed_by: Option<AttemptMark>,
     /// The transform's result, if this attempt ran the transform. It is stored once, separately from the attempt
     /// record.
@@ -84,7 +87,7 @@ pub struct Attempt {
 }
 
 impl Attempt {
-    /// Returns the reference to this attempt that its delivery stores.
+    /// Returns a compact reference to this attempt. The delivery stores the reference to find the attempt's record.
     pub fn mark(&self) -> AttemptMark {
         AttemptMark {
             start: self.start,
@@ -108,7 +111,8 @@ pub struct AttemptRecord {
     pub attempt: Attempt,
     /// When the attempt was recorded, in cluster time.
     pub recorded: Timestamp,
-    /// Whether the verdict changed the delivery. A late attempt changes nothing, but is still recorded.
+    /// Whether the attempt's verdict was applied to the delivery. An attempt that is reported too late changes nothing,
+    /// but is still recorded.
     pub effective: bool,
     /// When the next attempt is due, if this attempt scheduled a retry.
     pub next_due: Option<Timestamp>,

@@ -44,7 +44,7 @@ pub enum Action {
     DestinationResumed,
     /// A destination was removed.
     DestinationRemoved,
-    /// The last of a removed destination's open deliveries was cancelled.
+    /// The last scheduled deliveries and dead letters of a removed destination were cancelled.
     DeliveriesCancelled,
     /// A destination's credential was rotated.
     CredentialRotated,
@@ -68,7 +68,7 @@ pub enum Action {
     JobCancelled,
     /// A destination was disabled, because of a receiver's response or after failing for too long.
     DestinationDisabled,
-    /// A node was requested to join the cluster.
+    /// The addition of a node to the cluster was requested.
     MemberAdded,
     /// A change of a member's addresses was requested.
     MemberMoved,
@@ -142,9 +142,10 @@ pub enum ObjectState {
         taken: u64,
         /// The number of deliveries that the job had examined and skipped.
         passed: u64,
-        /// The time range that the job replays, or `None` if it is not a replay of a time range.
+        /// The time range whose events the job replays, or `None` for any other kind of job.
         window: Option<JobWindow>,
-        /// Whether deliveries run their destination's current transform instead of reusing the earlier result.
+        /// Whether replayed deliveries run their destination's current transform instead of reusing the stored output
+        /// of an earlier transform.
         retransform: bool,
     },
     /// A member of the cluster.
@@ -161,7 +162,8 @@ pub enum ObjectState {
 pub struct ChangeDetails {
     /// The object's tenant, or [`TenantId::none`] for a change to the cluster.
     pub tenant: TenantId,
-    /// The id of the destination, route, event or member. Empty for the tenant itself or for several destinations.
+    /// The id of the changed destination, route, event or member. Empty if the change affects the tenant itself or
+    /// several destinations.
     pub object: String,
     /// The kind of change.
     pub action: Action,
@@ -175,9 +177,10 @@ pub struct ChangeDetails {
     pub count: u64,
     /// The affected deliveries, if the caller selected them individually.
     pub deliveries: Vec<DeliveryId>,
-    /// After a rotation, when the credential that it replaced expires.
+    /// For a credential rotation, the time at which the replaced credential expires.
     pub overlap_until: Option<Timestamp>,
-    /// After a rotation, when the overlap of the preceding rotation was due to end.
+    /// For a credential rotation, the time at which the credential that the preceding rotation replaced was due to
+    /// expire.
     pub overlap_before: Option<Timestamp>,
     /// The affected job, if any.
     pub job: Option<JobNo>,
@@ -213,7 +216,8 @@ pub struct Change {
     pub request_id: String,
     /// What was changed.
     pub details: ChangeDetails,
-    /// The entry's link in its tenant's hash chain, or `None` if it predates the chain.
+    /// The entry's link in the hash chain that protects the tenant's change log. `None` for entries that were written
+    /// before the chain existed.
     pub link: Option<ChangeLink>,
 }
 

@@ -12,13 +12,13 @@ use crate::verdict::DeathReason;
 pub struct DeadLetter {
     /// The failed delivery.
     pub delivery: DeliveryKey,
-    /// The delivery's index in its event's list of destinations.
+    /// The index of the delivery's destination in the event's list of destinations.
     pub place: u16,
     /// The event's type, as reported by the last attempt.
     pub event_type: Option<EventType>,
     /// When the delivery became a dead letter, in cluster time.
     pub died: Timestamp,
-    /// The run that failed.
+    /// The run (series of attempts) that ended with this dead letter.
     pub run: Run,
     /// Why the delivery is no longer retried.
     pub reason: DeathReason,

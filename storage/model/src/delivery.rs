@@ -19,7 +19,8 @@ pub struct DeliveryKey {
     pub seq: EventSeq,
 }
 
-/// The due time of a delivery that waits behind others with the same ordering key.
+/// The due time of a delivery that must wait for earlier deliveries with the same ordering key. This time is never
+/// reached.
 pub const NEVER: Timestamp = Timestamp::MAX;
 
 /// The state of a delivery.
@@ -37,28 +38,29 @@ pub enum DeliveryState {
     },
     /// The delivery failed permanently or ran out of retries, and is in the dead-letter queue.
     Dead {
-        /// When it became a dead letter, in cluster time. This is part of the dead letter's key.
+        /// When the delivery became a dead letter, in cluster time. This is part of the dead letter's key.
         at: Timestamp,
-        /// Why it is no longer retried.
+        /// Why the delivery is no longer retried.
         reason: DeathReason,
     },
     /// The delivery was a dead letter, and its retention ended before it was replayed or discarded.
     Expired {
-        /// When it expired, in cluster time.
+        /// When the dead letter expired, in cluster time.
         at: Timestamp,
-        /// When it became a dead letter.
+        /// When the delivery became a dead letter.
         died: Timestamp,
-        /// Why it became a dead letter.
+        /// Why the delivery became a dead letter.
         reason: DeathReason,
     },
     /// The delivery was discarded on request, and is never attempted again.
     Discarded {
-        /// When it was discarded, in cluster time.
+        /// When the delivery was discarded, in cluster time.
         at: Timestamp,
     },
-    /// Its destination was removed before it was delivered, or its transform cancelled it.
+    /// The destination was removed before the event was delivered, or the destination's transform cancelled the
+    /// delivery.
     Cancelled {
-        /// When it was cancelled, in cluster time.
+        /// When the delivery was cancelled, in cluster time.
         at: Timestamp,
     },
 }
@@ -73,18 +75,18 @@ impl DeliveryState {
 /// How the payload of a delivery's event is stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Content {
-    /// Not encrypted.
+    /// The payload is not encrypted.
     Plain,
-    /// Encrypted. The cluster keeps the key while any delivery of the event is open.
+    /// The payload is encrypted. The cluster keeps its key while any delivery of the event is scheduled or dead.
     Sealed,
-    /// Erased on request.
+    /// The payload was erased on request.
     Expunged,
 }
 
 /// A delivery's reference to one of its attempts, which locates the attempt record without an index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AttemptMark {
-    /// When the attempt started. This is part of the record's key.
+    /// When the attempt started. This is part of the key of the attempt's record.
     pub start: Timestamp,
     /// The run that the attempt belongs to.
     pub run: Run,
@@ -97,29 +99,34 @@ pub struct AttemptMark {
 /// A delivery.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Delivery {
-    /// The delivery's index in its event's list of destinations.
+    /// The index of the delivery's destination in the event's list of destinations.
     pub place: u16,
     /// The current state.
     pub state: DeliveryState,
-    /// The current run.
+    /// The current run (series of attempts). The first run is 1, and each replay starts the next.
     pub run: Run,
     /// The number of attempts in the current run. The next attempt has this number plus one.
     pub attempts_made: u32,
     /// When the first attempt of this run was due. The retry window starts here.
     pub first_due: Timestamp,
-    /// The destination's total paused or disabled time when the run started. Any later pause extends the retry window.
+    /// The total time that the destination had spent paused or disabled when this run started. The retry window is
+    /// extended by any such time beyond this amount.
     pub held_before: Span,
-    /// The maximum number of retries under the policy of the last failure, or 0 before the first failure.
+    /// The maximum number of retries that the retry policy allowed when the delivery last failed, or 0 before the first
+    /// failure.
     pub retries_max: u32,
-    /// The latest attempts of all runs, oldest first, up to [`crate::limits::ATTEMPT_MARKS_MAX`].
+    /// References to the delivery's latest attempts across all runs, oldest first, up to
+    /// [`crate::limits::ATTEMPT_MARKS_MAX`].
     pub marks: Vec<AttemptMark>,
     /// Who discarded the delivery. Empty if it was not discarded or the caller gave no name.
     pub discarded_by: String,
-    /// The group of deliveries with the same ordering key, or `None` if the event has no ordering key.
+    /// Identifies the group of deliveries that share this event's ordering key. `None` if the event has no ordering
+    /// key.
     pub order_group: Option<u64>,
     /// How the event's payload is stored.
     pub content: Content,
-    /// The attempt that ran the transform, or `None` if it has not run. Retries and replays reuse its result.
+    /// The attempt that ran the destination's transform, or `None` if no transform has run. Retries and replays reuse
+    /// the transform's output.
     pub transformed_by: Option<AttemptMark>,
     /// Whether the transform cancelled the delivery.
     pub cancelled_by_transform: bool,

@@ -16,18 +16,20 @@ use crate::time::{Span, Timestamp};
 pub enum DestinationState {
     /// Deliveries start as they become due.
     Active,
-    /// Paused by a user until it is resumed.
+    /// A user paused the destination. Deliveries wait until it is resumed.
     Paused,
-    /// Disabled until it is resumed, because the receiver asked for it (HTTP 410) or all attempts failed for too long.
+    /// The destination was disabled, because the receiver asked for that (HTTP 410) or all attempts failed for too
+    /// long. Deliveries wait until it is resumed.
     Disabled {
         /// A human-readable reason.
         why: String,
     },
-    /// Removed. Its id can be reused, but its row is kept for the stored deliveries that refer to it.
+    /// The destination was removed. Its id can be reused, but its row is kept for the stored deliveries that refer to
+    /// it.
     Removed {
-        /// When it was removed, in cluster time.
+        /// When the destination was removed, in cluster time.
         at: Timestamp,
-        /// The name of the caller who removed it.
+        /// The name of the caller who removed the destination.
         by: String,
     },
 }
@@ -39,8 +41,8 @@ impl DestinationState {
     }
 }
 
-/// A destination's configuration, as the caller provides it. The settings and the credential are opaque here: the
-/// adapter has validated them on the node that received the request.
+/// A destination's configuration, as the caller provides it. This crate does not interpret the settings or the
+/// credential. The adapter has already validated them on the node that received the request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DestinationSpec {
     /// The destination type, such as `webhook`.
@@ -87,7 +89,8 @@ impl Default for DestinationSpec {
 }
 
 impl DestinationSpec {
-    /// Returns the oldest data format that supports this configuration. The first format supports only plain webhooks.
+    /// Returns the oldest data format that can store this configuration. The first format supports only webhooks
+    /// without labels, a rate limit, a transform, `hold_behind_dead` or `disable_after`.
     pub fn format(&self) -> u32 {
         let is_plain = self.labels.is_empty()
             && self.rate_limit == 0
@@ -101,14 +104,16 @@ impl DestinationSpec {
         }
     }
 
-    /// Returns how long the destination may fail before it is disabled, or `None` if it is never disabled for that.
+    /// Returns how long the destination may fail before it is disabled, or `None` if prolonged failure never disables
+    /// it.
     pub fn disabled_after(&self) -> Option<Span> {
         let after = self.disable_after.unwrap_or(limits::DISABLE_AFTER);
         (after > Span::ZERO).then_some(after)
     }
 }
 
-/// A credential that has been rotated out but is still valid during the overlap.
+/// A credential that a rotation has replaced. It stays valid for an overlap period, so that the receiver has time to
+/// switch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PreviousCredential {
     /// The credential.
@@ -124,21 +129,23 @@ pub struct Destination {
     pub id: DestinationId,
     /// The number that identifies the destination in storage keys.
     pub number: DestinationNo,
-    /// The shard whose owner delivers to it.
+    /// The destination's shard. The shard's owner sends the destination's deliveries.
     pub shard: ShardId,
     /// The configuration.
     pub spec: DestinationSpec,
     /// Whether the destination receives deliveries.
     pub state: DestinationState,
-    /// The total time that the destination was paused or disabled, excluding the current interval.
+    /// The total time that the destination has spent paused or disabled, excluding a pause that is still in progress.
     pub held: Span,
-    /// When the current paused or disabled interval started, if there is one.
+    /// Since when the destination has been paused or disabled, or `None` if it is active.
     pub held_since: Option<Timestamp>,
-    /// Increases by one with each change. It starts above the version of any object removed from the tenant.
+    /// The destination's version, which increases by one with each change. It starts above the version of every object
+    /// removed from the tenant, so a reused id never repeats a version.
     pub version: u64,
     /// When the destination was created, in cluster time.
     pub created: Timestamp,
-    /// The version that introduced the current credential. Only the request that created this version may see it.
+    /// The version of the destination at which the current credential was set. The credential may be shown only in the
+    /// response to the request that created that version.
     pub credential_version: u64,
     /// Increases by one whenever the credential is replaced or re-encrypted.
     pub credential_revision: u64,
@@ -147,12 +154,13 @@ pub struct Destination {
 }
 
 impl Destination {
-    /// Whether it has been removed.
+    /// Whether the destination has been removed.
     pub fn is_removed(&self) -> bool {
         matches!(self.state, DestinationState::Removed { .. })
     }
 
-    /// Returns the total time that the destination was paused or disabled up to `now`, including the current interval.
+    /// Returns the total time that the destination has spent paused or disabled up to `now`, including a pause that is
+    /// still in progress.
     pub fn held_until(&self, now: Timestamp) -> Span {
         match self.held_since {
             Some(since) => self.held.plus(now.since(since)),

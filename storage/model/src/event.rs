@@ -47,7 +47,8 @@ impl fmt::Display for EventType {
     }
 }
 
-/// Identifies a repeated publish request. The receiving node computes the hashes with the cluster's hash key.
+/// An idempotency key, which identifies a repeated publish request. The node that receives the request computes both
+/// hashes, using the cluster's secret hash key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IdempotencyKey {
     /// The caller's key.
@@ -63,17 +64,20 @@ pub struct IdempotencyKey {
 pub struct Details {
     /// Key-value attributes, which receivers get and searches can use.
     pub attributes: BTreeMap<String, String>,
-    /// Destinations that preserve order deliver events with the same key in order. Empty if the event has no key.
+    /// The ordering key, or empty if the event has none. Destinations that preserve order receive events with the same
+    /// key in order.
     pub ordering_key: String,
     /// When the event occurred. Defaults to the time at which it was accepted.
     pub time: Option<Timestamp>,
     /// The earliest time of delivery. If `None`, the event is due immediately.
     pub deliver_at: Option<Timestamp>,
-    /// The time after which only replays are sent. If `None`, only the retry policy limits retries.
+    /// When the event expires. After this time, it is sent only if it is replayed. If `None`, only the retry policy
+    /// limits retries.
     pub expires_at: Option<Timestamp>,
 }
 
-/// An event that is ready to be stored. Everything is decided except its position in the log.
+/// An event that has been validated and routed, and is ready to be stored. It has no id yet, because the id comes from
+/// its position in the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewEvent {
     /// The tenant.
@@ -86,7 +90,7 @@ pub struct NewEvent {
     pub payload: Payload,
     /// The caller's idempotency key, if any.
     pub idempotency: Option<IdempotencyKey>,
-    /// The tenant's routing revision under which `decisions` were made.
+    /// The revision of the tenant's routes that was used to compute `decisions`.
     pub routing_revision: LogIndex,
     /// The decision of every route, including routes that did not match.
     pub decisions: Vec<RoutingDecision>,
@@ -98,7 +102,7 @@ pub struct NewEvent {
     pub details: Details,
     /// The error messages of failed filters: one for each `FilterFailed` decision, in the same order.
     pub filter_errors: Vec<String>,
-    /// The key to an encrypted payload. It is stored separately from the event.
+    /// The key that decrypts the payload, if the payload is encrypted. The key is stored separately from the event.
     pub working_key: Option<WorkingKey>,
 }
 
@@ -112,7 +116,8 @@ impl NewEvent {
         })
     }
 
-    /// Returns the error of a failed filter on a route to `destination`, unless another route to it matched.
+    /// Returns the error of a filter that failed on a route to `destination`. Returns `None` if no such filter failed,
+    /// or if another route to `destination` matched.
     pub fn filter_error(&self, destination: DestinationNo) -> Option<&str> {
         let own = || {
             self.decisions_with_errors()
@@ -128,10 +133,10 @@ impl NewEvent {
 pub struct Event {
     /// The public id.
     pub id: EventId,
-    /// The event as the receiving node prepared it.
+    /// The event as it was prepared by the node that received the publish request.
     pub new: NewEvent,
     /// When the event was accepted, in cluster time.
     pub accepted: Timestamp,
-    /// When the payload was deleted, if it was. Only the event's metadata remains.
+    /// When the payload was deleted, leaving only the event's metadata. `None` while the payload is still stored.
     pub stripped: Option<Timestamp>,
 }

@@ -1,14 +1,16 @@
-//! The formats of the replicated data. A command raises a cluster's format once all members can read the next one. Until
-//! then, no command that needs it may enter the log, because an older node would stop there.
+//! Version numbers for the format of the replicated data. A command upgrades the cluster to the next format once all
+//! members can read that format. Until then, no command that needs the new format may enter the log, because an older
+//! node would stop when it reached that command.
 
 use crate::ids::{DestinationId, RouteId, TenantId};
 
 /// The format of the first release.
 pub const FIRST: u32 = 1;
-/// Adds event ids that are never reused, longer ids of tenants, destinations and routes, membership changes, API keys,
-/// indexes of events and failed attempts, and destination types other than webhooks.
+/// The second format. It adds event ids that are never reused, longer ids of tenants, destinations and routes,
+/// membership changes, API keys, indexes of events and failed attempts, and destination types other than webhooks.
 pub const SECOND: u32 = 2;
-/// Adds destination settings and values that nodes of the second format reject.
+/// The third format. It adds destination settings, and values of settings, that nodes limited to the second format
+/// reject.
 pub const THIRD: u32 = 3;
 /// The newest format that this version reads. It also reads all older ones.
 pub const NEWEST: u32 = THIRD;
@@ -19,7 +21,7 @@ const FIRST_NAME_BYTES_MAX: usize = 64;
 macro_rules! name_format {
     ($($type:ty),+) => {
         $(impl $type {
-            /// The oldest format that has such an id.
+            /// Returns the oldest data format that allows this id.
             pub fn format(&self) -> u32 {
                 format_of_name(self.as_str())
             }
@@ -29,7 +31,7 @@ macro_rules! name_format {
 
 name_format!(TenantId, DestinationId, RouteId);
 
-/// The oldest format that has such an id.
+/// Returns the oldest data format that allows `name` as the id of a tenant, destination or route.
 pub fn format_of_name(name: &str) -> u32 {
     let first = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
     if name.len() <= FIRST_NAME_BYTES_MAX && name.bytes().all(first) {

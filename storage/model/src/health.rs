@@ -60,11 +60,13 @@ pub struct Latest {
     pub failing_since: Option<Timestamp>,
     /// The last of the consecutive failures.
     pub last_failure: Option<LastFailure>,
-    /// When the failures became so many or so severe that the destination counts as failing. A success clears this.
+    /// When the destination started to count as failing, because of many consecutive failures or a failure that affects
+    /// all events. A success clears this field.
     pub failing: Option<Timestamp>,
-    /// When the destination last recovered, that is, had a success while it counted as failing.
+    /// When the destination last recovered, which means that a delivery succeeded while the destination counted as
+    /// failing.
     pub recovered: Option<Timestamp>,
-    /// When an attempt last failed before the last success.
+    /// The time of the last failed attempt that preceded the last success.
     pub failed_earlier: Option<Timestamp>,
 }
 
@@ -127,7 +129,7 @@ impl Latest {
     }
 }
 
-/// The period of recent attempts that health is computed from.
+/// Health is computed from the attempts that were made within this period before now.
 pub const LOOKS_BACK: Span = Span::from_secs(15 * 60);
 /// The number of consecutive failures at which a destination is degraded.
 const DEGRADED_FAILURES: u64 = 3;
@@ -139,7 +141,7 @@ const RATE_ATTEMPTS_MIN: u64 = 20;
 const DEGRADED_PER_MILLE: u64 = 950;
 /// A destination is failing below this number of successes per thousand attempts.
 const FAILING_PER_MILLE: u64 = 500;
-/// An active destination cannot keep up if a delivery has been due for this long.
+/// An active destination is reported as degraded once a delivery has been overdue for this long.
 const OVERDUE: Span = Span::from_secs(5 * 60);
 
 /// The health status of a destination.
@@ -160,13 +162,13 @@ pub enum Reason {
     Fine,
     /// The destination is disabled.
     Disabled,
-    /// The last attempts all failed.
+    /// The most recent attempts all failed.
     Failures,
     /// The credential was rejected or the target does not exist, so no event can be delivered.
     Refused,
     /// Too many attempts failed in the last 15 minutes.
     Rate,
-    /// Events wait behind a dead letter with their ordering key.
+    /// Events are blocked by a dead letter that has the same ordering key.
     Blocked,
     /// The oldest due delivery has been waiting for this long.
     Overdue(Span),
@@ -183,7 +185,7 @@ pub struct Signs {
     pub overdue: Span,
     /// Whether the destination is disabled.
     pub disabled: bool,
-    /// Whether events wait behind a dead letter with their ordering key.
+    /// Whether events are blocked by a dead letter that has the same ordering key.
     pub blocked: bool,
 }
 
@@ -197,7 +199,8 @@ impl Signs {
             .per_mille()
             .filter(|_| attempts >= RATE_ATTEMPTS_MIN)
             .unwrap_or(1000);
-        // A destination that has recovered and not failed since is at worst degraded by its success rate.
+        // If a destination has recovered and has not failed since, a low success rate makes it only degraded, not
+        // failing.
         let recovering = self.latest.recovered.is_some() && failures == 0;
         if self.disabled {
             (Health::Failing, Reason::Disabled)

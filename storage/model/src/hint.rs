@@ -34,14 +34,16 @@ pub enum Hint {
         queue: QueueKey,
         /// When the delivery is due.
         due: Timestamp,
-        /// The delivery's event, if it is due immediately and the entry scheduled no other delivery in this queue.
+        /// The delivery's event. Set only if the delivery is due immediately and is the only one that the log entry
+        /// scheduled in this queue.
         only: Option<EventSeq>,
     },
     /// A destination started failing or recovered, or gained or lost dead letters.
     Health {
         /// The destination.
         of: DestinationRef,
-        /// The cluster time of the entry. The change has this time or a later one.
+        /// The cluster time of the log entry that caused this hint. The change in health is dated at this time or
+        /// later.
         at: Timestamp,
     },
     /// A destination was created or changed, for example paused, resumed or disabled.

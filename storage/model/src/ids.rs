@@ -45,7 +45,8 @@ macro_rules! name {
         impl FromStr for $type {
             type Err = InvalidId;
 
-            /// Accepts the ids that products commonly use, except `.` and `..`, which are special in paths.
+            /// Parses an id. The allowed characters cover the ids that products commonly use. `.` and `..` are rejected
+            /// because they have a special meaning in paths.
             fn from_str(text: &str) -> Result<Self, InvalidId> {
                 let rule = "1 to 128 ASCII letters, digits, `-`, `_` or `.` (but not `.` or `..` alone)";
                 let known = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.');
@@ -128,11 +129,11 @@ number!(
     LogIndex, u64
 );
 number!(
-    /// Identifies one start of a node's process. It is greater than that of all earlier starts of the node.
+    /// Identifies one start of a node's process. Each start gets a higher id than all earlier starts of that node.
     BootId, u64
 );
 number!(
-    /// The number that a node gives one of its batches. It starts at 1 with each boot.
+    /// The sequence number of a batch of commands that a node proposes. It restarts at 1 whenever the node starts.
     BatchNumber, u64
 );
 number!(

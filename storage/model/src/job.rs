@@ -44,27 +44,27 @@ impl JobState {
 pub struct JobWindow {
     /// The start of the time range, inclusive.
     pub since: Timestamp,
-    /// The end of the time range, exclusive. [`Timestamp::MAX`] means up to the start of the job.
+    /// The end of the time range, exclusive. [`Timestamp::MAX`] means that the range ends when the job starts.
     pub until: Timestamp,
     /// Whether to skip deliveries that succeeded.
     pub failed_only: bool,
-    /// The first event that may be in the range.
+    /// The log position of the first event that may be in the time range.
     pub first: EventSeq,
-    /// The first event after the range.
+    /// The log position of the first event after the time range.
     pub end: EventSeq,
     /// Whether to include deliveries that a transform cancelled.
     pub cancelled_too: bool,
 }
 
-/// A job's position in the rows that it scans. Dead letters are ordered by the time of their failure, waiting
-/// deliveries by due time, and other deliveries by destination and event.
+/// A job's position in the rows that it scans. A job scans dead letters in order of their failure time, deliveries that
+/// wait for a retry in order of due time, and other deliveries in order of destination and event.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct JobCursor {
-    /// When the delivery became a dead letter, or when it was due.
+    /// When the delivery became a dead letter. For a job that scans waiting deliveries, when the delivery was due.
     pub died: Timestamp,
     /// The delivery's event.
     pub seq: EventSeq,
-    /// The delivery's destination if the job covers several, otherwise 0.
+    /// The delivery's destination if the job covers several destinations, otherwise 0.
     pub destination: DestinationNo,
 }
 
@@ -83,7 +83,8 @@ pub struct Job {
     pub actor: String,
     /// The id of the request that started the job. A repeated request gets the same job.
     pub request_id: String,
-    /// When the job started, in cluster time. The job ignores later dead letters; see `StartJob`.
+    /// When the job started, in cluster time. The job ignores dead letters that were created after it started; see
+    /// `StartJob`.
     pub started: Timestamp,
     /// The position up to which deliveries have been examined.
     pub cursor: JobCursor,
@@ -91,7 +92,7 @@ pub struct Job {
     pub total: Option<u64>,
     /// The number of deliveries that the job has replayed, discarded or retried.
     pub taken: u64,
-    /// The number of deliveries that the job has examined and skipped because they do not match.
+    /// The number of deliveries that the job has examined and skipped because they do not meet its criteria.
     pub passed: u64,
     /// The current state.
     pub state: JobState,
@@ -99,12 +100,14 @@ pub struct Job {
     pub ended: Option<Timestamp>,
     /// Who cancelled the job. Empty if it was not cancelled or the caller gave no name.
     pub ended_by: String,
-    /// The actor who started the job, if the start is in the change log. The job's end is then recorded there too.
+    /// The caller who started the job. Set only if the job's start was recorded in the change log, in which case its
+    /// end is recorded there too.
     pub on_record: Option<Actor>,
-    /// The time range that the job replays, or `None` if it is not a replay of a time range.
+    /// The time range whose events the job replays, or `None` for any other kind of job.
     pub window: Option<JobWindow>,
     /// The maximum number of events per second, or 0 for as many as the destination can handle.
     pub rate: u32,
-    /// Whether deliveries run their destination's current transform instead of reusing the earlier result.
+    /// Whether replayed deliveries run their destination's current transform instead of reusing the stored output of an
+    /// earlier transform.
     pub retransform: bool,
 }

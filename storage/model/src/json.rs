@@ -1,7 +1,8 @@
-//! Parses JSON from callers, tenants and their servers, with limits on its depth and its number of values.
+//! Parses untrusted JSON from callers, tenants and their servers, with limits on its depth and its number of values.
 //!
-//! Invariant: outside input becomes a `Value` only here. `Value`'s own deserializer parses the string under the key
-//! `$serde_json::private::RawValue` as another document with a new depth limit, so input can overflow the stack.
+//! Invariant: untrusted input is parsed into a `Value` only in this module. `Value`'s own deserializer is unsafe for
+//! such input: it parses a string under the key `$serde_json::private::RawValue` as another document with a fresh depth
+//! limit, so nested documents can overflow the stack.
 
 use std::cell::Cell;
 use std::fmt;
@@ -34,12 +35,12 @@ pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Value, 
 /// Counts the elements of an array or the members of an object up to the first syntax error, without storing them.
 pub fn length(json: &[u8]) -> usize {
     let mut length = 0;
-    // The caller reports a syntax error when it parses the document.
+    // A syntax error is ignored here. The caller reports it later, when it parses the document.
     drop(serde_json::Deserializer::from_slice(json).deserialize_any(Counter(&mut length)));
     length
 }
 
-/// Builds a value, and holds how many more values are allowed.
+/// Builds a `Value`. The cell counts how many more JSON values the document may contain.
 #[derive(Clone, Copy)]
 struct Builder<'a>(&'a Cell<usize>);
 

@@ -2,7 +2,7 @@
 
 use crate::time::Span;
 
-/// Maximum bytes in the id of a tenant, destination or route, so that it is readable in URLs, log lines and keys.
+/// Maximum bytes in the id of a tenant, destination or route. The limit keeps ids readable in URLs, log lines and keys.
 pub const NAME_BYTES_MAX: usize = 128;
 /// Maximum bytes in an event type.
 pub const EVENT_TYPE_BYTES_MAX: usize = 256;
@@ -16,26 +16,28 @@ pub const IDEMPOTENCY_KEY_BYTES_MAX: usize = 256;
 pub const REQUEST_ID_BYTES_MAX: usize = 128;
 /// The default for the maximum payload size, which a node's configuration can change.
 pub const PAYLOAD_BYTES_DEFAULT: usize = 256 * 1024;
-/// The highest configurable payload size. An entry with one event must stay far below the size that peers accept.
+/// The highest payload size that can be configured. A log entry with one such event must stay far below the message
+/// size that other nodes accept.
 pub const PAYLOAD_BYTES_HARD_MAX: usize = 1024 * 1024;
 /// Maximum events in one `PublishBatch` call.
 pub const PUBLISH_BATCH_EVENTS_MAX: usize = 500;
 /// Maximum bytes in one `PublishBatch` call.
 pub const PUBLISH_BATCH_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// Maximum values in a JSON document other than a payload. Each takes up to 350 bytes of memory, and a full batch has
-/// 22,000.
+/// Maximum values in a JSON document other than a payload. Each parsed value takes up to 350 bytes of memory. For
+/// comparison, a full batch of events has 22,000 values.
 pub const JSON_VALUES_MAX: usize = 50_000;
-/// Maximum members of a CloudEvent, or of the attributes in a line of JSON. A valid event has far fewer.
+/// Maximum JSON members in a CloudEvent, or in the attributes of an event that is given as a line of JSON. A valid
+/// event has far fewer members.
 pub const JSON_MEMBERS_MAX: usize = 256;
 /// Maximum query parameters in a request. A valid request has far fewer.
 pub const QUERY_PARAMETERS_MAX: usize = 512;
-/// Maximum parts in the name of a query parameter, such as `retry.window`. Each part nests one level, and the API uses
-/// far fewer.
+/// Maximum dot-separated parts in the name of a query parameter, such as `retry.window`. Each part adds one level of
+/// nesting, and the API needs far fewer levels.
 pub const QUERY_NAME_PARTS_MAX: usize = 16;
 /// Maximum events in one command, so that applying an entry stays fast.
 pub const COMMAND_EVENTS_MAX: usize = 512;
-/// Maximum deliveries that a command with several events may create, since each writes several rows. A single event may
-/// create one delivery per route.
+/// Maximum deliveries that a command with several events may create, because each delivery writes several rows. A
+/// command with a single event may create one delivery per route.
 pub const COMMAND_DELIVERIES_MAX: usize = 2048;
 /// Maximum attempts in one command.
 pub const COMMAND_ATTEMPTS_MAX: usize = 256;
@@ -45,47 +47,54 @@ pub const COMMAND_REPLAYS_MAX: usize = 256;
 pub const COMMAND_DISCARDS_MAX: usize = 256;
 /// Maximum deliveries that one step of a job changes, so that applying an entry stays fast.
 pub const JOB_STEP_TAKEN_MAX: usize = 256;
-/// Maximum deliveries that one step of a job reads. It is higher because skipping a delivery needs no write.
+/// Maximum deliveries that one step of a job reads. A step may read more deliveries than it changes, because skipping a
+/// delivery needs no write.
 pub const JOB_STEP_READ_MAX: usize = 1024;
 /// Maximum concurrent jobs per tenant. Each job proposes a command every 100 ms.
 pub const JOBS_RUNNING_MAX: usize = 16;
-/// Maximum stored jobs per tenant. At the limit, a new job replaces the oldest finished one.
+/// Maximum stored jobs per tenant. At the limit, a new job replaces the oldest finished job.
 pub const JOBS_KEPT_MAX: usize = 100;
-/// Maximum destinations that one step of a tenant-wide job examines. Each costs a read and a seek.
+/// Maximum destinations that one step of a tenant-wide job examines. Each destination costs a read and a seek.
 pub const JOB_STEP_DESTINATIONS_MAX: usize = 128;
-/// Maximum rate of a job in events per second. One step every 100 ms cannot process more.
+/// Maximum rate of a job in events per second. A job takes one bounded step every 100 ms, so it cannot go faster.
 pub const JOB_RATE_MAX: u32 = 2500;
-/// The default rate of a time-range replay in events per second. Most receivers can handle it beside live traffic.
+/// The default rate of a time-range replay in events per second. Most receivers can handle this rate in addition to
+/// live traffic.
 pub const REPLAY_RATE_DEFAULT: u32 = 100;
-/// Maximum deliveries that one call counts, which takes a few hundred milliseconds.
+/// Maximum deliveries that one API call counts. Counting this many takes a few hundred milliseconds.
 pub const COUNT_READS_MAX: usize = 100_000;
-/// Maximum intervals that a time range is split into when deliveries are counted, so that they fit on a screen.
+/// Maximum intervals that a time range is split into when deliveries are counted. The limit lets the counts fit on a
+/// screen.
 pub const COUNT_PARTS_MAX: u32 = 60;
-/// Maximum bytes in an actor's name.
+/// Maximum bytes in the name of an actor, the caller who requested a change.
 pub const ACTOR_BYTES_MAX: usize = 256;
-/// Maximum destinations whose credentials one command may re-encrypt. Even with their previous credentials, they stay
-/// far below the size limit of an entry.
+/// Maximum destinations whose credentials one command may re-encrypt. Even if the destinations also have previous
+/// credentials, the command stays far below the size limit of a log entry.
 pub const COMMAND_REWRAPS_MAX: usize = 16;
 /// Maximum deliveries that one step of a destination's removal cancels.
 pub const COMMAND_CANCELS_MAX: usize = 256;
-/// Maximum previous credentials that are valid at the same time. Each adds a signature to every request.
+/// Maximum previous credentials of a destination that are valid at the same time. Each of them adds a signature to
+/// every request.
 pub const PREVIOUS_CREDENTIALS_MAX: usize = 3;
 /// The default time for which a credential stays valid after it is rotated.
 pub const CREDENTIAL_OVERLAP_DEFAULT: Span = Span::DAY;
 /// The maximum time for which a credential stays valid after it is rotated.
 pub const CREDENTIAL_OVERLAP_MAX: Span = Span(7 * Span::DAY.0);
-/// Maximum change log rows that one page examines. A selective filter then gives short pages instead of slow ones.
+/// Maximum change log rows that are examined for one page of results. With this limit, a filter that matches few rows
+/// returns short pages instead of responding slowly.
 pub const CHANGES_LOOKED_AT_MAX: usize = 10_000;
-/// The target size of an entry in bytes when batches are combined.
+/// The target size of a log entry in bytes, when several batches of commands are combined into one entry.
 pub const ENTRY_BYTES_WANTED: usize = 1024 * 1024;
-/// Maximum bytes in an entry.
+/// Maximum bytes in a log entry.
 pub const ENTRY_BYTES_MAX: usize = 2 * 1024 * 1024;
-/// The target weight of an entry, in deliveries, when commands and batches are combined: two of the heaviest commands.
-/// With only the size limit, small events with many routes could create 100,000 deliveries in one entry.
+/// The target amount of work in a log entry, measured in deliveries, when commands and batches are combined. It equals
+/// two commands of the maximum size. With only a limit on bytes, small events with many routes could create 100,000
+/// deliveries in one entry.
 pub const ENTRY_WEIGHT_WANTED: usize = 2 * COMMAND_DELIVERIES_MAX;
 /// Maximum bytes in a message between peers. It is far above the size of an entry, so every entry can be replicated.
 pub const PEER_MESSAGE_BYTES_MAX: usize = 16 * 1024 * 1024;
-/// Maximum unacknowledged batches per node, which bounds the rows that are stored to detect repeated batches.
+/// Maximum batches of commands per node whose responses the node has not yet acknowledged. This bounds the rows that
+/// are stored to detect repeated batches.
 pub const SESSION_BATCHES_OPEN_MAX: u64 = 64;
 /// Maximum attributes of an event, or labels of a destination.
 pub const TEXTS_MAX: usize = 32;
@@ -93,20 +102,20 @@ pub const TEXTS_MAX: usize = 32;
 pub const TEXT_NAME_BYTES_MAX: usize = 64;
 /// Maximum bytes in the value of an attribute or label.
 pub const TEXT_BYTES_MAX: usize = 512;
-/// Maximum total bytes of all attributes or labels, with their names. Attributes are sent as headers and outlive the
-/// payload.
+/// Maximum total bytes of an event's attributes or a destination's labels, including their names. The limit is low
+/// because attributes are sent as headers, and are kept after the payload is deleted.
 pub const TEXTS_BYTES_MAX: usize = 4 * 1024;
 /// Maximum bytes in an ordering key, chosen to fit what message queues accept.
 pub const ORDERING_KEY_BYTES_MAX: usize = 128;
 /// How far in the future an event's delivery can be scheduled.
 pub const DELIVER_AHEAD_MAX: Span = Span(30 * Span::DAY.0);
-/// Maximum API keys. Removing a tenant scans all of them.
+/// Maximum API keys in a cluster. The number is limited because removing a tenant scans all keys.
 pub const API_KEYS_MAX: usize = 10_000;
 /// How long records of denied requests are kept.
 pub const DENIED_KEPT: Span = Span(90 * Span::DAY.0);
 /// Maximum API keys whose denied requests one command records.
 pub const COMMAND_DENIED_MAX: usize = 256;
-/// Maximum routes per tenant. Every event stores the decision of every route.
+/// Maximum routes per tenant. The number is limited because every event stores the decision of every route.
 pub const ROUTES_PER_TENANT_MAX: usize = 256;
 /// Maximum destinations per tenant.
 pub const DESTINATIONS_PER_TENANT_MAX: u32 = 100_000;
@@ -122,7 +131,7 @@ pub const EXCERPT_FAILED_BYTES_MAX: usize = 16 * 1024;
 pub const EXCERPT_DELIVERED_BYTES_MAX: usize = 1024;
 /// Maximum bytes in an attempt's error message.
 pub const DETAIL_BYTES_MAX: usize = 1024;
-/// Maximum attempts, over all runs, that a delivery's row refers to. Older ones remain in the attempt log.
+/// Maximum attempts, over all runs, that a delivery's row refers to. Older attempts remain in the attempt log.
 pub const ATTEMPT_MARKS_MAX: usize = 256;
 /// Maximum retries in a retry policy.
 pub const RETRIES_MAX: u32 = 50;
@@ -136,21 +145,26 @@ pub const DESTINATION_CONCURRENCY_MAX: u32 = 256;
 pub const DESTINATION_RATE_MAX: u32 = 1_000_000;
 /// The default time that a destination may fail before it is disabled. It is longer than a holiday weekend.
 pub const DISABLE_AFTER: Span = Span(5 * Span::DAY.0);
-/// The minimum time that a destination may fail before it is disabled. Retries handle shorter outages.
+/// The lowest allowed setting for how long a destination may fail before it is disabled. Retries handle shorter
+/// outages.
 pub const DISABLE_AFTER_MIN: Span = Span::HOUR;
-/// The maximum time that a destination may fail before it is disabled. Per-minute counters are kept for this long.
+/// The highest allowed setting for how long a destination may fail before it is disabled. It equals the retention of
+/// the per-minute attempt counters.
 pub const DISABLE_AFTER_MAX: Span = Span(30 * Span::DAY.0);
-/// The default retention of idempotency keys. This value must never change: a key's expiry row is stored under the hour
-/// in which this default would end, regardless of the tenant's setting.
+/// The default retention of idempotency keys. This value must never change, because it is part of stored keys: the row
+/// that schedules an idempotency key's expiry is stored under the hour in which this default would end, regardless of
+/// the tenant's setting.
 pub const IDEMPOTENCY_WINDOW: Span = Span::DAY;
-/// The minimum retention of idempotency keys. Callers retry within minutes.
+/// The minimum retention of idempotency keys. An hour is enough because callers usually retry within minutes.
 pub const IDEMPOTENCY_WINDOW_MIN: Span = Span::HOUR;
 /// The maximum retention of idempotency keys.
 pub const IDEMPOTENCY_WINDOW_MAX: Span = Span(7 * Span::DAY.0);
-/// The minimum time for which a request that changed settings is remembered. Callers retry within minutes, or within a
-/// day if they work off a night's backlog. The rows are deleted by the hour in which this window ends.
+/// The minimum time for which the id of a request that changed settings is remembered, to detect a repeat. Callers
+/// retry within minutes, or within a day if they are processing an overnight backlog. The stored requests are deleted
+/// in groups, by the hour in which this window ends.
 pub const REQUEST_WINDOW: Span = Span::DAY;
-/// The minimum retention of everything except idempotency keys, because rows are deleted by the day.
+/// The minimum retention of all data except idempotency keys. It is one day because expired rows are deleted a whole
+/// day at a time.
 pub const RETENTION_MIN: Span = Span::DAY;
 /// The default retention of attempts.
 pub const ATTEMPT_RETENTION: Span = Span(90 * Span::DAY.0);
@@ -162,8 +176,9 @@ pub const MINUTES_KEPT: Span = Span(30 * Span::DAY.0);
 pub const EVENT_RETENTION: Span = Span(30 * Span::DAY.0);
 /// The maximum retention of events.
 pub const EVENT_RETENTION_MAX: Span = Span(365 * Span::DAY.0);
-/// The default retention of dead letters. This value must never change: a dead letter's expiry row is stored under the
-/// day on which this default would end, regardless of the tenant's setting.
+/// The default retention of dead letters. This value must never change, because it is part of stored keys: the row that
+/// schedules a dead letter's expiry is stored under the day on which this default would end, regardless of the tenant's
+/// setting.
 pub const DEAD_LETTER_RETENTION: Span = Span(14 * Span::DAY.0);
 /// The maximum retention of dead letters.
 pub const DEAD_LETTER_RETENTION_MAX: Span = Span(90 * Span::DAY.0);
@@ -172,28 +187,31 @@ pub const DEAD_LETTER_RETENTION_MAX: Span = Span(90 * Span::DAY.0);
 pub const REQUESTS_KEPT: Span = Span(30 * Span::DAY.0);
 /// Maximum replay results and finished jobs that one command may delete. Each costs a read and a deletion.
 pub const UPKEEP_REQUESTS_MAX: usize = 256;
-/// Maximum tenants whose time bucket one command may delete. Each costs one or two seeks and a few range deletions.
+/// Maximum tenants for which one command may delete an expired time bucket, that is, the rows of one day or hour. Each
+/// tenant costs one or two seeks and a few range deletions.
 pub const UPKEEP_TENANTS_MAX: usize = 128;
-/// Maximum rows that one maintenance step may change individually, which takes the apply thread a few milliseconds.
+/// Maximum rows that one maintenance step may change individually. Changing this many takes the apply thread a few
+/// milliseconds.
 pub const UPKEEP_ROWS_MAX: usize = 1024;
-/// Maximum dead letters that one command may expire. Each changes about five rows.
+/// Maximum dead letters that one command may expire. Expiring a dead letter changes about five rows.
 pub const UPKEEP_LETTERS_MAX: usize = 256;
 /// Maximum events that one command may delete.
 pub const UPKEEP_EVENTS_MAX: usize = 512;
-/// Maximum destinations of the events that one command deletes. Each costs a seek.
+/// Maximum destinations that the events deleted by one command may have between them. Each destination costs a seek.
 pub const UPKEEP_DESTINATIONS_MAX: usize = 256;
-/// Maximum events kept past their retention that one command may check again. Each involves a few rows.
+/// Maximum expired events that one command may check again, after they were kept because a delivery still needed them.
+/// Each check involves a few rows.
 pub const UPKEEP_RETAINED_MAX: usize = 128;
-/// Maximum total bytes of the events in one maintenance command, unless it has only one. To delete a payload but keep
-/// the event, the apply thread must read the whole event.
+/// Maximum total bytes of the events in one maintenance command, unless the command has only one event. The size
+/// matters because the apply thread must read a whole event in order to delete only its payload.
 pub const UPKEEP_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// The minimum number of adjacent rows that are deleted as a range. A range deletion slows reads more than a few single
 /// deletions do.
 pub const RANGE_ROWS_MIN: usize = 32;
 /// The default number of rows in a page.
 pub const PAGE_DEFAULT: usize = 50;
-/// Maximum rows that one list call reads, however few match its filter. The call may return a short page, and the next
-/// call continues from there.
+/// Maximum rows that one list call reads, even if few of them match its filter. At the limit, the call returns a short
+/// page, and the next call continues where it stopped.
 pub const LIST_READS_MAX: usize = 1024;
 /// Maximum rows in a page.
 pub const PAGE_MAX: usize = 1000;
@@ -201,16 +219,18 @@ pub const PAGE_MAX: usize = 1000;
 pub const LIST_PATTERNS_MAX: usize = 32;
 /// How long a list call may wait for the next event. Clients and proxies treat a longer silence as a lost connection.
 pub const LIST_WAIT_MAX: Span = Span::from_secs(30);
-/// Maximum recipients of a tenant's private payloads. Each costs a key exchange for every event.
+/// Maximum public keys (recipients) that a tenant's private payloads are encrypted for. Each recipient costs a key
+/// exchange for every event.
 pub const RECIPIENTS_MAX: usize = 8;
-/// Maximum keys of private events that one command re-encrypts.
+/// Maximum payload keys of private events that one command re-encrypts.
 pub const COMMAND_KEYS_MAX: usize = 512;
 /// The number of a tenant's newest events that a filter or transform is previewed on.
 pub const PREVIEW_EVENTS: usize = 100;
-/// The largest gRPC request: a full batch plus framing, so that a slightly larger batch gets a reason instead of a
-/// broken stream.
+/// Maximum bytes in a gRPC request: a full batch plus room for framing. The extra room lets a slightly oversized batch
+/// get an explanatory error instead of a broken stream.
 pub const REQUEST_BYTES_MAX: usize = PUBLISH_BATCH_BYTES_MAX + 1024 * 1024;
-/// Consecutive failed requests after which a destination only gets single probes.
+/// The number of consecutive failed requests after which a destination is sent only single events, as probes.
 pub const FAILURES_MAX: u32 = 20;
-/// How long those failures must last. A destination that rejects only some events accepts another within this time.
+/// How long a destination's consecutive failures must last before it is sent only probes. A destination that rejects
+/// only some events is likely to accept another event within this time.
 pub const FAILING_FOR: Span = Span::from_secs(5);

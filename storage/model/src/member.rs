@@ -1,5 +1,5 @@
-//! The requested membership of the cluster. The state stores what was requested, and the steward on the current leader
-//! changes the Raft membership step by step to match it.
+//! The requested membership of the cluster. The state stores the requested members, and a task on the leader (the
+//! steward) changes the Raft membership step by step to match.
 
 use crate::ids::{LogIndex, NodeId};
 
@@ -14,10 +14,11 @@ pub struct NodeAddresses {
     pub http: String,
 }
 
-/// The last requested state of a member. Founding members have none until they are changed.
+/// The most recently requested state of a member. The members that founded the cluster have no such row until a change
+/// to them is requested.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberWish {
-    /// The member's addresses. Empty for a founding member that is leaving.
+    /// The member's addresses. Empty if the member is one of the cluster's founding nodes and is leaving.
     pub addresses: NodeAddresses,
     /// Whether the node should be a member.
     pub standing: Standing,
@@ -32,7 +33,7 @@ pub enum Standing {
     Wanted,
     /// The node is leaving or has left permanently. Its id is never reused.
     Retired {
-        /// The node that must be ready before this one leaves.
+        /// The replacement node, if any, which must be ready before this node leaves.
         successor: Option<NodeId>,
     },
 }

@@ -28,7 +28,7 @@ pub enum Cause {
     Server,
     /// The receiver rejected the credential.
     Auth,
-    /// The target does not exist.
+    /// The target, such as a table or a topic, does not exist.
     Missing,
     /// The receiver rejected this event.
     Rejected,
@@ -53,10 +53,10 @@ pub struct Failure {
     pub cause: Cause,
     /// Whether the failure also disables the destination, as HTTP 410 does.
     pub disables: bool,
-    /// Whether the failure indicates overload, as HTTP 429 does. The policy's minimum delay then applies, unless the
-    /// receiver specified a delay.
+    /// Whether the failure indicates overload, as HTTP 429 does. If so, the next retry waits at least the retry
+    /// policy's minimum delay, unless the receiver specified a delay.
     pub slow_down: bool,
-    /// The explanation from the rule that matched.
+    /// A human-readable explanation, taken from the adapter's rule that classified the failure.
     pub why: String,
 }
 
@@ -81,7 +81,7 @@ pub struct Observed {
     pub excerpt: Bytes,
     /// Whether the response was longer than the excerpt.
     pub excerpt_cut: bool,
-    /// Whether the excerpt is encrypted for the tenant's recipients.
+    /// Whether the excerpt is encrypted with the tenant's public keys (its recipients).
     pub excerpt_sealed: bool,
     /// The delay that the receiver asked for.
     pub retry_after: Option<Span>,

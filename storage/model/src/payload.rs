@@ -1,16 +1,17 @@
-//! Event payloads. The receiving node compresses a payload once, and it is stored, replicated and read in that form.
+//! Event payloads. The node that receives an event compresses its payload once. The payload is then stored, replicated
+//! and read in compressed form.
 
 use bytes::Bytes;
 
 /// How a payload's bytes are stored.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Encoding {
-    /// Exactly as the caller sent them.
+    /// The bytes are stored exactly as the caller sent them.
     #[default]
     Identity,
     /// One LZ4 block (<https://github.com/lz4/lz4/blob/dev/doc/lz4_Block_format.md>).
     Lz4,
-    /// Encrypted for the tenant's recipients, as an age file (<https://age-encryption.org/v1>).
+    /// The bytes are encrypted with the tenant's public keys, as an age file (<https://age-encryption.org/v1>).
     Age,
 }
 
@@ -32,20 +33,22 @@ impl Payload {
     }
 }
 
-/// The cluster's key to a private event. It is kept only while a delivery of the event is scheduled or dead.
+/// The key with which the cluster decrypts a private event's payload. It is kept only while a delivery of the event is
+/// scheduled or dead.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WorkingKey {
-    /// The event's own key, encrypted with the cluster's key ring.
+    /// The key that decrypts this event's payload, itself encrypted with the cluster's key ring.
     pub sealed: Bytes,
     /// The public keys that responses and transformed payloads are encrypted for.
     pub recipients: Vec<String>,
 }
 
-/// The result of a transform for one delivery. It is encrypted if the event is.
+/// The output of a destination's transform for one delivery. The output is encrypted if the event's payload is
+/// encrypted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Transformed {
     /// The body that is sent instead of the event's payload.
     pub body: Payload,
-    /// Content type, URL, method and headers, as JSON; opaque to the state.
+    /// The request's content type, URL, method and headers, as JSON. The state machine does not interpret them.
     pub request: Payload,
 }

@@ -13,12 +13,13 @@ pub struct Quota {
     pub deliveries_waiting: u64,
 }
 
-/// A tenant's recent use of its quota, expressed as the time that the accepted events take at the allowed rates.
+/// A tenant's recent use of its quota. Each accepted event is charged as time, for example 100 ms at a quota of 10
+/// events per second. The further these timestamps are in the future, the more the tenant has exceeded its rates.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct QuotaUse {
-    /// The time until which the accepted events use up the event rate.
+    /// The time at which the events accepted so far will have been paid off at the allowed event rate.
     pub events_until: Timestamp,
-    /// The time until which the accepted payloads use up the byte rate.
+    /// The time at which the payload bytes accepted so far will have been paid off at the allowed byte rate.
     pub bytes_until: Timestamp,
 }
 

@@ -14,7 +14,8 @@ pub enum ReplayOf {
     Waiting,
 }
 
-/// The stored result of a replay of selected deliveries, which a single command performs.
+/// The stored result of replaying a list of deliveries that the caller selected. Such a replay is a single command, not
+/// a job.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Replay {
     /// The id of the request. A repeated request gets the same results.
@@ -53,7 +54,7 @@ pub enum ReplayAnswer {
     NotWaiting,
     /// The delivery was discarded permanently.
     Discarded,
-    /// Its destination was removed.
+    /// The delivery's destination was removed.
     DestinationRemoved,
     /// The event's payload has been deleted.
     PayloadGone,

@@ -16,25 +16,26 @@ pub enum Response {
     Attempts(Vec<AttemptAnswer>),
     /// The tenant that the command created, changed or removed.
     Tenant {
-        /// Its number.
+        /// The tenant's number in storage keys.
         number: TenantNo,
-        /// Its version.
+        /// The tenant's version.
         version: u64,
     },
     /// The destination that the command created, changed or removed.
     Destination {
-        /// Its number.
+        /// The destination's number in storage keys.
         number: DestinationNo,
-        /// Its version.
+        /// The destination's version.
         version: u64,
-        /// The destination's shard. A pause is acknowledged only after the shard's owner has reported a fence.
+        /// The destination's shard. A pause is acknowledged only after this shard's owner has reported a fence, its
+        /// promise to start no more attempts with the old settings.
         shard: ShardId,
     },
     /// The route that the command created, changed or removed.
     Route {
-        /// The route's original number.
+        /// The number that the route got when it was created, which stays the same across changes.
         number: RouteNo,
-        /// Its version.
+        /// The route's version.
         version: u64,
     },
     /// One result for each delivery selected for a replay, in order.
@@ -43,12 +44,12 @@ pub enum Response {
     Discards(Vec<DiscardAnswer>),
     /// The job that the command started or changed.
     Job {
-        /// Its number within its tenant.
+        /// The job's number within its tenant.
         number: JobNo,
-        /// Its state.
+        /// The job's state.
         state: JobState,
     },
-    /// The number of shards that changed.
+    /// The number of shards whose assignment the command changed.
     Shards(u32),
     /// The result of a maintenance step.
     Swept {
@@ -66,7 +67,7 @@ pub enum Response {
         /// Whether nothing is left to do.
         done: bool,
     },
-    /// The command was rejected, and changed only the clock.
+    /// The command was rejected. It changed nothing except the state's clock.
     Rejected(Rejection),
 }
 
@@ -84,10 +85,11 @@ pub enum EventAnswer {
     },
     /// The idempotency key was already used with different content.
     KeyConflict {
-        /// The event that holds the key.
+        /// The earlier event that was published with this idempotency key.
         event: EventId,
     },
-    /// The tenant's routing revision has changed. Route the event again on a state that has applied this index.
+    /// The tenant's routes changed after the event was routed. The node must route the event again once it has applied
+    /// the log up to this index.
     RoutingMoved(LogIndex),
     /// There is no such tenant.
     UnknownTenant,
@@ -107,7 +109,8 @@ pub enum AttemptAnswer {
 }
 
 /// Why the state machine rejected a command.
-/// Invariant: the strings in its fields never change, because `apply` stores them. Only the messages may be reworded.
+/// Invariant: the strings that are put into the variants' fields never change, because `apply` stores them. Only the
+/// `#[error]` messages may be reworded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Rejection {
     /// The cluster has already been initialised.
@@ -118,7 +121,7 @@ pub enum Rejection {
     AlreadyExists {
         /// The kind of object.
         kind: String,
-        /// Its id.
+        /// The object's id.
         id: String,
     },
     /// There is no such object.
@@ -126,21 +129,21 @@ pub enum Rejection {
     NotFound {
         /// The kind of object.
         kind: String,
-        /// Its id.
+        /// The object's id.
         id: String,
     },
-    /// The request repeats an earlier one, whose object has been removed since.
+    /// The request repeats an earlier request, and the object of that request has since been removed.
     #[error("{kind} `{id}` has been removed since")]
     RemovedSince {
         /// The kind of object.
         kind: String,
-        /// Its id.
+        /// The object's id.
         id: String,
     },
     /// A limit has been reached.
     #[error("the limit of {limit} {what} is reached")]
     LimitReached {
-        /// What is limited.
+        /// The name of the limited resource, for the error message.
         what: String,
         /// The maximum allowed.
         limit: u64,
@@ -156,9 +159,9 @@ pub enum Rejection {
     NotEmpty {
         /// The kind of object.
         kind: String,
-        /// Its id.
+        /// The object's id.
         id: String,
-        /// What it still contains.
+        /// A description of the object's remaining contents, for the error message.
         holds: String,
     },
 }

@@ -54,7 +54,7 @@ impl Retention {
         self.idempotency_keys.unwrap_or(limits::IDEMPOTENCY_WINDOW)
     }
 
-    /// Returns these settings, with each unset one taken from `stands`.
+    /// Returns these settings, with each unset field filled in from `stands`, the tenant's current settings.
     #[must_use]
     pub fn over(self, stands: Self) -> Self {
         Self {

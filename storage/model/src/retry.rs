@@ -46,7 +46,8 @@ pub enum Waits {
 pub struct RetryPolicy {
     /// The delays before retries.
     pub waits: Waits,
-    /// How long after the first attempt was due a retry may be scheduled. Paused or disabled time does not count.
+    /// The retry window: how long after the first attempt was due a retry may still be scheduled. Time during which the
+    /// destination is paused or disabled does not count.
     pub window: Span,
     /// The minimum delay after a sign of overload (such as 429, 503 or a timeout), unless the receiver specified a
     /// delay.

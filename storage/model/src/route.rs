@@ -25,11 +25,11 @@ impl Pattern {
         }
         const _: () = assert!(limits::EVENT_TYPE_SEGMENTS_MAX < 64);
         let segments = || event_type.as_str().split('.');
-        // Bit i is set if the pattern so far can match the first i segments.
+        // Bit i of `reached` is set if the pattern's parts so far can match the first i segments of the event type.
         let mut reached = 1_u64;
         for part in self.0.split('.') {
             reached = match part {
-                // Sets all bits above the lowest one.
+                // `**` matches any number of further segments, so set all bits above the lowest set bit.
                 "**" => reached | reached.wrapping_neg(),
                 "*" => reached << 1,
                 name => {
@@ -74,7 +74,8 @@ impl fmt::Display for Pattern {
 pub struct Route {
     /// The public id.
     pub id: RouteId,
-    /// The number that routing decisions refer to. Each change assigns a new one, so it identifies the exact version.
+    /// The number that routing decisions refer to. Each change to the route assigns a new number, so the number
+    /// identifies the exact version of the route.
     pub number: RouteNo,
     /// The event types that the route matches.
     pub pattern: Pattern,
@@ -82,13 +83,15 @@ pub struct Route {
     pub filter: String,
     /// The route's destination.
     pub destination: DestinationNo,
-    /// That destination's public id.
+    /// The public id of the route's destination.
     pub destination_id: DestinationId,
-    /// Increases by one with each change. It starts above the version of any object removed from the tenant.
+    /// The route's version, which increases by one with each change. It starts above the version of every object
+    /// removed from the tenant, so a reused id never repeats a version.
     pub version: u64,
     /// When the route was created, in cluster time.
     pub created: Timestamp,
-    /// The route's original number. It never changes, and distinguishes the route from others that had the same id.
+    /// The number that the route got when it was created. It never changes, and distinguishes this route from removed
+    /// routes that had the same id.
     pub first: RouteNo,
 }
 
@@ -112,7 +115,7 @@ pub enum DecisionReason {
 pub struct RoutingDecision {
     /// The route.
     pub route: RouteNo,
-    /// Its destination.
+    /// The route's destination.
     pub destination: DestinationNo,
     /// The decision and its reason.
     pub reason: DecisionReason,

@@ -13,7 +13,8 @@ pub const SLOTS: u8 = 16;
 /// The total number of shards.
 pub const SHARDS: u16 = PARTITIONS * SLOTS as u16;
 
-/// A fixed hash of the tenant's id, below [`PARTITIONS`]. Keys of tenant data contain it.
+/// One of the [`PARTITIONS`] groups of tenants, chosen by a fixed hash of the tenant's id. The keys of a tenant's data
+/// contain its partition.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Partition(u16);
 
@@ -34,7 +35,8 @@ impl Partition {
     }
 }
 
-/// The unit in which work is assigned to nodes: a partition and a slot.
+/// Identifies a shard, the group of destinations that is assigned to a node as one unit. The id combines a partition
+/// and a slot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ShardId(u16);
 
@@ -85,8 +87,8 @@ pub struct Ownership {
     pub owner: NodeId,
     /// The epoch of this assignment.
     pub epoch: Epoch,
-    /// The shard's next owner. While this is set, the owner starts no attempts, finishes its work and releases the
-    /// shard.
+    /// The shard's next owner, if the shard is being moved. While this is set, the current owner starts no new
+    /// attempts, finishes those in flight and then releases the shard.
     pub moving_to: Option<NodeId>,
 }
 

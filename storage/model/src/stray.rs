@@ -1,5 +1,6 @@
-//! Detects quotes, whitespace and variables that a shell would have processed. Docker environment files, systemd units
-//! and TOML keep them literally, so the value would silently refer to a different path or name.
+//! Detects quotes, whitespace and variables in a configuration value that a shell would have removed or expanded.
+//! Docker environment files, systemd units and TOML keep them literally, so the value would silently refer to a
+//! different path or name.
 
 const QUOTED: &str = "quotes are treated as part of the value: remove them";
 const BLANK: &str = "leading or trailing whitespace is treated as part of the value: remove it";
@@ -8,7 +9,8 @@ const UNEXPANDED: &str = "~ and variables are not expanded: write the full value
 const TEMPLATE: &str = "the value contains a template placeholder: replace it with the real value";
 const ADDRESS: &str = "expected a path, not a URL: remove file://";
 
-/// Returns what is suspicious about a path, name, address or number.
+/// Checks a path, name, address or number for stray quotes, whitespace, comments, variables and the like. Returns a
+/// message that explains the problem, or `None` if there is none.
 pub fn reason(text: &str) -> Option<&'static str> {
     let trimmed = text.trim_matches(is_blank);
     let variable = text.starts_with('$') || text.contains("${") || text.contains("$(");
@@ -29,7 +31,7 @@ pub fn reason(text: &str) -> Option<&'static str> {
     }
 }
 
-/// Detects enclosing quotes in free text, where a quote at only one end is legitimate.
+/// Returns an error message if free text is enclosed in quotes. A quote at only one end is legitimate in free text.
 pub fn enclosed(text: &str) -> Option<&'static str> {
     let inner = text.trim_matches(is_blank).strip_prefix(is_quote);
     inner.filter(|inner| inner.ends_with(is_quote)).map(|_| QUOTED)

@@ -14,20 +14,21 @@ pub struct Tenant {
     pub number: TenantNo,
     /// A human-readable description.
     pub description: String,
-    /// The log index of the last change that affects routing: a change of routes or recipients, or the creation or
-    /// removal of a destination.
+    /// The log index of the last change that affects how events are routed: a change of the routes or of the encryption
+    /// recipients, or the creation or removal of a destination.
     pub routing_revision: LogIndex,
-    /// Increases by one with each change. It starts above the version of any tenant removed from the partition.
+    /// The tenant's version, which increases by one with each change. It starts above the version of every tenant
+    /// removed from the partition, so a reused id never repeats a version.
     pub version: u64,
     /// When the tenant was created, in cluster time.
     pub created: Timestamp,
-    /// How many destinations it has.
+    /// The number of destinations that the tenant has.
     pub destinations: u32,
-    /// How many routes it has.
+    /// The number of routes that the tenant has.
     pub routes: u32,
-    /// The number that its next destination gets.
+    /// The number to assign to the tenant's next destination.
     pub next_destination: u32,
-    /// The number that its next route gets.
+    /// The number to assign to the tenant's next route.
     pub next_route: u32,
     /// How long the tenant's data is kept.
     pub retention: Retention,

@@ -3,11 +3,12 @@
 
 const BYTE_ORDER_MARK: char = '\u{feff}';
 
-/// The bytes are neither UTF-8 nor marked as UTF-16.
+/// The bytes are not valid UTF-8, and are not valid UTF-16 with a byte-order mark either.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line} is not UTF-8 text: save the file as UTF-8")]
 pub struct NotText {
-    /// The first such line, counted from 1. Its content may be a secret, and is not repeated.
+    /// The number of the first invalid line, counted from 1. The error does not quote the line, because it may contain
+    /// a secret.
     pub line: usize,
 }
 
@@ -23,14 +24,14 @@ pub fn decode(bytes: Vec<u8>) -> Result<String, NotText> {
             }
         })?,
     };
-    // UTF-16 without a mark looks like UTF-8 with zero bytes.
+    // UTF-16 without a byte-order mark decodes as UTF-8 that contains zero bytes, so reject zero bytes.
     if let Some((before, _)) = text.split_once('\0') {
         return Err(not_text_after(before));
     }
     if !text.contains(BYTE_ORDER_MARK) {
         return Ok(text);
     }
-    // Concatenated files have a mark before each part.
+    // If several files were concatenated, each part may start with its own byte-order mark. Remove them all.
     let text = text.trim_start_matches(BYTE_ORDER_MARK);
     Ok(text.replace(&format!("\n{BYTE_ORDER_MARK}"), "\n"))
 }

@@ -13,7 +13,7 @@ pub struct Token {
     pub group: u16,
     /// The term in which the token was issued, for debugging.
     pub term: u64,
-    /// The index that the state has applied.
+    /// The index of the last log entry that the state has applied.
     pub index: LogIndex,
 }
 

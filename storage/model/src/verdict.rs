@@ -1,4 +1,5 @@
-//! Verdicts: what happens to a delivery after an attempt. The shard's owner decides, and the state machine stores it.
+//! Verdicts: what happens to a delivery after an attempt. The shard's owner decides the verdict, and the state machine
+//! stores it.
 
 use crate::time::Span;
 
