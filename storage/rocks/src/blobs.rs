@@ -1,4 +1,4 @@
-//! Locates corruption in blob files by checking their records, because RocksDB does not name the file.
+//! Finds the corrupt blob file by checking the records of each file, because RocksDB's error does not name the file.
 //!
 //! The format is RocksDB's (`blob_log_format.h`): a 30-byte file header, the records, and a 32-byte footer. Each record
 //! has a 32-byte header with the lengths, the header's checksum and the checksum of the key and value.
@@ -11,7 +11,7 @@ const HEAD: usize = 30;
 const RECORD: usize = 32;
 /// The magic number and version at the start of a blob file.
 const BEGINS: [u8; 8] = [0x37, 0x8f, 0x24, 0, 1, 0, 0, 0];
-/// Maximum files that an error lists when it is unknown which one is corrupt.
+/// The maximum number of blob files that an error message lists when the corrupt file cannot be identified.
 const NAMED: usize = 16;
 /// The size of the read buffer.
 const BUFFER: usize = 256 * 1024;
@@ -23,7 +23,8 @@ pub(crate) fn first_damage(dir: &Path) -> Option<(PathBuf, u64)> {
         match walk(&path) {
             Ok(None) => {}
             Ok(Some(Damage::Changed(offset))) => return Some((path, offset)),
-            // A file that is still being written is also short, so report it only if no other file is corrupt.
+            // A truncated file may just be one that RocksDB is still writing, so report it only if no other file is
+            // corrupt.
             Ok(Some(Damage::Short(offset))) => {
                 short.get_or_insert((path, offset));
             }
@@ -78,8 +79,9 @@ fn walk(path: &Path) -> io::Result<Option<Damage>> {
     }
     let mut head = [0; HEAD];
     file.read_exact(&mut head)?;
-    // The header continues with the column family id (below 256 here), a TTL flag, the compression type and two expiry
-    // times. Our blobs never expire, so all bytes but the id's first and the compression type are zero.
+    // After the magic number and version, the header has the column family id (below 256 here), a TTL flag, the
+    // compression type and two expiry times. Our blobs never expire, so all of these bytes must be zero, except the
+    // first byte of the id and the compression type.
     let rest = [&head[9..13], &head[14..]].concat();
     if !head.starts_with(&BEGINS) || rest.iter().any(|byte| *byte != 0) {
         return Ok(Some(Damage::Changed(0)));
@@ -176,7 +178,7 @@ mod tests {
             flipped[at] ^= 4;
             fs::write(&file, &flipped).unwrap();
             let found = first_damage(dir.path());
-            // Only the database can verify the column family id and the compression type.
+            // Bytes 8 and 13 hold the column family id and the compression type, which only RocksDB itself can verify.
             if at != 8 && at != 13 {
                 let (path, offset) = found.unwrap_or_else(|| panic!("byte {at} is not found"));
                 assert_eq!(path, file);

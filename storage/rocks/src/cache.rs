@@ -1,8 +1,8 @@
-//! Caches the small rows that every event reads, such as its tenant, its destination and their counters. A lookup in
-//! RocksDB costs several times as much, even if the row is in memory.
+//! Caches the small rows that are read for every event, such as its tenant, its destination and their counters. A
+//! lookup in RocksDB costs several times as much as a cache hit, even if RocksDB has the row in memory.
 //!
-//! Invariant: an entry is valid from the commit at which it was read or written up to the latest commit. A view of an
-//! earlier commit does not use it, so no view sees a newer value.
+//! Invariant: a cache entry is valid from the commit at which its row was read or written up to the latest commit. A
+//! view of an earlier commit ignores the entry, so no view sees a value that is newer than its own commit.
 
 use std::collections::HashMap;
 
@@ -17,7 +17,8 @@ use crate::view::stored_key;
 /// A key with its table's prefix. Almost all keys fit inline.
 pub(crate) type StoredKey = SmallVec<[u8; 48]>;
 
-/// The size of each of the two halves. Together they hold the rows of about 10,000 active tenants.
+/// The size of each half of the cache (`newer` and `older`). Together the halves hold the rows of about 10,000 active
+/// tenants.
 const HALF_BYTES: usize = 8 * 1024 * 1024;
 /// The memory that an entry uses besides its value.
 const ENTRY_BYTES: usize = 192;
@@ -38,7 +39,8 @@ pub(crate) fn holds(table: Table) -> bool {
     )
 }
 
-/// The cached rows. When the newer half is full, it replaces the older one.
+/// The cached rows, in two halves. New and recently used rows go into the newer half. When that half is full, it
+/// becomes the older half, and the previous older half is dropped.
 #[derive(Default)]
 pub(crate) struct Cache {
     /// The number of the latest commit since the store was opened.
@@ -49,13 +51,14 @@ pub(crate) struct Cache {
 }
 
 struct Entry {
-    /// `None` if there is no such row.
+    /// The row's value, or `None` if the row is known not to exist.
     value: Option<Bytes>,
     since_commit: u64,
 }
 
 impl Cache {
-    /// Returns a row as of `commit`, if it is known.
+    /// Returns a row's value as of `commit`. Returns `None` on a cache miss, and `Some(None)` if the row is known not
+    /// to exist.
     pub(crate) fn get(&mut self, commit: u64, key: &[u8]) -> Option<Option<Bytes>> {
         let valid = |entry: &Entry| (entry.since_commit <= commit).then(|| entry.value.clone());
         if let Some(entry) = self.newer.get(key) {
@@ -67,7 +70,8 @@ impl Cache {
         value
     }
 
-    /// Remembers a row as of `commit`, unless a later commit may have changed it.
+    /// Caches a row's value as of `commit`. Does nothing if there is a later commit, because that commit may have
+    /// changed the row.
     pub(crate) fn put(&mut self, commit: u64, key: StoredKey, value: Option<Bytes>) {
         if commit == self.commit {
             self.older.remove(&key);
@@ -76,7 +80,7 @@ impl Cache {
         }
     }
 
-    /// Applies the next commit, and returns its number.
+    /// Updates the cache with the changes of the next commit, and returns that commit's number.
     pub(crate) fn commit(&mut self, changes: &[Change], meta: &Meta) -> u64 {
         self.commit += 1;
         let commit = self.commit;

@@ -7,8 +7,8 @@ use pushrail_machine::store::StoreError;
 
 use crate::blobs;
 
-/// Like [`store_error`], for a read of the database in `dir`. RocksDB does not name a corrupt blob file, so this
-/// function searches for it.
+/// Like [`store_error`], but for a read of the database in `dir`. If RocksDB reports corruption without naming a file,
+/// the conversion searches for the corrupt blob file and adds its name to the error.
 pub(crate) fn read_error(dir: &Path, what: impl Into<String>) -> impl FnOnce(rocksdb::Error) -> StoreError {
     let what = what.into();
     move |error| {
@@ -19,7 +19,7 @@ pub(crate) fn read_error(dir: &Path, what: impl Into<String>) -> impl FnOnce(roc
             (true, Some((path, offset))) => {
                 format!("{what} ({} is damaged at byte {offset})", path.display())
             }
-            // Every file is internally consistent, so one must have been replaced by a different file.
+            // Every blob file passes its own checksums, so one of them must have been replaced by a different file.
             (true, None) => match blobs::names(dir) {
                 Some(names) => format!("{what} (one of {names} was replaced by a different file)"),
                 None => what,
@@ -35,7 +35,8 @@ pub(crate) fn store_error(what: impl Into<String>) -> impl FnOnce(rocksdb::Error
     let what = what.into();
     move |error| {
         let text = error.as_ref();
-        // All column families are created with the database, so a missing one means a truncated MANIFEST.
+        // All column families are created with the database, so a missing family means that the MANIFEST file is
+        // truncated.
         let cut = text.contains("Column family not found");
         let gone = cut || text.contains("No such file") || text.contains("does not exist");
         let what = match cut {

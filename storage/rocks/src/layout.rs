@@ -12,10 +12,10 @@ use rocksdb::{
 const MIB: usize = 1024 * 1024;
 /// The minimum size of one shard of the block cache.
 const CACHE_PART_BYTES: usize = 16 * MIB;
-/// The fraction of the oldest blob files whose live values a compaction moves to new files.
+/// The fraction of blob files, starting with the oldest, whose live values a compaction moves to new files.
 pub(crate) const BLOB_GC_AGE_CUTOFF: f64 = 0.25;
-/// The smallest value that is stored in a blob file. A compressed 1 KiB payload is larger, so compactions do not copy
-/// it.
+/// The minimum size of a value that is stored in a blob file instead of a table file. A 1 KiB payload exceeds this size
+/// even when compressed, so compactions of table files do not have to copy such payloads.
 pub(crate) const BLOB_BYTES_MIN: u64 = 512;
 
 /// RocksDB's limits on memory and threads.
@@ -34,8 +34,8 @@ impl Default for RocksOptions {
         Self {
             memtable_bytes: 48 * MIB,
             cache_bytes: 24 * MIB,
-            // One thread flushes and one compacts. RocksDB uses the third when compaction falls behind, as during a
-            // long rewrite.
+            // Normally one thread flushes and one compacts. RocksDB uses the third thread when compaction falls behind,
+            // for example during a long rewrite of the files.
             background_jobs: 3,
         }
     }
@@ -105,7 +105,7 @@ pub(crate) fn place(table: Table) -> (Family, u8) {
         Table::Changes => (Family::Config, 25),
         Table::ChangesByTime => (Family::Config, 26),
         Table::FormerDestinations => (Family::Config, 33),
-        // Requests expire over time, as idempotency keys do.
+        // These tables belong in the queue family because their rows expire over time, as idempotency keys do.
         Table::Requests => (Family::Queue, 27),
         Table::RequestExpiry => (Family::Queue, 28),
         Table::MinuteCounts => (Family::Queue, 42),
@@ -120,9 +120,10 @@ pub(crate) fn place(table: Table) -> (Family, u8) {
 
 /// Options that RocksDB's C interface can only set on an open database.
 pub(crate) const QUEUE_DYNAMIC: [(&str, &str); 1] = [
-    // A scan that skips this many consecutive tombstones replaces them with one range tombstone for later scans. This
-    // matters because a shard's new owner starts scanning before everything that was delivered since the last
-    // compaction. The test `a_second_scan_does_not_walk_what_was_consumed_again` measures it.
+    // A scan that skips this many consecutive tombstones replaces them with one range tombstone, which speeds up later
+    // scans. This matters when a shard moves: the new owner scans each queue from its start, where every delivery since
+    // the last compaction has left a tombstone. The test `a_second_scan_does_not_walk_what_was_consumed_again` measures
+    // the effect.
     ("min_tombstones_for_range_conversion", "64"),
 ];
 
@@ -136,14 +137,16 @@ impl Shared {
     pub(crate) fn new(options: &RocksOptions) -> Self {
         Self {
             cache: Cache::new_lru_cache_opts(&cache(options.cache_bytes)),
-            // Without stalling writers, memory use doubles while flushes lag behind.
+            // `true` stalls writers when the memtables are full. Otherwise, memory use would double while flushes lag
+            // behind.
             memtables: WriteBufferManager::new_write_buffer_manager(options.memtable_bytes, true),
         }
     }
 }
 
-/// Configures a block cache with few shards. By default RocksDB uses up to 64 shards of about a megabyte each. A block
-/// near that size evicts everything else in its shard, and a larger one is read again on every use.
+/// Configures a block cache that is split into few shards. By default, RocksDB splits the cache into up to 64 shards of
+/// about a megabyte each. A block near that size evicts everything else in its cache shard, and a larger block is read
+/// from disk again on every use.
 fn cache(bytes: usize) -> LruCacheOptions {
     let parts = (bytes / CACHE_PART_BYTES).clamp(1, 64);
     let mut cache = LruCacheOptions::default();
@@ -185,22 +188,25 @@ pub(crate) fn families(options: &RocksOptions, shared: &Shared) -> Vec<ColumnFam
 fn tuned(family: Family, options: &RocksOptions, shared: &Shared) -> Options {
     match family {
         Family::Config => base(options, shared, 4 * 1024),
-        // The compactions that writes trigger remove this family's tombstones. Periodic compaction stays off: it would
-        // rewrite a month of deliveries to save a few milliseconds when a shard moves.
+        // Ordinary compactions, which writes trigger, are enough to remove this family's tombstones. Periodic
+        // compaction stays off, because it would rewrite a month of deliveries only to save a few milliseconds when a
+        // shard moves.
         Family::Queue => base(options, shared, 8 * 1024),
         Family::Events => {
             let mut events = base(options, shared, 16 * 1024);
             events.set_enable_blob_files(true);
             events.set_min_blob_size(BLOB_BYTES_MIN);
             events.set_blob_file_size(64 * MIB as u64);
-            // The receiving node has already compressed the payloads, so compressing again would waste CPU.
+            // Payloads are compressed when they are published, so compressing them again would waste CPU.
             events.set_blob_compression_type(DBCompressionType::None);
             events.set_enable_blob_gc(true);
             events.set_blob_gc_age_cutoff(BLOB_GC_AGE_CUTOFF);
-            // Forced blob garbage collection stays off, because it ignores free space. `reclaim.rs` does that work.
+            // RocksDB's forced blob garbage collection stays off, because it does not check for free disk space.
+            // `reclaim.rs` collects the garbage instead.
             events
         }
-        // Larger blocks compress better, but `explain` reads one for each delivery.
+        // The block size is a compromise. Larger blocks compress better, but the `explain` query reads a whole block
+        // for each delivery.
         Family::Attempts => base(options, shared, 16 * 1024),
     }
 }
@@ -215,28 +221,30 @@ fn base(options: &RocksOptions, shared: &Shared, block_bytes: usize) -> Options 
     blocks.set_cache_index_and_filter_blocks(true);
     blocks.set_cache_index_and_filter_blocks_with_high_priority(true);
     blocks.set_pin_l0_filter_and_index_blocks_in_cache(true);
-    // Partition indexes and filters, so that a lookup loads only a few kilobytes of them. Unpartitioned ones take
-    // megabytes per file, and are evicted and reloaded constantly once they exceed the cache.
+    // Partition indexes and filters, so that a lookup loads only a few kilobytes of them. Without partitioning, they
+    // take megabytes per file, and are constantly evicted and reloaded once they outgrow the cache.
     blocks.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
     blocks.set_partition_filters(true);
     blocks.set_metadata_block_size(4 * 1024);
 
     let mut family = Options::default();
     family.set_block_based_table_factory(&blocks);
-    // All families have the same size, because with atomic flush the first to fill flushes all, and that should be the
-    // one with the payloads. A third of the total lets one set fill while another is flushed.
+    // Give all families the same memtable size. With atomic flush, the first memtable that fills up triggers a flush of
+    // all families, and that should be the memtable with the payloads. The size is a third of the total, so that one
+    // set of memtables can fill while another set is flushed.
     family.set_write_buffer_size(options.memtable_bytes / 3);
     family.set_max_write_buffer_number(4);
-    // Most rows that `apply` looks up are not in a memtable, and a Bloom filter avoids searching it.
+    // Most rows that `apply` looks up are not in a memtable. A Bloom filter lets those lookups skip the memtable.
     family.set_memtable_prefix_bloom_ratio(0.01);
     family.set_memtable_whole_key_filtering(true);
-    // Compaction is most of a busy node's work, so wait for more files before starting it.
+    // Compaction is most of a busy node's work, so let more level 0 files accumulate than by default before compacting.
     family.set_level_zero_file_num_compaction_trigger(8);
     family.set_level_zero_slowdown_writes_trigger(24);
     family.set_level_zero_stop_writes_trigger(40);
     family.set_compression_type(DBCompressionType::Lz4);
     family.set_bottommost_compression_type(DBCompressionType::Zstd);
-    // Use zstd's default window and strategy. Use level 1, because with few levels the bottom one is rewritten often.
+    // Use zstd's default window and strategy, with the fast compression level 1. The database has few levels, so its
+    // bottom level is rewritten often.
     family.set_bottommost_compression_options(-14, 1, 0, 0, true);
     family
 }

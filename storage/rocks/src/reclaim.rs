@@ -1,9 +1,9 @@
-//! Returns the space of deleted rows to the file system. RocksDB compacts only when it receives writes, and a cluster
-//! with a full disk accepts none.
+//! Returns the space of deleted rows to the file system. This needs explicit compactions, because RocksDB compacts only
+//! when it receives writes, and a cluster with a full disk accepts no writes.
 //!
-//! Compacting a family drops its deleted rows and the blob files that hold nothing else. Collecting blobs then moves
-//! the live values out of partly deleted blob files. Both write before they free anything, so the caller limits the
-//! disk space that they may use.
+//! There are two steps. Compacting a column family drops its deleted rows, and the blob files that have no live values.
+//! Collecting blobs then moves the live values out of partly deleted blob files. Both steps write new files before they
+//! free old ones, so the caller limits the disk space that they may use.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{MutexGuard, TryLockError};
@@ -18,16 +18,17 @@ use crate::store::RocksStore;
 use crate::view::{family, read_options};
 
 const MIB: u64 = 1024 * 1024;
-/// RocksDB's default for the input of one compaction, and the lower limit that applies while space is reclaimed.
+/// Limits on the input bytes of one compaction. `PIECE_BYTES_DEFAULT` is RocksDB's default, and `PIECE_BYTES` is the
+/// smaller limit that applies while space is reclaimed.
 const PIECE_BYTES_DEFAULT: u64 = 25 * 64 * MIB;
 const PIECE_BYTES: u64 = 256 * MIB;
-/// How much one compaction may write despite that limit: a file and the ten that it overlaps, or level 0 and the next
-/// level.
+/// The most that one compaction is expected to write. RocksDB can exceed `PIECE_BYTES`, because a compaction must
+/// include a file and the ten files that it overlaps, or all of level 0 and the next level.
 const PIECE_OUTPUT_BYTES: u64 = 768 * MIB;
-/// Bytes of the reference to a blob in a table file.
+/// The size of the reference that a table file stores in place of a value that is in a blob file.
 const BLOB_REFERENCE_BYTES: usize = 32;
 
-/// The result of one step.
+/// The result of one step of reclaiming disk space.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reclaimed {
     /// Files were rewritten.
@@ -38,7 +39,8 @@ pub enum Reclaimed {
     NoRoom,
 }
 
-/// For each family, the last commit that deleted rows and the last one that a compaction has covered.
+/// For each column family, the sequence number of the last commit that deleted rows, and the sequence number up to
+/// which deleted rows have been compacted away.
 #[derive(Default)]
 pub(crate) struct Deletions {
     last: [AtomicU64; Family::ALL.len()],
@@ -52,12 +54,13 @@ impl RocksStore {
         last[of as usize].load(Ordering::Relaxed) > compacted[of as usize].load(Ordering::Relaxed)
     }
 
-    /// Returns the size of a family's table files, which is what compacting it costs.
+    /// Returns the size of a column family's table files. Compacting the family rewrites up to this many bytes.
     pub fn table_bytes(&self, of: Family) -> Result<u64, StoreError> {
         self.number(Some(of), properties::LIVE_SST_FILES_SIZE)
     }
 
-    /// Drops the rows that were deleted up to `sequence`. The caller first waits for older views to end.
+    /// Compacts a column family to drop the rows that were deleted up to `sequence`, using at most `room_bytes` of free
+    /// disk space. The caller must first wait until all older views are closed.
     pub fn compact_deleted(
         &self,
         of: Family,
@@ -80,8 +83,8 @@ impl RocksStore {
         })
     }
 
-    /// Rewrites the oldest blob files, if that frees at least one byte for every `cost_max` bytes written. The caller
-    /// repeats this while it returns [`Reclaimed::Done`].
+    /// Rewrites the oldest blob files, if doing so frees at least one byte for every `cost_max` bytes written. The
+    /// caller repeats the call as long as it returns [`Reclaimed::Done`].
     pub fn collect_blobs(&self, cost_max: u64, room_bytes: u64) -> Result<Reclaimed, StoreError> {
         self.cancellable(|| {
             let Some(_alone) = self.unless_erasing() else {
@@ -97,7 +100,8 @@ impl RocksStore {
             if count == 0 {
                 return Ok(Reclaimed::NoRoom);
             }
-            // RocksDB multiplies the share by the number of files, and rounds down.
+            // RocksDB multiplies the share by the number of files and rounds down. Add half a file so that the result
+            // is exactly `count`.
             let share = (count as f64 + 0.5) / files.len() as f64;
             self.compact_in_pieces(Family::Events, share.min(1.0))?;
             Ok(Reclaimed::Done)
@@ -127,7 +131,8 @@ impl RocksStore {
         }
     }
 
-    /// Compacts a whole family, and moves the live values out of the oldest `blob_share` of the blob files.
+    /// Compacts a whole column family in small pieces. Also moves the live values out of the oldest blob files;
+    /// `blob_share` is the fraction of blob files to rewrite.
     fn compact_in_pieces(&self, of: Family, blob_share: f64) -> Result<(), StoreError> {
         let tune = |piece_bytes: u64, blob_share| {
             if of == Family::Events {
@@ -143,10 +148,11 @@ impl RocksStore {
         tune(PIECE_BYTES_DEFAULT, BLOB_GC_AGE_CUTOFF)
     }
 
-    /// Estimates the table files that a compaction writes before it frees any. If their current size exceeds
-    /// `room_bytes`, this counts the live rows, because most rows may be deleted.
+    /// Estimates how many bytes of table files a compaction writes before it frees any space. The first estimate is the
+    /// files' current size. If that exceeds `room_bytes`, this function measures the live rows instead, because most
+    /// rows may have been deleted.
     fn output_bytes(&self, of: Family, room_bytes: u64) -> Result<u64, StoreError> {
-        // The megabyte is for the manifest and the options file.
+        // Add a megabyte for RocksDB's manifest and options files.
         let at_most = MIB + self.table_bytes(of)?.min(PIECE_OUTPUT_BYTES);
         if at_most <= room_bytes {
             return Ok(at_most);
@@ -191,11 +197,13 @@ impl RocksStore {
     }
 }
 
-/// Returns the family in which a change frees enough space to justify a compaction. Rows that are written and deleted
-/// with every delivery or batch do not: they are small, and the same traffic triggers their compaction.
+/// Returns the column family in which `change` frees enough space to justify a compaction, if any. Deleting the
+/// short-lived rows of each delivery or batch does not count: those rows are small, and the traffic that writes them
+/// also triggers their compaction.
 fn frees_space_in(change: &Change) -> Option<Family> {
     match change {
-        // This row is written when an event loses its payload, which overwrites the event and deletes nothing.
+        // A `RetainedEvents` row is written when an event's payload is removed. The removal overwrites the event's row,
+        // so it frees space although no row is deleted.
         Change::Put { table, .. } => (*table == Table::RetainedEvents).then_some(Family::Events),
         Change::Delete { table, .. } | Change::DeleteRange { table, .. } => {
             let (of, _) = place(*table);
@@ -212,8 +220,9 @@ struct BlobFile {
     garbage_bytes: u64,
 }
 
-/// Returns the longest prefix of `files` that is worth rewriting together with the table files. RocksDB selects blob
-/// files by age alone, so rewriting one means rewriting all older ones.
+/// Returns the longest prefix of `files` that frees enough space to justify rewriting those blob files and the table
+/// files. The result is a prefix because RocksDB selects blob files by age alone, so rewriting one file means rewriting
+/// all older files.
 fn worthwhile(files: &[BlobFile], table_bytes: u64, cost_max: u64) -> &[BlobFile] {
     let (mut written, mut freed, mut count) = (table_bytes, 0, 0);
     for (index, file) in files.iter().enumerate() {
@@ -226,8 +235,9 @@ fn worthwhile(files: &[BlobFile], table_bytes: u64, cost_max: u64) -> &[BlobFile
     &files[..count]
 }
 
-/// Returns how many of `files` one step rewrites. Beyond the first file it uses only half of `room_bytes`, because
-/// RocksDB rewrites a fraction of all files, and the step itself adds files.
+/// Returns how many of `files` one step can rewrite within `room_bytes`. A step with more than one file may use only
+/// half of that space. The margin is needed because RocksDB is given a fraction of all files, not a count, and the step
+/// itself adds files.
 fn fitting(files: &[BlobFile], room_bytes: u64) -> usize {
     let mut written = 0;
     let fits = |(index, file): &(usize, &BlobFile)| {

@@ -17,7 +17,8 @@ use crate::layout::{BLOB_GC_AGE_CUTOFF, Family, place};
 use crate::store::RocksStore;
 use crate::view::family;
 
-/// Bytes of table files that one compaction writes before it frees any: RocksDB's own limit, rounded up.
+/// The most bytes of table files that one compaction writes before it frees any space. This is RocksDB's own limit,
+/// rounded up.
 const COMPACTION_BYTES: u64 = 2 << 30;
 
 /// A RocksDB sequence number, which orders the commits of one store.
@@ -29,7 +30,8 @@ pub struct Sequence(pub(crate) u64);
 pub(crate) struct Rewrites {
     running: AtomicUsize,
     cancelled: AtomicBool,
-    /// Held while the share of blob files that compactions rewrite differs from its default.
+    /// Locked while an operation overrides RocksDB's blob age cutoff, the fraction of blob files that a compaction
+    /// rewrites.
     pub(crate) blob_cutoff: Mutex<()>,
 }
 
@@ -41,20 +43,22 @@ impl RocksStore {
 
     /// Whether a view from before `sequence` is still open.
     pub fn has_view_before(&self, sequence: Sequence) -> Result<bool, StoreError> {
-        // The store itself holds a view of the latest commit, so there always is one.
+        // The store itself holds a view of the latest commit, so RocksDB always has an oldest snapshot to report.
         Ok(self.number(None, c"rocksdb.oldest-snapshot-sequence")? < sequence.0)
     }
 
-    /// Estimates the free bytes that a rewrite of `tables` needs. Most blob files are freed only at its end.
+    /// Estimates the free disk space that a rewrite of `tables` needs. The estimate includes all blob files, because
+    /// most of them are freed only when the rewrite ends.
     pub fn rewrite_bytes(&self, tables: &[Table]) -> Result<u64, StoreError> {
         let sizes = self.properties()?;
         let blob_bytes = if has_blobs(tables) { sizes.blob_bytes } else { 0 };
         Ok(blob_bytes + blob_bytes / 4 + sizes.table_bytes.min(COMPACTION_BYTES))
     }
 
-    /// Compacts `tables`, which may take hours. Their old rows are off the disk once the returned files are deleted.
+    /// Compacts `tables`, which may take hours, and returns the files that were replaced. The tables' old rows are gone
+    /// from the disk once those files are deleted.
     ///
-    /// RocksDB deletes these files after their last reader has finished. If one remains, the caller repeats the
+    /// RocksDB deletes each replaced file after its last reader has finished. If a file remains, the caller repeats the
     /// rewrite.
     pub fn rewrite(&self, tables: &[Table]) -> Result<Vec<PathBuf>, StoreError> {
         let cutoff = &self.rewrites().blob_cutoff;
@@ -71,7 +75,7 @@ impl RocksStore {
         }
     }
 
-    /// Runs compactions that [`RocksStore::cancel_rewrites`] can cancel.
+    /// Runs `work`, which performs compactions, so that [`RocksStore::cancel_rewrites`] can cancel it.
     pub(crate) fn cancellable<T>(
         &self,
         work: impl FnOnce() -> Result<T, StoreError>,
@@ -88,7 +92,8 @@ impl RocksStore {
         let before = self.table_files()?;
         let mut replaced = Vec::new();
         if has_blobs(tables) {
-            // Order: no blob moves until the old rows are dropped, or their blobs could be copied into the new files.
+            // Order: turn off blob garbage collection until the old rows are dropped. Otherwise, the blobs of the old
+            // rows could be copied into the new files.
             self.set_blob_cutoff(0.0)?;
         }
         for table in tables {
@@ -96,7 +101,8 @@ impl RocksStore {
             self.compact(lies, Some(first), BottommostLevelCompaction::Force)?;
         }
         if has_blobs(tables) {
-            // RocksDB selects blob files by age alone, so all of them are rewritten.
+            // RocksDB selects blob files by age alone, so the only way to cover the affected files is to rewrite all of
+            // them.
             replaced = blobs::files(self.db().path());
             self.set_blob_cutoff(1.0)?;
             self.compact(Family::Events, None, BottommostLevelCompaction::ForceOptimized)?;
@@ -106,7 +112,7 @@ impl RocksStore {
         Ok(replaced)
     }
 
-    /// Compacts the keys that begin with the byte `first`, or the whole family.
+    /// Compacts the keys of a column family that begin with the byte `first`, or the whole family if `first` is `None`.
     pub(crate) fn compact(
         &self,
         lies: Family,
@@ -119,7 +125,7 @@ impl RocksStore {
         let (start, end) = (first.map(|first| [first]), first.map(|first| [first + 1]));
         self.db()
             .compact_range_cf_opt(family(self.db(), lies), start, end, &options);
-        // The call returns no status; the flush reports a failed compaction.
+        // `compact_range_cf_opt` returns no status. Flush afterwards, because the flush fails if the compaction failed.
         self.flush_unless_cancelled()
     }
 

@@ -8,7 +8,7 @@ use crate::layout::Family;
 use crate::store::RocksStore;
 use crate::view::{family, read_options};
 
-/// The position of a scrub. The default is the start of the database.
+/// The position of a scrub, a scan of the whole database for corruption. The default is the start of the database.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ScrubPlace {
     family: usize,
@@ -25,7 +25,8 @@ pub struct Scrubbed {
 }
 
 impl RocksStore {
-    /// Reads about `bytes_max` bytes from `place` on, without filling the block cache.
+    /// Reads about `bytes_max` bytes, starting at `place`, and verifies their checksums. The reads do not fill the
+    /// block cache.
     pub fn scrub(&self, place: &ScrubPlace, bytes_max: u64) -> Result<Scrubbed, StoreError> {
         let Some(lies) = Family::ALL.get(place.family).copied() else {
             return Ok(Scrubbed { bytes: 0, next: None });

@@ -1,7 +1,7 @@
 //! The open database, with its commits, views and flushes.
 //!
-//! RocksDB's write-ahead log is off, because the Raft log serves as one. A crash loses only the latest commits, each of
-//! them completely and in all column families, and their entries are applied again.
+//! RocksDB's write-ahead log is off, because the Raft log serves that purpose. A crash loses only the latest commits,
+//! and never part of a commit, even across column families. After the restart, the lost log entries are applied again.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -72,8 +72,8 @@ impl RocksStore {
         Self::open_as(path, options, shared, |_| {})
     }
 
-    /// Opens the existing database in `path`. If its `CURRENT` file is missing, this fails instead of creating a new
-    /// one.
+    /// Opens the existing database in `path`. If RocksDB's `CURRENT` file is missing, this fails instead of creating a
+    /// new database.
     pub fn open_existing(path: &Path, options: &RocksOptions) -> Result<Self, StoreError> {
         let shared = Shared::new(options);
         Self::open_as(path, options, shared, |database| {
@@ -95,7 +95,8 @@ impl RocksStore {
         db.set_options_cf(family(&db, Family::Queue), &QUEUE_DYNAMIC)
             .map_err(store_error("tune the queue's column family"))?;
         let store = Self::of(db, shared);
-        // Any earlier commit may have deleted rows.
+        // Commits from before the store was opened may have deleted rows, so assume that every family has space to
+        // reclaim.
         Family::ALL.into_iter().for_each(|of| store.note_deletion(of));
         Ok(store)
     }
@@ -151,12 +152,13 @@ impl RocksStore {
 
     /// Whether a view or another clone of this handle still holds the database open.
     pub fn in_use(&self) -> bool {
-        // This handle and the latest view each hold the database.
+        // Two references to the database are expected: one from this handle and one from the store's own view of the
+        // latest commit.
         Arc::strong_count(&self.db) > 2 || self.latest().is_shared()
     }
 
-    /// Commits `changes` and `meta` atomically. They are readable on return, and durable after a flush. Only one
-    /// thread may commit at a time.
+    /// Commits `changes` and `meta` atomically. The commit is visible to reads when this returns, but is durable only
+    /// after a flush. Only one thread may commit at a time.
     pub fn commit(&self, changes: &Changes, meta: &Meta) -> Result<(), StoreError> {
         let mut batch = WriteBatch::default();
         for change in &changes.0 {
@@ -210,9 +212,9 @@ impl RocksStore {
         self.latest().clone()
     }
 
-    /// Atomically flushes everything committed so far to disk, and waits for it.
+    /// Atomically flushes everything committed so far to disk, and waits for the flush to finish.
     ///
-    /// It also fails whenever [`RocksStore::check`] does.
+    /// Like [`RocksStore::check`], this also fails if an earlier background flush or compaction has failed.
     pub fn flush(&self) -> Result<(), StoreError> {
         let families: Vec<_> = Family::ALL
             .into_iter()
@@ -245,7 +247,8 @@ impl RocksStore {
         })
     }
 
-    /// Creates a checkpoint in `dir`, which must not exist yet. This flushes, and then hard-links the files.
+    /// Creates a checkpoint in `dir`, which must not exist yet. This flushes the database, and then hard-links its
+    /// files.
     pub fn checkpoint(&self, dir: &Path) -> Result<Checkpoint, StoreError> {
         let what = || format!("create a checkpoint in {}", dir.display());
         rocksdb::checkpoint::Checkpoint::new(&self.db)
@@ -301,7 +304,8 @@ impl std::fmt::Debug for RocksStore {
     }
 }
 
-/// Reads the latest committed state. Successive reads are consistent only on the thread that commits.
+/// Reads the latest committed state. Only the thread that commits can rely on successive reads to see the same state.
+/// Other threads need a view for that.
 impl Read for RocksStore {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
         self.view().get(table, key)

@@ -1,6 +1,7 @@
-//! A consistent view of the state. It shares ownership of its snapshot, so it can move to another thread and outlive its creator.
+//! A consistent, read-only view of the state. A view shares ownership of its RocksDB snapshot, so it can move to
+//! another thread and outlive the store handle that created it.
 //!
-//! A view pins old rows and files, so use it for one query and then drop it.
+//! An open view prevents old rows and files from being deleted, so use it for one query and then drop it.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -31,13 +32,13 @@ pub struct View(Arc<Commit>);
 struct Commit {
     number: u64,
     cache: Arc<Mutex<Cache>>,
-    // Order: the options point to the snapshot, so they must be dropped before it.
+    // Order: `options` points to the snapshot in `pinned`, so it must be declared, and therefore dropped, first.
     options: ReadOptions,
     pinned: Pinned,
 }
 
 impl View {
-    /// Returns a view of the latest commit, which the cache knows by this number.
+    /// Returns a view of the latest commit. `number` is the number that the row cache assigned to that commit.
     pub(crate) fn new(db: &Arc<DB>, cache: &Arc<Mutex<Cache>>, number: u64) -> Self {
         let pinned = Pinned::new(Arc::clone(db), |db| db.snapshot());
         Self(Arc::new(Commit {
@@ -200,7 +201,8 @@ fn scan(
         .map_err(|error| read_error(db.path(), format!("scan {table:?}"))(error))
 }
 
-/// Uses one iterator for all ranges, because creating one costs more than reading a dozen rows.
+/// Scans several sorted ranges with a single iterator, because creating an iterator costs more than reading a dozen
+/// rows.
 fn scan_ranges(
     db: &DB,
     table: Table,

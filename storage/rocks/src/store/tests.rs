@@ -1,4 +1,5 @@
-//! Tests the store against the in-memory store, across crashes, and for the effects of its tuning.
+//! Tests that the store behaves like the in-memory store, that it survives crashes, and that its tuning has the
+//! intended effects.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -125,8 +126,8 @@ impl Dice {
     }
 }
 
-/// Copies all files of `from` as of one moment, as a killed process would leave them. The copy is repeated if a
-/// compaction created or removed files in the meantime.
+/// Copies all files of the directory `from` as they are at one moment, like the files that a killed process leaves
+/// behind. Starts over if a compaction created or removed files during the copy.
 fn object(from: &Path, to: &Path) {
     let listed = || -> BTreeMap<PathBuf, u64> {
         let files = fs::read_dir(from).unwrap().map(|entry| entry.unwrap().path());
@@ -233,7 +234,8 @@ fn a_queue_that_is_consumed_and_refilled_shows_what_a_map_shows() {
         if dice.below(10) == 0 {
             store.flush().unwrap();
         }
-        // Scan the older view after the newer one, because scans leave range tombstones behind.
+        // Scan the older view after the newer view, to check that the range tombstones that scans create do not hide
+        // rows from the older view.
         for (read, expected) in [(store.view(), &map), (before, &earlier)] {
             for _ in 0..3 {
                 let start = dice.below(3400);

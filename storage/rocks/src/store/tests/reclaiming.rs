@@ -5,7 +5,8 @@ use crate::reclaim::Reclaimed;
 
 const MIB: u64 = 1024 * 1024;
 
-/// Writes 4 MiB of incompressible rows into a file of their own. The keys begin with one of four tenants.
+/// Writes 4 MiB of incompressible rows and flushes them into a new file. The first byte of each key is a tenant number
+/// from 0 to 3.
 fn fill(store: &RocksStore, table: Table, file: u8, row_bytes: u64) {
     let mut dice = Dice(u64::from(file) + 1);
     let rows = (0..4 * MIB / row_bytes).map(|row| {
@@ -17,7 +18,7 @@ fn fill(store: &RocksStore, table: Table, file: u8, row_bytes: u64) {
     store.flush().unwrap();
 }
 
-/// Deletes the rows of the first tenants.
+/// Deletes the rows of all tenants whose number is below `tenants`.
 fn delete(store: &RocksStore, table: Table, tenants: u8) {
     let (start, end) = (vec![0], vec![tenants]);
     let change = Change::DeleteRange { table, start, end };

@@ -6,7 +6,7 @@ use super::*;
 
 const TABLES: [Table; 3] = [Table::Events, Table::Attempts, Table::DeadLetters];
 
-/// Returns an incompressible value; those of odd keys go into blob files.
+/// Returns an incompressible value for `key`. The values of odd keys are large enough to be stored in blob files.
 fn value(key: u8) -> Vec<u8> {
     let mut hasher = DefaultHasher::new();
     let words = (0..[32, 512][usize::from(key % 2)]).flat_map(|_| {

@@ -1,4 +1,4 @@
-//! Tests that the row cache never shows a view anything but its own commit.
+//! Tests that a view always reads the values of its own commit, even when the row cache holds newer values.
 
 use super::*;
 
