@@ -33,7 +33,8 @@ use tokio::task::JoinSet;
 
 const POINTS: u64 = 10;
 const NODE: NodeId = NodeId(1);
-/// The number of concurrent proposers. It is small, because the commands of many would share entries.
+/// The number of tasks that propose concurrently. It is small, because with many tasks their commands would share
+/// entries and the log would grow more slowly.
 const PROPOSERS: u64 = 16;
 const MIB: f64 = 1024.0 * 1024.0;
 

@@ -17,8 +17,8 @@ use crate::tls::PeerTls;
 pub const LEASE: Duration = Duration::from_secs(2);
 /// Extra time that the leader waits before it treats a lease as expired, because clocks may run at different rates.
 pub const LEASE_MARGIN: Duration = Duration::from_millis(200);
-/// How long the leader keeps granting leases to a node that does not respond to it. This is far longer than a slow disk
-/// would delay a response.
+/// How long the leader keeps granting leases to a node that no longer responds to its Raft messages. This is far longer
+/// than a slow disk would delay a response.
 pub(crate) const REACHED_WITHIN: Duration = Duration::from_secs(5);
 /// How often a node requests a lease.
 pub const LEASE_INTERVAL: Duration = Duration::from_millis(300);
@@ -209,13 +209,13 @@ pub(crate) fn core_config(timings: &Timings) -> Result<openraft::Config, StartEr
         // A restarted leader may have an older state, so it must be elected again.
         enable_leader_restore: Some(false),
         allow_log_reversion: Some(false),
-        // If a leader has lost its majority but still reaches some nodes, they need a chance to elect a new one.
+        // If a leader has lost its majority but still reaches some nodes, those nodes need time to elect a new leader.
         quorum_loss_probe_interval: Some(millis(timings.election_max) * 4),
         // `trim.rs` triggers snapshots and purges when the log exceeds its limits.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: u64::MAX,
         install_snapshot_timeout: 600_000,
-        // The byte limit in `limited_get_log_entries` normally applies before this one.
+        // The byte limit in `limited_get_log_entries` is normally reached before this limit on the number of entries.
         max_payload_entries: 512,
         api_batch_capacity: 4096,
         api_batch_linger_ms: 0,

@@ -80,7 +80,7 @@ pub enum StartError {
     Core(String),
 }
 
-/// The category of a fatal error, for the process's supervisor.
+/// The category of a fatal error, which determines the exit code of the process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause {
     /// A disk write, sync or read failed.
@@ -177,7 +177,8 @@ fn is_misplaced(error: &io::Error) -> bool {
     )
 }
 
-/// Explains which program version can read an intact file of format `found`, given that this one writes `known`.
+/// Returns a message that says whether a file in format `found` needs an earlier or a later version of Pushrail.
+/// `known` is the format that this version writes.
 pub(crate) fn fitting(found: u8, known: u8) -> String {
     let version = if found > known { "a later" } else { "an earlier" };
     format!(

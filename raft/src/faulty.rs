@@ -1,4 +1,4 @@
-//! Deliberate bugs that `pushrail-faulty` can switch on, so that the failure suite can show that it finds them. Test
+//! Deliberate bugs that the `pushrail-faulty` binary can enable, to prove that the failure tests detect them. Test
 //! builds have the feature `faulty`. Release builds do not, and cannot have these bugs.
 
 mod boast;
@@ -39,7 +39,8 @@ pub fn give(bug: Bug) {
     PRESENT.set(bug).ok();
 }
 
-/// Whether this process has the bug. Without the feature, the compiler removes the code that depends on it.
+/// Whether `bug` is enabled in this process. Without the `faulty` feature this is always false, so the compiler removes
+/// the code of the bug.
 #[inline]
 pub fn has(bug: Bug) -> bool {
     cfg!(feature = "faulty") && PRESENT.get() == Some(&bug)

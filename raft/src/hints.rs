@@ -19,11 +19,12 @@ const KEPT: usize = 8192;
 pub struct HintSender {
     delivery: broadcast::Sender<Hint>,
     alarm: Arc<Alarm>,
-    /// `None` means that the whole state was replaced.
+    /// The channel for periodic tasks. A `None` message means that the whole state was replaced.
     changes: broadcast::Sender<Option<Hint>>,
 }
 
-/// Wakes the delivery loop. Every node applies every entry, but most due deliveries belong to other nodes.
+/// Wakes the delivery loop. A due delivery wakes the loop only if its shard's flag is set in `shards`, because every
+/// node applies every entry and most due deliveries belong to other nodes.
 #[derive(Debug)]
 struct Alarm {
     shards: [AtomicBool; SHARDS as usize],
@@ -68,7 +69,7 @@ impl HintSender {
         }
     }
 
-    /// Reports that a snapshot has replaced the state, which produces no hints.
+    /// Tells periodic tasks that a snapshot has replaced the state. Installing a snapshot produces no other hints.
     pub(crate) fn replaced(&self) {
         self.changes.send(None).ok();
     }
@@ -107,7 +108,8 @@ pub struct HintStream {
 }
 
 impl HintStream {
-    /// Sets whether the due deliveries of `shard` end [`HintStream::wait`]. Their hints are delivered in any case.
+    /// Sets whether a due delivery in `shard` wakes a caller of [`HintStream::wait`]. The stream receives the shard's
+    /// hints either way.
     pub fn wake_for(&self, shard: ShardId, wakes: bool) {
         self.alarm.shards[usize::from(shard.number())].store(wakes, Ordering::SeqCst);
     }
@@ -129,7 +131,8 @@ impl HintStream {
     }
 }
 
-/// A subscription for a periodic task, so that it reads only what has changed. It has all hints except due deliveries.
+/// A subscription to hints that lets a periodic task read only the parts of the state that changed. It receives all
+/// hints except those for due deliveries.
 #[derive(Debug)]
 pub struct Changes {
     channel: broadcast::Receiver<Option<Hint>>,
@@ -140,7 +143,7 @@ impl Changes {
     /// Returns the hints since the last call. Returns `None` if anything may have changed: on the first call, after
     /// hints were dropped, and after a snapshot was installed.
     ///
-    /// Order: call this before creating the view that is read for these hints.
+    /// Order: call this before creating the view from which the changed rows are read.
     pub fn take(&mut self) -> Option<Vec<Hint>> {
         let mut hints = Vec::new();
         loop {

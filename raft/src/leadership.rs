@@ -1,4 +1,4 @@
-//! Decides when a leader hands over, and to which node.
+//! Decides when a leader transfers its leadership, and to which node.
 
 pub(crate) mod candidates;
 pub(crate) mod drain;

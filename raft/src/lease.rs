@@ -32,12 +32,13 @@ use crate::state::own::OwnState;
 use crate::status::{Build, MemberReport, Work};
 use crate::time::clock::Clock;
 
-/// The number of responses kept to estimate the age of the state. They cover about ten seconds.
+/// The number of lease responses that are kept to estimate how stale this node's state is. They cover about ten
+/// seconds.
 const LEVELS: usize = 32;
 
-/// If the state's time advances this much between two responses, the leader may have treated the lease as expired. It
-/// does so after 2.2 s (`LEASE` plus `LEASE_MARGIN`). At its slowest, the state's time advances by 10% and 100 ms less
-/// than that.
+/// If the state's time advances this much between two lease responses, the leader may have treated the lease as
+/// expired. The leader does so after 2.2 s (`LEASE` plus `LEASE_MARGIN`). This value is 2.2 s minus 10% and minus
+/// another 100 ms, because the state's time can run that much slower than real time.
 const LAPSED: Duration = Duration::from_millis(1_880);
 
 /// After this long without a response, a node asks the other members whether it has been removed.
@@ -50,7 +51,7 @@ pub(crate) struct Grant {
     pub term: u64,
     /// The state's time at the leader.
     pub state_time: Timestamp,
-    /// The time of day, by the clocks of a majority.
+    /// The wall clock time according to a majority of the nodes.
     pub time_of_day: Timestamp,
     /// The leader's commit index.
     pub commit: LogIndex,
@@ -59,7 +60,7 @@ pub(crate) struct Grant {
     pub length: Duration,
     /// Whether fewer than a majority of voters are above their disk reserve, or `None` if a new leader cannot tell yet.
     pub disk_reserve_reached: Option<bool>,
-    /// How late deliveries start on the member that is shortest of CPU.
+    /// The longest delay in starting deliveries that any member reports because it is short of CPU.
     pub delivery_lag: Duration,
 }
 
@@ -68,7 +69,8 @@ pub(crate) struct Grant {
 pub struct LeaseView {
     /// The monotonic time until which attempts may start, or `None` if there is no usable lease.
     pub valid_until: Option<Instant>,
-    /// Increases whenever the store is replaced. Anything derived from an earlier store is then invalid.
+    /// Increases whenever the state's database is replaced, for example by a snapshot. Any data cached from an earlier
+    /// database is then invalid.
     pub store_generation: u64,
     announced: Option<Announced>,
     floor: Arc<AtomicU64>,
@@ -96,8 +98,8 @@ impl LeaseView {
             .map_or(Duration::ZERO, |until| until.saturating_duration_since(now))
     }
 
-    /// Returns the state's time: the last announced value plus the time elapsed since. It never decreases, and is zero
-    /// before the first announcement.
+    /// Returns the state's time, which is the value that the leader last announced plus the time elapsed since then. It
+    /// never decreases, and is zero before the first announcement.
     pub fn state_now(&self) -> Timestamp {
         let counted = self
             .announced
@@ -106,10 +108,10 @@ impl LeaseView {
         Timestamp(floor.max(counted))
     }
 
-    /// Returns the time of day for timestamps that are sent to other systems.
+    /// Returns the wall clock time to use in timestamps that are sent to other systems.
     ///
-    /// This is the majority's time as last announced, plus the time elapsed since. The local clock, which may be wrong,
-    /// is used only until a leader first responds.
+    /// This is the majority's time, as the leader last announced it, plus the time elapsed since then. The local clock,
+    /// which may be wrong, is used only until a leader first responds.
     pub fn wall_now(&self) -> Timestamp {
         self.announced.map_or_else(
             || self.clock.wall(),
@@ -157,16 +159,16 @@ struct Held {
     // The catch-up progress while no lease is held.
     catching_up: CatchUp,
     announced: Option<Announced>,
-    // The commit index of each recent response, with the time of its request.
+    // The commit index of each recent lease response, and the time at which its request was sent.
     levels: VecDeque<(LogIndex, Instant)>,
-    // A leader's last decision about the disk reserve.
+    // Whether the cluster has reached its disk reserve, as a leader last announced it.
     disk_reserve_reached: Option<bool>,
     delivery_lag: Duration,
 }
 
 impl Held {
-    /// Whether a lease that is valid by the local clock has expired by the leader's. This can happen if a virtual
-    /// machine's clocks stopped while it was paused.
+    /// Whether the lease is still valid by the local clock, but has expired by the leader's clock. This can happen if a
+    /// virtual machine's clocks stopped while it was paused.
     fn has_lapsed_unseen(&self, state_time: Timestamp, now: Instant) -> bool {
         let runs = self.valid_until.is_some_and(|until| until > now);
         let before = self.announced.map(|announced| announced.state_time);
@@ -185,15 +187,15 @@ impl LeaseKeeper {
         }
     }
 
-    /// Processes the response to a request that was sent at `sent`.
+    /// Processes the leader's response to a lease request that was sent at `sent`.
     pub(crate) fn take(&self, grant: &Grant, sent: Instant) {
         let now = self.clock.monotonic();
         let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
         held.disk_reserve_reached = grant.disk_reserve_reached.or(held.disk_reserve_reached);
         held.delivery_lag = grant.delivery_lag;
         let stood_still = held.has_lapsed_unseen(grant.state_time, now);
-        // Measure from receipt, not from sending, so that this node is never ahead of the leader and nothing is due
-        // early.
+        // Count the announced times from when the response arrived, not from when the request was sent. This node's
+        // time is then never ahead of the leader's, so no delivery becomes due early.
         held.announced = Some(Announced {
             state_time: grant.state_time,
             time_of_day: grant.time_of_day,
@@ -224,8 +226,8 @@ impl LeaseKeeper {
         held.valid_until = Some(held.valid_until.map_or(until, |before| before.max(until)));
     }
 
-    /// Whether this node has no lease and must catch up before it gets one. Otherwise it would be assigned shards that
-    /// it cannot serve yet.
+    /// Whether this node has no lease and must catch up with the log before it gets one. A node that got a lease
+    /// earlier would be assigned shards that it cannot serve yet.
     pub(crate) fn is_behind(&self, applied: LogIndex) -> bool {
         let now = self.clock.monotonic();
         let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
@@ -245,7 +247,8 @@ impl LeaseKeeper {
         }
     }
 
-    /// Returns an upper bound on the age of a state at index `applied`, based on recent responses.
+    /// Returns an upper bound on how stale a state at index `applied` is. The bound is the age of the last lease
+    /// request whose response had a commit index of at most `applied`.
     pub(crate) fn age(&self, applied: LogIndex) -> Option<Duration> {
         let held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
         let (_, at) = held.levels.iter().rfind(|(commit, _)| *commit <= applied)?;
@@ -265,7 +268,8 @@ impl LeaseKeeper {
         self.reported.lock().unwrap_or_else(PoisonError::into_inner).disk = disk;
     }
 
-    /// Returns a leader's last decision about the disks. Until there is one, this node's own disk decides.
+    /// Whether the cluster has reached its disk reserve, as a leader last announced it. Before the first announcement,
+    /// returns whether this node's own disk is below its reserve.
     pub(crate) fn disk_reserve_reached(&self) -> bool {
         let decided = self
             .held
@@ -275,7 +279,7 @@ impl LeaseKeeper {
         decided.unwrap_or_else(|| self.reported().disk.is_some_and(DiskSpace::is_low))
     }
 
-    /// Returns the delivery lag that the leader last announced, or zero if that was too long ago.
+    /// Returns the delivery lag that the leader last announced, or zero if the announcement is older than one lease.
     pub(crate) fn delivery_lag(&self) -> Duration {
         if self.unanswered().is_none_or(|time| time >= LEASE) {
             return Duration::ZERO;
@@ -288,7 +292,7 @@ impl LeaseKeeper {
 
     pub(crate) fn leave(&self) {
         let mut reported = self.reported.lock().unwrap_or_else(PoisonError::into_inner);
-        // A drained node may have to serve if no other node is live, but a stopping node must not.
+        // Clear `drained`: a drained node may still get shards if no other node is live, but a stopping node must not.
         (reported.leaving, reported.drained) = (true, false);
         drop(reported);
         self.urgent.notify_one();
@@ -339,7 +343,7 @@ pub(crate) async fn keep_asking(
     let mut tick = tokio::time::interval(LEASE_INTERVAL);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut unanswered_since = None;
-    // If no lease was granted, the commit index that this node must reach.
+    // The commit index that this node must apply before it can get a lease, if it is behind.
     let mut level = None;
     loop {
         tokio::select! {
@@ -347,7 +351,7 @@ pub(crate) async fn keep_asking(
             // Send a request to a new leader immediately.
             Ok(()) = leader.changed() => {}
             () = keeper.urgent.notified() => {}
-            // Also send one as soon as this node has caught up.
+            // Send a lease request as soon as this node has caught up.
             Ok(()) = state.await_applied(level.unwrap_or_default(), LEASE_INTERVAL), if level.is_some() => {}
             () = stop.cancelled() => return,
         }
@@ -362,7 +366,8 @@ pub(crate) async fn keep_asking(
             format: format::NEWEST,
             work: reported.work.clone(),
             leaving: reported.leaving || reported.drained,
-            // A shard is released only after all its attempts are recorded.
+            // A drained node without shards has recorded all its attempts, because a shard is released only after its
+            // attempts are recorded.
             recorded: reported.recorded || (reported.drained && reported.work.shards == 0),
             behind: keeper.is_behind(applied),
             drained: reported.drained,
@@ -373,7 +378,7 @@ pub(crate) async fn keep_asking(
         let sent = clock.monotonic();
         let answer = tokio::select! {
             answer = questions.lease(&report) => answer,
-            // The node that got the request is no longer the leader.
+            // Abandon the request and send a new one, because the leader has changed.
             Ok(()) = leader.changed() => {
                 tick.reset_immediately();
                 continue;
@@ -384,7 +389,8 @@ pub(crate) async fn keep_asking(
             Ok(grant) => {
                 unanswered_since = None;
                 keeper.take(&grant, sent);
-                // Applying the commit index only speeds up the grant if this node was behind.
+                // If the lease was withheld because this node is behind, request it again as soon as the commit index
+                // is applied. If it was withheld for another reason, an early request would not help.
                 level = (report.behind && grant.length.is_zero()).then_some(grant.commit);
             }
             Err(ReadError::Removed) => questions.be_removed(),

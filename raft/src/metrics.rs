@@ -2,7 +2,7 @@
 
 /// Plaintext connections accepted on a port that has a certificate, by `kind`: `client`, `http`, `peer`.
 pub const PLAIN_CONNECTIONS_TOTAL: &str = "pushrail_plain_connections_total";
-/// Connections that a port closed, by `kind` (as above) and `reason`: `limit`, `timeout`.
+/// Connections that a port closed, by `kind` (`client`, `http`, `peer`) and `reason` (`limit`, `timeout`).
 pub const CONNECTIONS_CLOSED_TOTAL: &str = "pushrail_connections_closed_total";
 /// 1 while this node leads, else 0.
 pub const RAFT_IS_LEADER: &str = "pushrail_raft_is_leader";
@@ -60,7 +60,7 @@ pub const DISK_FREE_BYTES: &str = "pushrail_disk_free_bytes";
 pub const DISK_RESERVE_BYTES: &str = "pushrail_disk_reserve_bytes";
 /// 1 while fewer than a majority of voters are above their disk reserve, else 0.
 pub const DISK_RESERVE_REACHED: &str = "pushrail_disk_reserve_reached";
-/// 1 if the digests of the last comparison differ, else 0.
+/// 1 if the nodes' states differed at their last comparison, else 0.
 pub const STATE_MISMATCH: &str = "pushrail_state_mismatch";
 /// When this node's state last agreed with that of a majority.
 pub const STATE_VERIFIED_TIMESTAMP_SECONDS: &str = "pushrail_state_verified_timestamp_seconds";

@@ -112,7 +112,7 @@ impl Watcher {
                 _ = tick.tick() => {}
                 Ok(()) = failure.changed() => {}
                 Ok(()) = log_failure.changed() => {}
-                // The cluster ID is in one of the first log entries.
+                // Until the cluster ID is known, check after each applied entry. The ID is in one of the first entries.
                 Ok(()) = progress.changed(), if !named => {}
                 () = self.stop.cancelled() => return,
             }
@@ -165,7 +165,7 @@ impl Watcher {
     }
 
     /// Returns an error message if a different cluster runs at the addresses of all other members, so that this node
-    /// can never reach its own.
+    /// can never reach its own cluster.
     fn misplaced(&self, core: &RaftMetrics<TypeConfig>) -> Option<String> {
         let members = core.membership_config.membership().nodes();
         let others: Vec<NodeId> = members
@@ -195,7 +195,8 @@ impl Watcher {
         }
         let format = query::format(&self.state.view()).map_err(|error| error.to_string())?;
         dir.raise(format).map_err(text)?;
-        // A lease is usable only once this node has applied everything that was committed when it was granted.
+        // A usable lease proves that this node has caught up, because it must first have applied everything that was
+        // committed when the lease was granted.
         let lease = self.lease.view(self.state.applied(), self.state.generation());
         if !dir.votes() && lease.valid_until.is_some() {
             dir.allow_voting().map_err(text)?;

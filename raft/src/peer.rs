@@ -57,7 +57,7 @@ const RESPONSE: Duration = Duration::from_secs(4);
 const LOOK: Duration = Duration::from_millis(250);
 /// The timeout for a leadership transfer request.
 const TRANSFER: Duration = Duration::from_secs(1);
-/// The wait after a snapshot transfer has failed on a disk. It doubles with each further failure.
+/// The initial delay after a snapshot transfer has failed with a disk error. It doubles with each further failure.
 const SNAPSHOT_BACKOFF_MIN: Duration = Duration::from_secs(1);
 const SNAPSHOT_BACKOFF_MAX: Duration = Duration::from_secs(30);
 
@@ -110,7 +110,8 @@ pub(crate) struct Peer {
     address: String,
     purpose: Purpose,
     heartbeats: Option<Heartbeats>,
-    // The index after the last entry that the peer acknowledged on this connection, which lasts for one leadership.
+    // The index after the last entry that the peer acknowledged on this connection. The Raft core creates a new
+    // connection each time this node becomes the leader.
     acknowledged: AtomicU64,
     snapshot_backoff: Duration,
 }
@@ -132,7 +133,7 @@ impl Peer {
             .map_err(|status| self.unreachable(status))
     }
 
-    /// Returns the node's current address, which may have changed since the core created this connection.
+    /// Returns the peer's current address, which may have changed since the Raft core created this connection.
     fn address(&self) -> String {
         self.peers
             .place(self.target)
@@ -193,7 +194,8 @@ impl Peer {
                 .map(move |request| {
                     sent.fetch_add(1, Ordering::AcqRel);
                     let mut message = calls::append_to(&request, 0);
-                    // A request that continues where the previous one ended needs no checksum.
+                    // Add the checksum of the preceding entry only if this request does not directly follow the
+                    // previous request.
                     if request.prev_log_id != last {
                         message.previous_sum = history::sum_at(&log, request.prev_log_id);
                     }
@@ -292,8 +294,8 @@ impl NetStreamAppend<TypeConfig> for Peer {
             match self.append(input).await {
                 Ok(responses) => Ok(responses),
                 Err(error) => {
-                    // The Raft core backs off only when a request is taken from its stream. A call that failed to open
-                    // took none, so without this delay it would be retried in a busy loop while the peer is down.
+                    // Delay the retry here. The Raft core backs off only when a request is taken from its stream, and a
+                    // call that failed to open took no request. It would retry in a busy loop while the peer is down.
                     sleep(REOPEN).await;
                     Err(error)
                 }
@@ -362,8 +364,8 @@ impl NetSnapshot<TypeConfig> for Peer {
                 Err(status) => status,
             };
             let error = self.unreachable(status.clone());
-            // These errors indicate a disk problem, and each attempt costs a checkpoint. A lost connection is retried
-            // sooner.
+            // Back off after these errors, because they indicate a disk problem and each retry creates a new
+            // checkpoint. A lost connection is retried sooner.
             if matches!(
                 status.code(),
                 Code::ResourceExhausted | Code::Internal | Code::DataLoss

@@ -1,7 +1,7 @@
 //! Serves one of a node's three ports, with deadlines and limits that also apply to unauthenticated connections.
 //!
-//! Invariant: a full port still accepts new connections. To make room, it closes a connection of the client that has
-//! the most.
+//! Invariant: a port at its connection limit still accepts new connections. To make room, it closes a connection of the
+//! client that has the most connections.
 //! Invariant: an established HTTP/2 connection is checked by pings only, so idle channels and long polls stay open.
 
 mod connection;
@@ -88,8 +88,8 @@ impl Port {
                 }
             }
         }
-        // Closing the port would reset the connections in the kernel's backlog, and their clients could not tell
-        // whether their calls had been executed.
+        // Accept and serve the connections that are still in the kernel's backlog. Closing the port would reset them,
+        // and their clients could not tell whether their calls had been executed.
         if let Ok(listener) = listener.into_std() {
             for (stream, address) in
                 std::iter::from_fn(|| listener.accept().ok()).take(self.connections_max())

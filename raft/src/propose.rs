@@ -34,9 +34,11 @@ use crate::replica::{Proposed, ProposedAll};
 const QUEUE: usize = 4096;
 /// The limit, in KiB, on event commands that are queued or in flight.
 const EVENTS_KIB: usize = 64 * 1024;
-/// The limit, in KiB, on all other commands. It is separate so that recording attempts never waits behind publishers.
+/// The limit, in KiB, on queued or in-flight commands other than published events. Events have a separate limit, so
+/// that recording attempts never waits behind publishers.
 const OTHERS_KIB: usize = 16 * 1024;
-/// How long past its deadline a command waits for the batcher, which has more precise information about the outcome.
+/// How long a caller keeps waiting for the batcher's result after the command's deadline. The batcher's result is worth
+/// the wait, because it may say that the command was definitely not accepted.
 const GRACE: Duration = Duration::from_millis(100);
 
 /// How soon a proposal must be committed.
@@ -44,7 +46,7 @@ const GRACE: Duration = Duration::from_millis(100);
 pub enum Urgency {
     /// As soon as possible.
     Now,
-    /// The leader may hold it back for up to 50 ms, to add it to an entry that another proposal causes.
+    /// The leader may delay the proposal for up to 50 ms, so that it can share a log entry with a more urgent proposal.
     CanWait,
 }
 
@@ -71,7 +73,7 @@ impl Queue {
     }
 }
 
-/// The batcher's side of the queues. Events have lower priority than all other commands.
+/// The receiving side of the batcher's two command queues. Events have lower priority than all other commands.
 pub(crate) struct Arrivals {
     events: mpsc::Receiver<Waiter>,
     others: mpsc::Receiver<Waiter>,
@@ -174,7 +176,7 @@ impl BatcherHandle {
     ) -> Result<ProposedAll, ProposeError> {
         let begun = Instant::now();
         let result = self.answer_by(commands, urgency, pinned, deadline).await;
-        // An intended wait says nothing about the cluster's latency.
+        // Measure only urgent proposals. The others are delayed on purpose, which would distort the latency metric.
         if urgency == Urgency::Now {
             ::metrics::histogram!(metrics::PROPOSE_DURATION_SECONDS).record(begun.elapsed().as_secs_f64());
         }

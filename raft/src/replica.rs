@@ -73,7 +73,8 @@ impl Replica {
         config: ReplicaConfig,
         clock: Arc<dyn Clock>,
     ) -> BoxFuture<'static, Result<Self, StartError>> {
-        // The body of an `async fn` is compiled in each crate that awaits it. Here that would be all of openraft.
+        // Return a boxed future, because the body of an `async fn` is compiled in each crate that awaits it. This body
+        // would include all of openraft.
         Box::pin(async move {
             let parts = Parts::start(config, clock).await?;
             Ok(Self {
@@ -124,7 +125,8 @@ impl Replica {
     }
 
     /// Announces that a command will be proposed right after the returned guard is dropped. Until then, other commands
-    /// wait to share its batch, but only as long as an earlier batch is in flight.
+    /// wait so that they can share a batch with the announced command. They wait only while an earlier batch is in
+    /// flight.
     pub fn announce(&self) -> Announcement {
         self.parts.batcher.announce()
     }
@@ -142,8 +144,9 @@ impl Replica {
         self.parts.batcher.propose(command, None, deadline).await
     }
 
-    /// Like [`Replica::propose_by`], but adds `followers` to the same entry, so that no reader sees a state between the
-    /// commands. They are applied even if `command` is rejected, and their responses are discarded.
+    /// Like [`Replica::propose_by`], but adds the commands in `followers` to the same entry, so that no reader sees a
+    /// state between the commands. The additional commands are applied even if `command` is rejected, and their
+    /// responses are discarded.
     pub async fn propose_together(
         &self,
         command: Command,
@@ -157,8 +160,8 @@ impl Replica {
             .await
     }
 
-    /// Like [`Replica::propose`], but for any number of commands, which share one entry. A proposal without commands
-    /// ends the wait of this node's earlier ones.
+    /// Like [`Replica::propose`], but for any number of commands, which share one entry. An urgent proposal without
+    /// commands makes the leader stop delaying this node's earlier non-urgent proposals.
     pub async fn propose_all(
         &self,
         commands: Vec<Command>,
@@ -261,8 +264,9 @@ impl Replica {
         self.parts.lease.view(state.applied(), state.generation())
     }
 
-    /// Returns the lease for an attempt that was selected from a view at `index`. After a gap between leases, that view
-    /// must include everything committed at the new grant. It is not enough that this node has applied more since.
+    /// Returns the lease for an attempt that was selected from a view at `index`. If the lease had expired and was
+    /// granted again, it is valid only if that view includes everything that was committed at the new grant. It is not
+    /// enough that this node has applied those entries since the view was created.
     pub fn lease_at(&self, index: LogIndex) -> LeaseView {
         self.parts.lease.view(index, self.parts.state.generation())
     }
@@ -291,12 +295,12 @@ impl Replica {
             .await
     }
 
-    /// Subscribes a periodic task to the changes from now on.
+    /// Subscribes a periodic task to future changes of destinations, their health and shards.
     pub fn changes(&self) -> Changes {
         self.parts.hints.changes()
     }
 
-    /// Returns how late deliveries start on the member that is shortest of CPU.
+    /// Returns the longest delay in starting deliveries that any member reports because it is short of CPU.
     pub fn delivery_lag(&self) -> Duration {
         self.parts.lease.delivery_lag()
     }
@@ -359,8 +363,8 @@ impl Replica {
             .await
     }
 
-    /// Returns the leader's view of the members, or `None` if this node is not the leader. Propose decisions that are
-    /// based on it with [`Replica::propose_leading`].
+    /// Returns the leader's view of the members, or `None` if this node is not the leader. Use
+    /// [`Replica::propose_leading`] to propose commands that are based on this view.
     pub fn leadership(&self) -> Option<Leadership> {
         let (term, since) = self.parts.lease_table.leading()?;
         let now = self.parts.clock.monotonic();
@@ -392,8 +396,8 @@ impl Replica {
 
     /// Blocks new leases for `owners`, whose leases have expired, while their shards are reassigned in `term`.
     ///
-    /// Drop the guard once the reassignment is applied on this node. Returns `None` if the decision is outdated and
-    /// must be made again.
+    /// Drop the guard once the reassignment is applied on this node. Returns `None` if an owner may hold a lease again
+    /// or this node no longer leads in `term`. The caller must then plan the reassignment again.
     pub fn give_away(&self, term: u64, owners: &BTreeSet<NodeId>) -> Option<GivingAway> {
         let now = self.parts.clock.monotonic();
         self.parts.lease_table.give_away(term, owners, now)
@@ -404,7 +408,7 @@ impl Replica {
         self.parts.lease.leave();
     }
 
-    /// Whether this node is about to stop. Callers that would wait here should use another node instead.
+    /// Whether this node is about to stop. Clients with long-running calls should then use another node instead.
     pub fn is_leaving(&self) -> bool {
         self.parts.lease.reported().leaving
     }

@@ -35,7 +35,7 @@ const SENDING: &str = "sending-";
 /// The source of a snapshot's files.
 #[derive(Clone)]
 pub(crate) enum SnapshotFiles {
-    /// The files are created on demand from this node's state at that time.
+    /// The files are created from this node's current state when another node fetches them.
     Own(Snapshots),
     /// The files were fetched from another node.
     Arrived(PathBuf),
@@ -129,7 +129,7 @@ impl Snapshots {
         self.shared.made.load(Ordering::Relaxed)
     }
 
-    /// Lists those of the first `made` checkpoints that still exist, including unfinished ones.
+    /// Returns the directories of the checkpoints whose number is below `made`, including unfinished checkpoints.
     pub(crate) fn checkpoints_before(&self, made: u64) -> io::Result<Vec<PathBuf>> {
         let mut found = Vec::new();
         for entry in fs::read_dir(&self.shared.dir)? {
@@ -167,7 +167,7 @@ impl Snapshots {
         })
     }
 
-    /// Installs these files as the state, in a new generation next to the old one.
+    /// Replaces the state with the snapshot in `files`. The new database is created next to the old one.
     pub(crate) fn install(&self, meta: &SnapshotMeta, files: &SnapshotFiles) -> Result<(), StoreError> {
         let state = &self.shared.state;
         let (made, path) = match files {
@@ -233,7 +233,8 @@ impl Snapshots {
         })
     }
 
-    /// Records the metadata of a flushed state, unless a newer one is known. Returns the newest.
+    /// Records `meta` as the metadata of the newest flushed state, unless newer metadata is already recorded. Returns
+    /// the newer of the two.
     fn keep(&self, meta: SnapshotMeta) -> SnapshotMeta {
         let mut newest = self.lock();
         match newest.as_ref() {
@@ -267,7 +268,7 @@ impl Files {
 impl Drop for Files {
     fn drop(&mut self) {
         if let Err(error) = remove(&self.path) {
-            // The files only waste space, and the next start tries again.
+            // Only log the error. The files merely waste space, and the next start removes them.
             tracing::warn!(path = %self.path.display(), %error, "failed to delete a snapshot after sending it");
         }
     }

@@ -80,7 +80,7 @@ pub(crate) struct Parts {
     pub(crate) hints: HintSender,
     pub(crate) snapshots: Snapshots,
     pub(crate) verifier: Arc<Verifier>,
-    // Set once the cluster is known not to be awaiting a resume, which is permanent.
+    // Caches that the cluster is not waiting to be resumed after a restore. Once set, it never changes.
     in_service: AtomicBool,
     pub(crate) failed: watch::Sender<Option<Failure>>,
     // The log and the directory are released on stop, so that another process can use them.
@@ -88,7 +88,7 @@ pub(crate) struct Parts {
     dir: Arc<Mutex<Option<DataDir>>>,
     stop: CancellationToken,
     tasks: TaskTracker,
-    // Taken for shutdown, because a runtime must not be dropped in an async context.
+    // The runtime is taken out of the `Option` at shutdown, because it must not be dropped in an async context.
     runtime: Mutex<Option<Runtime>>,
 }
 
@@ -348,8 +348,8 @@ impl Parts {
         })
     }
 
-    /// Returns the cluster ID once this node's state has it. This also starts rejecting other clusters immediately,
-    /// without waiting for the task that persists the ID.
+    /// Returns the cluster ID once this node's state has it. From then on, messages from other clusters are rejected,
+    /// even if the background task has not yet saved the ID in the data directory.
     pub(crate) fn cluster(&self) -> Option<u128> {
         self.peers.cluster().or_else(|| {
             let row = query::cluster(&self.state.view()).ok()??;
@@ -365,7 +365,8 @@ impl Parts {
         }
         let view = self.state.view();
         let awaits = !matches!(query::restored(&view), Ok(None));
-        // An empty node may still join a restored cluster.
+        // Cache the result only once this node belongs to a cluster, because an empty node may still join a cluster
+        // that was restored.
         if !awaits && matches!(query::cluster(&view), Ok(Some(_))) {
             self.in_service.store(true, Ordering::Relaxed);
         }

@@ -56,11 +56,12 @@ pub(crate) enum Standing {
 pub(crate) struct Progress {
     /// The last entry applied.
     pub(crate) applied: Option<LogId>,
-    /// Increases with every installed snapshot. Anything derived from an older generation is then invalid.
+    /// The number of the current database, which increases with every installed snapshot. Any data cached from an
+    /// earlier database is then invalid.
     pub(crate) generation: u64,
 }
 
-/// One generation of the database.
+/// A database of the state, and its number. Installing a snapshot creates a new database with the next number.
 pub(crate) struct Generation {
     pub(crate) number: u64,
     pub(crate) store: RocksStore,
@@ -187,13 +188,13 @@ impl State {
         self.shared.current.load_full()
     }
 
-    /// Publishes the state's progress. Only the applier calls this, or a snapshot installation while the applier is
-    /// idle.
+    /// Notifies subscribers of the new applied index and generation. Only the applier calls this, except that a
+    /// snapshot installation calls it while the applier is idle.
     pub(crate) fn publish(&self, progress: Progress) {
         self.shared.progress.send_replace(progress);
     }
 
-    /// Saves a view of the current state for the verifier. Only the applier calls this.
+    /// Saves a view of the current state, from which the verifier computes a digest. Only the applier calls this.
     pub(crate) fn verify_now(&self) {
         *self
             .shared
@@ -236,7 +237,8 @@ impl State {
         result.inspect_err(|error| self.fail(Failure::of_store(error)))
     }
 
-    /// Returns the number and directory of the next generation, after removing any files from an earlier attempt.
+    /// Returns the number and directory of the database that will replace the current one. First removes any files that
+    /// an earlier attempt left in that directory.
     pub(crate) fn next_generation(&self) -> Result<(u64, PathBuf), StoreError> {
         let number = self.current().number + 1;
         let path = database(&self.shared.dir, number);
@@ -247,7 +249,7 @@ impl State {
         Ok((number, path))
     }
 
-    /// Opens the prepared generation and makes it the current one.
+    /// Opens the existing database with this generation number, and makes it the current database.
     pub(crate) fn switch(&self, number: u64) -> Result<(), StoreError> {
         let store = RocksStore::open_existing(&database(&self.shared.dir, number), &self.shared.options)?;
         let applied = applied(|key| store.meta(key))?;
@@ -285,7 +287,7 @@ impl State {
             let path = old.store.path();
             drop::<Arc<Generation>>(old);
             if let Err(error) = fs::remove_dir_all(&path) {
-                // The files only waste space, and the next start tries again.
+                // Only log the error. The files merely waste space, and the next start removes them.
                 tracing::warn!(path = %path.display(), %error, "a replaced state could not be removed");
             }
         }
@@ -296,7 +298,7 @@ impl State {
         !self.retired().is_empty()
     }
 
-    /// Cancels the compactions that erase or reclaim, which a shutdown must not wait for.
+    /// Cancels the compactions that erase data or reclaim space, so that a shutdown does not wait for them.
     pub(crate) fn cancel_rewrites(&self) {
         self.current().store.cancel_rewrites();
         for old in self.retired().iter() {
@@ -308,7 +310,7 @@ impl State {
         self.shared.retired.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Removes any other generations that a crash left behind.
+    /// Removes all database directories except the current one. A crash may have left them behind.
     fn remove_leftovers(&self) -> Result<(), StoreError> {
         let current = database(&self.shared.dir, self.current().number);
         let remove = || {

@@ -170,7 +170,7 @@ pub struct Work {
 pub struct DeliveryLoad {
     /// The rate of successful deliveries.
     pub deliveries_per_second: u32,
-    /// The same rate for each of the node's busiest shards.
+    /// The rate of successful deliveries in each of the node's busiest shards, per second.
     pub busiest: BTreeMap<ShardId, u32>,
     /// How late deliveries start because the node is short of CPU.
     pub lag: Duration,
@@ -183,7 +183,7 @@ pub struct Leadership {
     pub term: u64,
     /// When this node became the leader.
     pub since: Instant,
-    /// Whether every lease from a previous leader has expired or been renewed by this one. No shard may move before
+    /// Whether every lease from a previous leader has expired or been renewed by this leader. No shard may move before
     /// then.
     pub settled: bool,
     /// All members, sorted by ID.

@@ -60,7 +60,8 @@ impl Supervisor {
         }
     }
 
-    /// Allows tasks to return from now on. A panic is still a failure, because others may be waiting for that task.
+    /// Allows supervised tasks to return from now on. A panic is still a failure, because other tasks may be waiting
+    /// for the task that panicked.
     pub fn stop(&self) {
         self.stopping.cancel();
     }
@@ -91,7 +92,7 @@ impl TaskEnd {
 
 impl Drop for TaskEnd {
     fn drop(&mut self) {
-        // If the task returned or panicked, that was already reported, and only the first failure is kept.
+        // This has no effect if the task returned or panicked, because only the first failure is kept.
         self.tell("it was dropped");
     }
 }

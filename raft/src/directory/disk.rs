@@ -1,7 +1,7 @@
 //! Measures this node's free disk space. On the leader, it also decides whether the cluster has room for more events.
 //!
-//! The reports and the decision are sent in lease messages, not through the log, because handling a full disk must not
-//! require a write.
+//! The nodes' disk reports and the leader's decision are sent in lease messages, not through the log, because handling
+//! a full disk must not require a write.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -17,7 +17,8 @@ use crate::metrics::{DISK_FREE_BYTES, DISK_RESERVE_BYTES, DISK_RESERVE_REACHED};
 use crate::peer::wire::proto;
 use crate::supervisor::joined;
 
-/// How long a voter's last disk report remains valid, so that an election or a quick restart has no effect.
+/// How long a voter's last disk report remains valid. This is long enough that an election or a quick restart does not
+/// change whether the cluster is considered to have free space.
 pub(crate) const COUNTS_FOR: Duration = Duration::from_secs(5);
 
 /// The space on a node's disk.
@@ -42,11 +43,12 @@ pub fn free_bytes(path: &Path) -> Option<u64> {
     Some(disk.f_bavail.saturating_mul(disk.f_frsize))
 }
 
-/// Returns whether low disk space leaves no majority of voters with room, given each voter's last report and its age.
-/// Returns `None` while the result depends on the `awaited` voters, which have not yet reported to a new leader.
+/// Returns whether low disk space leaves fewer than a majority of voters above their disk reserve. `reports` holds each
+/// voter's last report and its age. Returns `None` while the result depends on the `awaited` voters, which have not yet
+/// reported to a new leader.
 ///
 /// A voter whose report omits disk space, as in the first release, is assumed to have room. A voter without a recent
-/// report is not, because it cannot replace a full one in the majority.
+/// report is not counted as having room, because it cannot replace a voter with a full disk in the majority.
 pub(crate) fn reserve_reached(reports: &[(Option<DiskSpace>, Duration)], awaited: usize) -> Option<bool> {
     let heard = reports.iter().filter(|(_, age)| *age < COUNTS_FOR);
     let low = heard
@@ -63,7 +65,7 @@ pub(crate) fn reserve_reached(reports: &[(Option<DiskSpace>, Duration)], awaited
     }
 }
 
-/// Measures the disk of `dir` and reports the result for the next lease request.
+/// Measures the free space on the disk of `dir`, and stores the result in `lease` for the next lease request.
 pub(crate) async fn measure(dir: PathBuf, reserve_bytes: u64, lease: &LeaseKeeper) -> Option<DiskSpace> {
     let free = joined(tokio::task::spawn_blocking(move || free_bytes(&dir)).await).flatten();
     let disk = free.map(|free_bytes| DiskSpace {

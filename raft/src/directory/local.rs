@@ -29,10 +29,10 @@ const REMOVED_FILE: &str = "removed";
 /// A marker file that exists once the state has diverged from the majority's or the directory has proved to be
 /// outdated. It contains the reason.
 const DIVERGED_FILE: &str = "diverged";
-/// Entries that every data directory contains in addition to the identity file.
+/// The files and subdirectories that every data directory contains in addition to the identity file.
 const OURS: [&str; 3] = ["log", "watermark", "state"];
-/// The file's version while the cluster has the first data format. Each later format adds one, so that a program that
-/// does not know the format refuses the directory.
+/// The version of the `identity` file while the cluster uses the first data format. Each later format increments the
+/// version, so that a binary that does not know the format rejects the directory.
 const FIRST_VERSION: u8 = 3;
 const VERSION: u8 = version_for(format::NEWEST);
 /// The size limit of the identity record, far above its actual size.
@@ -43,7 +43,7 @@ struct Identity {
     node: u64,
     /// The cluster ID, known once this node has applied the cluster's first command.
     cluster: Option<u128>,
-    /// The boot number of the last start that began.
+    /// The boot number of the most recent node start, even if that start failed before it opened the log.
     boot: u64,
     /// The boot number of the last start that opened the log and the state.
     completed: u64,
@@ -51,7 +51,8 @@ struct Identity {
     complete: bool,
     /// Whether the node takes part in elections.
     votes: bool,
-    /// A random ID generated when the directory was created. The log's files are also marked with it.
+    /// A random ID generated when the directory was created. It is also written to the log's files, to tie them to this
+    /// directory.
     origin: u64,
 }
 
@@ -62,7 +63,7 @@ pub(crate) struct DataDir {
     identity: Identity,
     /// The version of the `identity` file.
     version: u8,
-    /// The expected origin of the log's files at this start.
+    /// The directory ID and boot numbers that the log's files must match at this start.
     origin: Origin,
     /// The lock is held until this value is dropped. The operating system releases it even if the process is killed.
     _lock: File,
@@ -179,15 +180,16 @@ impl DataDir {
         Ok(dir)
     }
 
-    /// Records this start. Order: call this after verifying that the log belongs to this directory, because files from
-    /// any recorded start pass that check.
+    /// Saves the boot number of this start in the identity file.
+    /// Order: call this after verifying that the log belongs to this directory. That check accepts log files from any
+    /// boot number that has been saved.
     pub(crate) fn begin(&mut self) -> Result<(), StartError> {
         self.identity.boot = self.origin.now;
         self.save()
     }
 
-    /// Performs the first step of creation: writes an identity record marked as incomplete, then creates the other
-    /// files.
+    /// Performs the first of the two steps that create a data directory: writes an identity record marked as
+    /// incomplete, then creates the other files.
     fn create(root: &Path, node: NodeId, lock: File) -> Result<Self, StartError> {
         let (boot, directory) = (first_boot(), rand::random());
         let dir = Self {
@@ -228,8 +230,8 @@ impl DataDir {
         Ok(dir)
     }
 
-    /// Performs the second step of creation, once the log and the state are open. From now on, copies of the log from
-    /// earlier starts are rejected.
+    /// Marks the directory as completely created and this start as successful. Call this once the log and the state are
+    /// open. From now on, copies of the log from earlier starts are rejected.
     pub(crate) fn complete(&mut self) -> Result<(), StartError> {
         self.identity.complete = true;
         self.identity.completed = self.identity.boot;
@@ -314,7 +316,7 @@ impl DataDir {
 
     fn mark(&self, name: &str, text: &str) -> Result<(), StartError> {
         let path = self.root.join(name);
-        // Writing it again would truncate it first, and the process is about to exit.
+        // Keep an existing marker file. Rewriting would truncate it first, and the process may exit at any moment.
         if fs::metadata(&path).is_ok_and(|file| file.len() > 0) {
             return Ok(());
         }
@@ -369,8 +371,8 @@ impl DataDir {
     }
 }
 
-/// Records that the directory is an outdated copy, and returns the reason as recorded. Each start raises the start
-/// count, so without the record the cluster would accept the copy after enough restarts.
+/// Marks the directory as an outdated copy, and returns the reason that was written to the marker file. Each start
+/// increases the boot number, so without the marker the cluster would accept the copy after enough restarts.
 pub(crate) fn mark_outdated(dir: &Mutex<Option<DataDir>>, evidence: &str) -> String {
     let why = format!(
         "the directory is an outdated copy, and lacks data that this node has acknowledged ({evidence})"
@@ -386,13 +388,14 @@ pub(crate) fn mark_outdated(dir: &Mutex<Option<DataDir>>, evidence: &str) -> Str
 }
 
 /// Returns the first boot number of a new directory, derived from the time. If the node ID was used before, the number
-/// must exceed all earlier ones, or the cluster would ignore this node as an outdated process.
+/// must exceed that node's earlier boot numbers, or the cluster would ignore this node as an outdated process.
 fn first_boot() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     since.as_secs().max(1)
 }
 
-/// Returns the name of an entry in `root` that belongs to neither a new data directory nor the file system.
+/// Returns the name of an unexpected file in `root`, if there is one. The lock file, a half-written identity file and
+/// `lost+found` are expected.
 fn first_foreign(root: &Path) -> io::Result<Option<String>> {
     let entries = match fs::read_dir(root) {
         Ok(entries) => entries,

@@ -1,7 +1,7 @@
 //! Creates the data directory for the first node of a new cluster from another cluster's state.
 //!
-//! Invariant: the new cluster has a new ID and knows none of the old cluster's addresses, so their nodes never
-//! communicate. No node can start on the directory before the last step, and the source is never modified.
+//! Invariant: the new cluster has a new ID and knows none of the old cluster's addresses, so the two clusters never
+//! communicate. No node can start on the directory until the restore has finished, and the source is never modified.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -24,7 +24,7 @@ use crate::state::applier::apply_group;
 use crate::state::{self, Standing, State};
 use crate::types::{LeaderId, LogId, Membership, NodeAddresses, StoredMembership, Vote};
 
-/// The number of bytes of a surviving node's log entries to apply in one group.
+/// How many bytes of log entries are applied at a time when restoring from a stopped node's data directory.
 const GROUP_BYTES: usize = 2 * 1024 * 1024;
 
 /// A restore in progress. If it is dropped before it finishes, the directory is emptied again.
@@ -93,7 +93,7 @@ impl Restore {
         fs::remove_dir_all(&copy).map_err(failed)
     }
 
-    /// Loads only the state that a stopped node had flushed. Use this if its log is corrupt.
+    /// Loads only the state that a stopped node had flushed, and ignores its log. Use this if the log is corrupt.
     pub fn load_survivors_state(&self, root: &Path) -> Result<(), StartError> {
         let survivor = DataDir::open_stopped(root)?;
         let (source, target) = (state::current_database(&survivor.state())?, self.state_path());
@@ -108,8 +108,8 @@ impl Restore {
         })
     }
 
-    /// Turns the state of `source` into that of a new cluster with this node as its only member. Returns the new
-    /// cluster's ID.
+    /// Converts the state of the cluster `source` into the state of a new cluster with this node as its only member.
+    /// Returns the new cluster's ID.
     pub async fn finish(mut self, source: ClusterRow, addresses: NodeAddresses) -> Result<u128, StartError> {
         let (dir, cluster) = (&mut self.dir, rand::random());
         let node_id = dir.node().0;
@@ -120,7 +120,7 @@ impl Restore {
             HintSender::default(),
         )?;
         let before = state.view()?.token();
-        // Log indexes continue from the old cluster's, because rows refer to them.
+        // The new log continues after the old cluster's last index, because rows in the state refer to log indexes.
         let (term, index) = (before.term + 1, before.index.0 + 1);
         let first = LogId {
             leader_id: LeaderId { term, node_id },

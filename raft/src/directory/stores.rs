@@ -22,7 +22,7 @@ use crate::state::{Standing, State};
 
 /// The open contents of a node's data directory.
 pub(crate) struct Stores {
-    /// The directory's identity and lock. Keep it as long as the other fields.
+    /// The directory's identity and lock. It must not be dropped while the log or the state is in use.
     pub(crate) dir: DataDir,
     /// The log, used by the Raft core.
     pub(crate) log: LogStore,
@@ -101,11 +101,11 @@ fn same_cluster(dir: &DataDir, state: &State) -> Result<(), StartError> {
     }
 }
 
-/// Reconciles the log with a state that was flushed ahead of it.
+/// Reconciles the log with a state that has applied entries which the log lacks.
 ///
-/// Entries that other nodes had synced can be committed and applied here before the local log is flushed, and the Raft
-/// core cannot start from such a log. If the log is complete, the state is rebuilt from it. If the log has been purged,
-/// it restarts after the state's last entry.
+/// Entries that other nodes had synced can be committed and applied here before the local log is flushed. After a
+/// crash, the Raft core cannot start from such a log. If the log has never been purged, the state is rebuilt from it.
+/// Otherwise, the log restarts after the state's last entry.
 fn fit(root: &Path, log: &LogStore, state: &State) -> Result<(), StartError> {
     let applied = state.progress().borrow().applied;
     let (last, purged) = (log.last(), log.purged());
@@ -120,7 +120,8 @@ fn fit(root: &Path, log: &LogStore, state: &State) -> Result<(), StartError> {
             ),
         });
     }
-    // Compare terms too: a longer, uncommitted tail from an older term does not contain the applied entries.
+    // Compare log IDs, not just indexes. The log may be longer than the state and still lack the applied entries, if it
+    // ends with uncommitted entries from an older term.
     let ahead = applied.filter(|_| applied > last);
     let Some(ahead) = ahead else { return Ok(()) };
     let (applied, last) = (ahead.index, last.map(|id| id.index));
@@ -162,7 +163,7 @@ pub(crate) fn refused(root: &Path, error: LogError) -> StartError {
 }
 
 /// Converts a state error into a start error. Only corruption counts as a damaged directory, because other errors may
-/// be fixable without discarding it.
+/// be fixable without discarding the directory.
 pub(crate) fn unusable(root: &Path, error: StoreError) -> StartError {
     match Failure::of_store(&error).cause {
         Cause::Damage => damaged_directory(root, &error),

@@ -12,17 +12,17 @@ use openraft::raft::AppendEntriesRequest;
 use crate::peer::append_responses::Appended;
 use crate::types::TypeConfig;
 
-/// The responses seen so far.
+/// Tracks whether a real and a fake response have been produced for one stream of append requests.
 #[derive(Default)]
 struct Answered {
     /// Whether the node has responded successfully, so that its log matches the leader's up to that point.
     agreed: bool,
-    /// Whether a fake response has been produced. It also covers all earlier requests.
+    /// Whether a fake response has been produced. A fake response also acknowledges all earlier requests.
     boasted: bool,
 }
 
-/// Passes the requests through and fakes a response as each is sent. The returned function merges the fake responses
-/// with the node's real ones (`honest`).
+/// Passes the append requests in `input` through, and fakes a successful response as each request is sent. The returned
+/// function merges the fake responses with the node's real responses (`honest`).
 pub(crate) fn boast<S>(
     input: S,
 ) -> (

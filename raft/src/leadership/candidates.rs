@@ -13,10 +13,11 @@ use pushrail_model::ids::NodeId;
 use crate::lease::table::LeaseTable;
 use crate::types::Raft;
 
-/// The number of entries by which a member may lag and still count as up to date. This many are in flight at full load.
+/// The number of entries by which a member may lag and still count as up to date. At full load, about this many entries
+/// are in flight.
 const IN_FLIGHT: u64 = 1000;
-/// A member that has not requested a lease for this long may be down. Requests are sent every 300 ms, but a lagging
-/// leader delays them.
+/// A member that has not requested a lease for this long may be down. Members send a request every 300 ms, but an
+/// overloaded leader can handle it much later.
 const SILENT: Duration = Duration::from_secs(3);
 
 /// The leader's view of a member that could succeed it.
@@ -40,7 +41,7 @@ impl TransferCandidate {
     }
 }
 
-/// Returns all voters except this node, which is the leader.
+/// Returns the leader's possible successors, which are all voters except this node.
 pub(crate) fn others(raft: &Raft, lease_table: &LeaseTable, now: Instant) -> Vec<TransferCandidate> {
     let core = raft.metrics().borrow_watched().clone();
     let last = core.last_log_index.unwrap_or(0);

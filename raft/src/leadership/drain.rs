@@ -1,7 +1,8 @@
 //! Keeps a drained node out of elections as long as another node can be elected.
 //!
-//! If no leader has responded for a few seconds, the other nodes may be missing an entry that only this node has. It
-//! then stands for election too, and transfers leadership once another node has caught up (see `handover`).
+//! If no leader has responded for a few seconds, the other nodes may be missing an entry that only the drained node
+//! has. The drained node then stands for election too, and transfers leadership once another node has caught up (see
+//! `handover`).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 use crate::lease::LeaseKeeper;
 use crate::state::own::OwnState;
 
-/// The interval between checks, well below the election timeout.
+/// How often a node checks whether it may stand for election. This is well below the election timeout.
 const LOOK: Duration = Duration::from_millis(100);
 /// After this long without a leader, a drained node stands for election. The other nodes have held several elections by
 /// then.

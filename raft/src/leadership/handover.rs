@@ -1,6 +1,7 @@
 //! Transfers leadership when another node is better suited to lead. This happens if the leader's clock disagrees with
-//! the majority, if its state is too far behind to assign timestamps and another node's is well ahead, if it is
-//! drained, or if a member has lost its disk, because only a new leader replicates the log to that member again.
+//! the majority, or if the leader is drained. It also happens if the leader must apply a backlog before it can assign
+//! timestamps and another node has far less to apply. Finally, it happens if a member has lost its disk, because only a
+//! new leader replicates the log to that member again.
 //!
 //! Once started, a transfer is never cancelled: the Raft core stops proposing, even if the clocks or the state recover.
 
@@ -19,10 +20,11 @@ use crate::time::agreement::Agreement;
 use crate::time::clock::Clock;
 use crate::time::timekeeper::{Sight, Timekeeper};
 
-/// If a candidate has not taken over after this long, the request is sent again, possibly to another candidate.
+/// If the chosen successor has not become leader after this long, the leadership transfer is requested again, possibly
+/// with another successor.
 const AGAIN: Duration = Duration::from_secs(2);
-/// A leader that has not applied the entries of earlier terms after this long looks for a member that is further along.
-/// All members have reported to it by then.
+/// If a new leader has not applied the entries of earlier terms after this long, it looks for a successor that has
+/// applied more. All members have reported to the leader by then.
 const LATE: Duration = Duration::from_secs(3);
 
 /// The state of a node's leadership transfer.
@@ -133,8 +135,9 @@ impl LeadershipTransfer {
     }
 }
 
-/// Whether a member has at most half as many entries to apply as the leader's `left`. This prevents flapping: each
-/// transfer at least halves the backlog, and nothing is added until a leader has applied it.
+/// Whether `candidate` has at most half as many unapplied entries as the leader, which has `left`. This keeps
+/// leadership from moving back and forth: each transfer at least halves the backlog, and no entries are added until a
+/// leader has applied the backlog.
 fn is_nearer(candidate: &TransferCandidate, left: u64) -> bool {
     left > 0 && candidate.heard && !candidate.leaving && candidate.unapplied <= left / 2
 }

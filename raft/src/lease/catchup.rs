@@ -1,14 +1,15 @@
 //! Decides whether a node without a lease has caught up and may request one. The logic is pure: commit indexes and
 //! times are passed as arguments.
 //!
-//! The node catches up in rounds, each applying the entries committed during the previous one. If a round is no shorter
-//! than the previous one, the cluster is committing as fast as the node can apply, so waiting longer would not help.
+//! The node catches up in rounds. Each round applies the entries that were committed during the previous round. If the
+//! rounds stop getting shorter, the cluster is committing as fast as the node can apply, so the node stops waiting.
 
 use std::time::{Duration, Instant};
 
 use pushrail_model::ids::LogIndex;
 
-/// The entries committed during a round this short can be applied almost immediately.
+/// A node has caught up if a catch-up round took at most this long, because the entries committed in that time can be
+/// applied almost immediately.
 const SHORT: Duration = Duration::from_secs(1);
 
 /// A node's progress in catching up.
@@ -26,7 +27,8 @@ struct Round {
 }
 
 impl CatchUp {
-    /// Records the leader's commit index. A round in progress keeps its goal.
+    /// Starts a catch-up round whose goal is to apply the leader's commit index. Does nothing if a round is in
+    /// progress.
     pub(crate) fn told(&mut self, committed: LogIndex, now: Instant) {
         self.round.get_or_insert(Round {
             goal: committed,
@@ -55,8 +57,8 @@ impl CatchUp {
 mod tests {
     use super::*;
 
-    /// Returns how many seconds a node needs to catch up if it `applies` entries per second while `committed` are
-    /// added.
+    /// Returns how many seconds a node needs to catch up. It starts `behind` entries behind and applies `applies`
+    /// entries per second, while the cluster commits `committed` entries per second.
     fn lasts(mut behind: u64, applies: u64, committed: u64) -> Option<u64> {
         let (start, mut catching) = (Instant::now(), CatchUp::default());
         let mut applied = 0;

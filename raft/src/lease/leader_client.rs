@@ -69,8 +69,8 @@ impl LeaderClient {
         self.peers.be_removed();
     }
 
-    /// Whether any other member reports that this node was removed. A node that was offline during its removal knows no
-    /// leader to ask.
+    /// Asks all other members whether this node was removed from the cluster. A node that was offline during its
+    /// removal does not know the leader, so it cannot ask only the leader.
     pub(crate) async fn is_removed(&self, report: &MemberReport) -> bool {
         let others = self
             .peers
@@ -88,7 +88,8 @@ impl LeaderClient {
         let question = self.peers.request(node, question_to(self.me, report));
         let asking = async {
             let answer = client.lease(question).await;
-            // Only lease requests are sent continuously, so they are used to detect that this process must exit.
+            // Check whether the error says that this process is a duplicate and must exit. The check is here because
+            // lease requests are the only calls that every node sends continuously.
             answer.inspect_err(|status| self.peers.heard(status))
         };
         let answer = within(ANSWER, asking).await?;
@@ -139,7 +140,8 @@ impl LeaderClient {
                     return fenced.map_err(|error| error.into_read_error());
                 }
                 let mut client = self.client(&leader)?;
-                // Only the leader knows which owner has not reported, so its response must arrive before our deadline.
+                // Ask the leader to stop waiting slightly before our deadline. Its response then arrives in time to
+                // tell us which owner has not reported the fence.
                 let waits = left.saturating_sub(ROUND_TRIP);
                 let request = proto::AwaitFenceRequest {
                     shard: u32::from(shard.number()),

@@ -38,7 +38,7 @@ pub(crate) struct LeaderService {
     state: OwnState,
     lease_table: Arc<LeaseTable>,
     time: Arc<Timekeeper>,
-    // This node's own lease, which has the time announced by the previous leader.
+    // This node's own lease, which provides the state's time as the previous leader announced it.
     told: Arc<LeaseKeeper>,
     clock: Arc<dyn Clock>,
     peers: Arc<Peers>,
@@ -121,8 +121,9 @@ impl LeaderService {
 
     /// Grants `node` a lease if a majority confirms this leader and a majority of the clocks agree.
     ///
-    /// Without an agreed time no attempt can be recorded, so none may be sent. A node that is behind receives the time
-    /// and the commit index but no lease, because lease holders are assigned shards and fences wait for them.
+    /// While the clocks disagree, attempts cannot be recorded, so none may be started. A node that is behind receives
+    /// the time and the commit index but no lease, because a lease holder is assigned shards and callers wait for its
+    /// fence.
     pub(crate) async fn lease(&self, node: NodeId, report: MemberReport) -> Result<Grant, LeaderError> {
         // This check is valid even if this node is not the leader, because a committed removal is final.
         if self.has_removed(node)? {
@@ -132,7 +133,8 @@ impl LeaderService {
         self.time.hear(node, report.clock, self.clock.monotonic());
         let taken = self.lease_table.take_up();
         let (term, commit) = self.confirm().await?;
-        // Order: record the report even if the request fails below, because successors are chosen from these reports.
+        // Order: record the report even if the request fails below, because a leadership transfer uses these reports to
+        // choose the next leader.
         self.lease_table
             .note(term, node, report.clone(), self.clock.monotonic());
         self.begin_time(term, commit).await?;
@@ -169,7 +171,7 @@ impl LeaderService {
         })
     }
 
-    /// Returns the highest lag that a live member reports.
+    /// Returns the highest delivery lag that any live member reports.
     fn delivery_lag(&self) -> Duration {
         let (known, now) = (self.lease_table.members(), self.clock.monotonic());
         let live = known.values().filter(|known| age(now, known.at) < LEASE);
@@ -207,7 +209,7 @@ impl LeaderService {
     /// without ever learning of their due deliveries.
     fn reaches(&self, node: NodeId) -> bool {
         let answered = self.peers.since_answer(node);
-        // This node may have become the leader only a moment ago.
+        // A leader that was only just elected may have no responses yet, so its election counts as one.
         let led = self
             .lease_table
             .leading()
@@ -219,7 +221,8 @@ impl LeaderService {
                 .any(|ago| ago < REACHED_WITHIN)
     }
 
-    /// Starts the clock once per term, no earlier than the state's time or the time announced by the previous leader.
+    /// Starts the state's clock once per term. The clock starts no earlier than the time stored in the state, or the
+    /// time announced by the previous leader.
     async fn begin_time(&self, term: u64, commit: LogIndex) -> Result<(), LeaderError> {
         if self.time.has_begun(term) {
             return Ok(());
@@ -247,16 +250,16 @@ impl LeaderService {
             return Ok(Fenced::Yes);
         };
         loop {
-            // Check every lease holder, not only the owner. A node whose lease was renewed while its shards were being
-            // reassigned still believes that it owns them.
+            // Check every lease holder, not only the owner. A previous owner whose lease was renewed while its shards
+            // were being reassigned still believes that it owns them.
             if !self.may_start_before(index, first.owner).await? {
                 return Ok(Fenced::Yes);
             }
             if tokio::time::Instant::now() >= deadline {
                 return Ok(Fenced::SilentOwner(first.owner));
             }
-            // A lease can expire without any notification, so poll as well. A closed channel also just causes a
-            // recheck.
+            // Wake up periodically as well as on changes, because a lease expires without any notification. The result
+            // is ignored, because the loop checks again in any case.
             let look = (tokio::time::Instant::now() + LOOK).min(deadline);
             timeout_at(look, changes.changed()).await.ok();
         }
@@ -275,8 +278,8 @@ impl LeaderService {
         Ok(false)
     }
 
-    /// Whether `node` definitely cannot start attempts. A majority must confirm this leader, because a deposed leader
-    /// gets no requests and would consider every lease expired.
+    /// Whether `node` definitely holds no lease, and so cannot start attempts. This needs a majority to confirm this
+    /// leader, because a deposed leader gets no lease requests and would consider every lease expired.
     async fn is_silenced(&self, node: NodeId) -> Result<bool, LeaderError> {
         // Order: read the term, check the lease, then confirm leadership. If both terms match, no other leader can have
         // granted a lease in between.

@@ -1,9 +1,9 @@
 //! The leader's lease table, which records each member's last report and until when the member may start attempts.
 //!
-//! Invariant: a node that the table reports as *over* holds no lease from this or any previous leader, so no node is
-//! reported as over at the start of a term. This holds only while this node is the leader, so callers that depend on it
-//! must confirm leadership. No node is granted a lease while its shards are being reassigned, because it would start
-//! attempts under an ownership that is being revoked.
+//! Invariant: if `is_over` returns true for a node, the node holds no lease from this or any previous leader. It
+//! therefore returns false for every node at the start of a term. This holds only while this node is the leader, so
+//! callers must confirm leadership. No node is granted a lease while its shards are being reassigned, because it would
+//! start attempts for shards that it is losing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -21,7 +21,8 @@ pub(crate) struct LeaseTable {
     leading: Mutex<Option<Leading>>,
     // Changes whenever a report arrives or this node gains or loses leadership.
     changes: watch::Sender<u64>,
-    // Counts the starts and ends of shard reassignments across all terms. It is only modified under the lock.
+    // Incremented whenever a shard reassignment starts or ends, in any term. It is modified only while `leading` is
+    // locked.
     givings: AtomicU64,
 }
 
@@ -33,8 +34,8 @@ struct Leading {
     losing: BTreeSet<NodeId>,
 }
 
-/// The reassignment counter at the time a request arrived. If the counter has changed since, an expired lease is not
-/// renewed.
+/// The value of the lease table's reassignment counter when a lease request arrived. If the counter has changed since
+/// then, shards may have moved during the request, so an expired lease is not renewed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Taken(u64);
 
@@ -88,7 +89,8 @@ impl LeaseTable {
         leading.as_ref().map(|present| (present.term, present.since))
     }
 
-    /// Marks the arrival of a lease request. Order: call this before confirming leadership for the request.
+    /// Returns the current count of shard reassignments, which the caller later passes to `grant`.
+    /// Order: call this when a lease request arrives, before confirming leadership for it.
     pub(crate) fn take_up(&self) -> Taken {
         Taken(self.givings.load(Ordering::Acquire))
     }
@@ -96,8 +98,9 @@ impl LeaseTable {
     /// Blocks leases for `owners` until the returned guard is dropped. Returns `None` if one of them may hold a lease
     /// or this node is no longer the leader in `term`.
     ///
-    /// Order: call this before reassigning their shards, and hold the guard until the reassignment is applied here. Any
-    /// later grant then has a commit index that includes it, which a returning node applies first.
+    /// Order: call this before reassigning their shards, and hold the guard until this node has applied the
+    /// reassignment. The commit index of any later lease then includes the reassignment, and a returning node applies
+    /// that index before it uses the lease.
     pub(crate) fn give_away(
         self: &Arc<Self>,
         term: u64,
@@ -145,7 +148,8 @@ impl LeaseTable {
         let Some(present) = leading.as_mut().filter(|present| present.term == term) else {
             return false;
         };
-        // A valid lease can be renewed, because its holder's shards are not being reassigned.
+        // Refuse the lease if the node is losing its shards, or if its lease has expired and a reassignment overlapped
+        // with the request. A valid lease can be renewed, because its holder's shards are not being reassigned.
         let moved = self.givings.load(Ordering::Acquire) != taken.0;
         if present.losing.contains(&node) || (moved && present.is_over(node, now)) {
             return false;

@@ -62,8 +62,8 @@ pub(crate) enum LogError {
     Lost { dir: PathBuf, lost: String },
 }
 
-/// Verifies the full files against their seals, and the newest file against the watermark. If the oldest files are
-/// missing, possibly because they were purged, returns the path of the last missing one.
+/// Verifies each full log file against its checksum in `seals`, and the newest file against `newest`. If the oldest
+/// files are missing, possibly because they were purged, returns the path of the last missing file.
 pub(crate) fn check(
     config: &Arc<raft_log::Config>,
     seals: &[Sealed],
@@ -73,7 +73,8 @@ pub(crate) fn check(
     let mut found = false;
     for seal in seals {
         let path = chunk_path(&config.wal, seal.chunk);
-        // Purging removes the oldest files. Whether they were really purged is checked once the log is open.
+        // Tolerate missing files at the start of the log, because purging removes the oldest files. Whether they were
+        // really purged is checked once the log is open.
         if !found && !path.exists() {
             missing = Some(path);
             continue;
@@ -156,12 +157,12 @@ fn unreadable(config: &Arc<raft_log::Config>, only: Option<u64>) -> Option<(u64,
         }
         Ok(())
     });
-    // Ignore the result: an error that ends the scan early is the one being searched for.
+    // Ignore the result. If the scan ended early, it was because of the unreadable record that this function looks for.
     seen.ok();
     found
 }
 
-/// Describes any data that the watermark records but the log lacks.
+/// Returns a description of any synced data that the log has lost. `mark` records how far the log was synced.
 pub(crate) fn lost(log: &RaftLog<LogTypes>, mark: &Mark) -> io::Result<Option<String>> {
     let state = log.log_state();
     let vote = state.vote().map(|vote| vote.0);
@@ -214,8 +215,8 @@ fn begins_late(log: &RaftLog<LogTypes>) -> io::Result<Option<String>> {
     })
 }
 
-/// Returns how many bytes were truncated from the files in `before`. The new file that is created when the log opens
-/// does not offset the loss.
+/// Returns how many bytes were truncated from the log files in `before`, a list of start offsets and lengths. Files
+/// that were created since then are not counted.
 pub(crate) fn cut_since(before: &[(u64, u64)], dir: &Path) -> io::Result<u64> {
     let now: BTreeMap<u64, u64> = files_in(dir)?.into_iter().collect();
     let cut = before
@@ -224,7 +225,8 @@ pub(crate) fn cut_since(before: &[(u64, u64)], dir: &Path) -> io::Result<u64> {
     Ok(cut.sum())
 }
 
-/// Syncs all log files starting with `newest`, the last file that a flush has reached.
+/// Syncs the log file that starts at offset `newest`, and all later files. `newest` is the last file that a flush has
+/// reached.
 pub(crate) fn sync_from(wal: &chunked_wal::Config, dir: &Path, newest: u64) -> io::Result<()> {
     for (chunk, _) in files_in(dir)? {
         if chunk >= newest {

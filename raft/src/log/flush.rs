@@ -2,8 +2,8 @@
 //!
 //! Invariant: at most one flush is in progress. Writes that arrive during it share the next flush, in order. A single
 //! entry is flushed without delay.
-//! Order of locks: the log, then the group. Flushes complete on the log's own thread, which locks the sealer and then
-//! the group, but never the log. No other thread needs the sealer during that time.
+//! Order: lock the log before the `Group`. Flushes complete on the log's own thread, which locks the `Sealer` and then
+//! the `Group`, but never the log. No other thread needs the `Sealer` during that time.
 
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -32,7 +32,7 @@ pub(crate) type FlushHook = Arc<dyn Fn() -> io::Result<()> + Send + Sync>;
 pub(crate) enum Waiter {
     /// The Raft core, waiting for appended entries.
     Append(IOFlushed<TypeConfig>),
-    /// A caller waiting for a vote, which is also written to the watermark.
+    /// A caller waiting for a vote to be synced. The vote is also written to the watermark file.
     Vote(Vote, oneshot::Sender<io::Result<()>>),
     /// A caller waiting for everything written so far to be synced.
     All(oneshot::Sender<io::Result<()>>),
@@ -44,7 +44,7 @@ pub(crate) enum Waiter {
 pub(crate) enum Task {
     /// Start the next flush, for writes that arrived during the previous one.
     Flush,
-    /// Sync the watermark, because a chunk's worth of data has been flushed.
+    /// Sync the watermark file, because one log file's worth of data has been flushed since its last sync.
     SyncMark,
     /// Stop the thread.
     Stop,
@@ -56,7 +56,7 @@ pub(crate) struct Group {
     sealer: Mutex<Sealer>,
     // The end offset of the log, including data that is still in memory.
     end: AtomicU64,
-    // The start offset of the oldest file when the watermark was last synced for a purge.
+    // The start offset of the oldest log file, as of the last time that a purge caused the watermark to be synced.
     begins: AtomicU64,
     watermark: Watermark,
     failure: watch::Sender<Option<Failure>>,
@@ -102,7 +102,8 @@ impl Group {
         &self.watermark
     }
 
-    /// Records the log's new end offset. Order: call this under the log's lock, before the flush that covers it begins.
+    /// Records the log's new end offset.
+    /// Order: call this while holding the log's lock, before starting the flush that writes up to this offset.
     pub(crate) fn ends_at(&self, end: u64) {
         self.end.fetch_max(end, Ordering::AcqRel);
     }
@@ -112,8 +113,8 @@ impl Group {
         self.failure.subscribe()
     }
 
-    /// Reports a fatal error, unless one was already reported. The listener exits the process immediately, regardless
-    /// of how the Raft core reacts.
+    /// Reports a fatal error of the log, unless an error was already reported. The process then exits immediately,
+    /// regardless of how the Raft core reacts.
     pub(crate) fn tell_failure(&self, failure: Failure) {
         tell_first(&self.failure, failure);
     }
@@ -175,8 +176,8 @@ impl Group {
         }
     }
 
-    /// Performs the final flush when the log is closed. Earlier flushes may still be in progress. It updates the seals
-    /// like any other flush, because purged files are removed after it.
+    /// Performs the final flush when the log is closed. Earlier flushes may still be in progress. Like any other flush,
+    /// it updates the checksums of the log files, because purged files are removed after it.
     pub(crate) fn flush_last(self: &Arc<Self>, log: &mut RaftLog<LogTypes>) -> io::Result<()> {
         let waiters = std::mem::take(&mut self.lock().waiting);
         self.begin(log, waiters)?;
@@ -191,7 +192,7 @@ impl Group {
         }
     }
 
-    /// Fails the log after an operation returned an error immediately, before any caller was waiting for it.
+    /// Marks the log as failed after an operation returned an error synchronously, rather than through a flush.
     pub(crate) fn refused(&self, error: &io::Error) {
         self.fail(error, Vec::new());
     }
@@ -223,13 +224,15 @@ impl Group {
         let mut gathered = self.lock();
         if batch.end >= gathered.marked_end + self.chunk_bytes {
             gathered.marked_end = batch.end;
-            // The thread has exited only if the log is closing, and it syncs the watermark before it does.
+            // The send fails only if the background thread has exited. That happens when the log closes, and the thread
+            // then syncs the watermark itself.
             self.tasks.send(Task::SyncMark).ok();
         }
         if gathered.waiting.is_empty() && !gathered.unwritten {
             gathered.under_way = false;
         } else {
-            // Do not flush here: this is the log's writer thread, and a flush blocks on it if its queue is full.
+            // Let the background thread start the next flush. This code runs on the writer thread of `raft-log`, which
+            // would deadlock if it started a flush while its own queue is full.
             self.tasks.send(Task::Flush).ok();
         }
     }
@@ -244,8 +247,8 @@ impl Group {
                 self.watermark.raise_vote(*vote).map_err(io::Error::other)?;
             }
         }
-        // Order: sync the watermark now. Purged files are removed when this returns, and an older watermark expects
-        // them.
+        // Order: after a purge, sync the watermark before returning. The purged files are then removed, and with an
+        // older watermark the next start would report them as missing.
         if self.begins.fetch_max(batch.begins, Ordering::AcqRel) < batch.begins {
             self.watermark.sync().map_err(io::Error::other)?;
         }

@@ -52,7 +52,8 @@ impl History {
         false
     }
 
-    /// Whether the entry `theirs` matches the local entry or may still replace it. Entries up to `settled` are final.
+    /// Whether the leader's entry `theirs` matches the local entry at its index, or may still replace the local entry.
+    /// Entries up to index `settled` can no longer be replaced.
     fn holds(&self, theirs: LogId, sum: Option<u32>, settled: Option<u64>) -> bool {
         match self.log.entry_at(theirs.index) {
             Some((ours, payload)) if ours == theirs => sum.is_none_or(|sum| sum == payload.sum()),
@@ -61,8 +62,8 @@ impl History {
         }
     }
 
-    /// Whether `theirs` could have been among the purged entries. Only the last purged ID is known, and no earlier
-    /// entry can have a later term.
+    /// Whether the leader's entry `theirs` could be one of the entries that this node has purged. Only the ID of the
+    /// last purged entry is known, and no earlier entry can have a later term.
     fn may_have_held(&self, theirs: LogId) -> bool {
         match self.log.purged() {
             Some(purged) if theirs.index == purged.index => theirs == purged,

@@ -1,6 +1,6 @@
 //! Identifies the data directory that a log's files belong to, and the node start in which they were written. Without
-//! this, files from another cluster with matching indexes and terms, or an older copy, would be accepted as this
-//! node's.
+//! this check, a node would accept an older copy of its log, or files from another cluster with matching indexes and
+//! terms.
 
 /// A data directory's ID and boot numbers. Each start of the node has a new boot number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -9,7 +9,7 @@ pub(crate) struct Origin {
     pub(crate) directory: u64,
     /// The boot number of the last start that opened the log and the state.
     pub(crate) completed: u64,
-    /// The boot number of the last start that began before this one.
+    /// The boot number of the previous start, even if that start failed before it opened the log.
     pub(crate) begun: u64,
     /// The boot number of this start.
     pub(crate) now: u64,
@@ -36,13 +36,13 @@ pub(crate) enum Stranger {
 }
 
 impl Origin {
-    /// Returns the mark for files that are written during this start.
+    /// Returns the number that is stored in files written during this start: the directory ID plus the boot number.
     pub(crate) fn mark(&self) -> u64 {
         self.directory.wrapping_add(self.now)
     }
 
-    /// Checks that a file marked `found` was written during the last start that opened the log, or during a later start
-    /// that did not get that far.
+    /// Checks that a file was written during the last start that opened the log, or during a later start that failed
+    /// earlier. `found` is the value of `Origin::mark` that is stored in the file.
     pub(crate) fn check(&self, found: u64) -> Result<(), Stranger> {
         let start = found.wrapping_sub(self.directory);
         if (self.completed..=self.begun).contains(&start) {

@@ -15,10 +15,11 @@ use crate::types::{LogEntry, TypeConfig, Vote};
 /// The number of bytes of entries to read at once, so that a backlog is never loaded in full.
 const READ_BYTES: usize = 1024 * 1024;
 
-/// The number of newest entries that are certainly or almost certainly in memory.
+/// This many of the log's newest entries are assumed to be in memory, so they are read without a blocking thread.
 const CACHED_ENTRIES: u64 = 8;
 
-/// Reads the next entries. Older ones may be on disk, and a slow disk must not block the threads that send heartbeats.
+/// Reads up to `READ_BYTES` of the entries in `start..end`. Older entries are read on a blocking thread, because they
+/// may be on disk and a slow disk must not block the threads that send heartbeats.
 async fn load(log: &LogStore, start: u64, end: u64) -> io::Result<Vec<LogEntry>> {
     if start >= end
         || log

@@ -1,9 +1,9 @@
 //! Computes checksums over whole log files. Each record also has a checksum, but that cannot detect a valid record that
 //! came from another node's log or from a neighboring file.
 //!
-//! The newest file's checksum is updated at each flush and stored in the watermark. The length and checksum of each
-//! full file are stored in the `seals` file until that log file is purged.
-//! Invariant: sealed data is on disk and never changes.
+//! The newest file's checksum is updated at each flush and stored in the watermark. A full file's length and checksum,
+//! its *seal*, are stored in the `seals` file until that log file is purged.
+//! Invariant: data that a seal covers is on disk and never changes.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -15,7 +15,8 @@ use raft_log::chunked_wal;
 
 use crate::log::origin::Origin;
 
-/// The magic numbers for seals that start at the log's first file (`WHOLE`) and at a later file (`PURGED`).
+/// The magic numbers of the `seals` file. It begins with `WHOLE` if its checksums start at the log's first file, and
+/// with `PURGED` if the oldest files have been purged.
 const WHOLE: [u8; 8] = *b"PRSEALS2";
 const PURGED: [u8; 8] = *b"PRSEALS3";
 const SEAL_BYTES: usize = 24;
@@ -33,7 +34,7 @@ pub(crate) struct Sealed {
     pub(crate) sum: u32,
 }
 
-/// An error in the `seals` file.
+/// An error in the `seals` file, which stores the checksums of the full log files.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SealsError {
     /// An I/O operation failed.
@@ -55,7 +56,7 @@ pub(crate) enum SealsError {
     Foreign { path: PathBuf },
 }
 
-/// The open `seals` file.
+/// The open `seals` file, which stores the length and checksum of each full log file.
 #[derive(Debug)]
 pub(crate) struct Seals {
     file: File,
@@ -65,7 +66,7 @@ pub(crate) struct Seals {
 }
 
 impl Seals {
-    /// Creates the file for a log that has no full files yet. The caller must sync the directory.
+    /// Creates the `seals` file for a log that has no full files yet. The caller must sync the directory.
     pub(crate) fn create(path: &Path, origin: &Origin) -> io::Result<()> {
         let head = Head {
             directory: origin.directory,
@@ -74,8 +75,8 @@ impl Seals {
         write(path, &head, &[]).map(drop)
     }
 
-    /// Opens the file and checks that all log files before offset `newest`, where the newest flushed file starts, are
-    /// sealed. Any further data is from a seal that a crash interrupted, and will be rewritten.
+    /// Opens the `seals` file and checks that it has a checksum for every log file before offset `newest`, where the
+    /// newest flushed file starts. Any further data is from a write that a crash interrupted, and will be overwritten.
     pub(crate) fn open(path: &Path, origin: &Origin, newest: u64) -> Result<Self, SealsError> {
         let read = || {
             let file = OpenOptions::new().read(true).write(true).open(path)?;
@@ -116,12 +117,12 @@ impl Seals {
         })
     }
 
-    /// Returns the seals of the full files, oldest first. Some of these files may have been purged since.
+    /// Returns the checksums of the full log files, oldest first. Some of these files may already have been purged.
     pub(crate) fn seals(&self) -> &[Sealed] {
         &self.seals
     }
 
-    /// Adds a seal and drops the first `gone` seals, whose files were purged.
+    /// Adds the checksum of a full log file, and drops the first `gone` checksums, whose files were purged.
     fn add(&mut self, seal: Sealed, gone: usize) -> io::Result<()> {
         let offset = self.head.bytes() + self.seals.len() * SEAL_BYTES;
         self.seals.push(seal);
@@ -135,7 +136,7 @@ impl Seals {
         added.map_err(|error| named("record the checksums of the log in", &self.path, &error))
     }
 
-    /// Atomically rewrites the file without the first `gone` seals.
+    /// Atomically rewrites the `seals` file without the checksums of the `gone` oldest log files.
     fn forget(&mut self, gone: usize) -> io::Result<()> {
         for forgotten in self.seals.drain(..gone) {
             self.head.begins = forgotten.upto;
@@ -174,7 +175,7 @@ pub(crate) struct Sealer {
 }
 
 impl Sealer {
-    /// Creates a sealer that continues from the position in the watermark.
+    /// Creates a sealer that resumes computing the checksum at `at`, the position stored in the watermark.
     pub(crate) fn new(wal: chunked_wal::Config, seals: Seals, at: Sealed) -> Self {
         Self {
             wal,
@@ -185,7 +186,8 @@ impl Sealer {
         }
     }
 
-    /// Extends the checksums to `end`, up to which the log is synced. Data before `begins` has been purged.
+    /// Extends the checksums to offset `end`, up to which the log is synced. Data before offset `begins` has been
+    /// purged.
     pub(crate) fn advance(&mut self, begins: u64, end: u64) -> io::Result<Sealed> {
         while self.at.upto < end {
             let path = PathBuf::from(self.wal.chunk_path(ChunkId(self.at.chunk)));
@@ -204,7 +206,8 @@ impl Sealer {
                 self.at.upto += read as u64;
                 self.file = Some(file);
             } else if self.at.upto > self.at.chunk {
-                // The file ends before the log does, so it is full. Seal it and continue with the next one.
+                // This file ends before the log does, so it is full. Store its checksum and continue with the next
+                // file.
                 self.seals.add(self.at, self.gone(begins))?;
                 self.at = Sealed {
                     chunk: self.at.upto,
@@ -219,8 +222,8 @@ impl Sealer {
         Ok(self.at)
     }
 
-    /// Returns how many of the oldest sealed files have been purged and deleted. A file that disappeared without a
-    /// purge keeps its seal, so that the next start reports it as missing.
+    /// Returns how many of the oldest full log files have been purged and deleted. A file that disappeared without a
+    /// purge is not counted, so its checksum is kept and the next start reports it as missing.
     fn gone(&self, begins: u64) -> usize {
         let seals = self.seals.seals().iter();
         let gone = seals.take_while(|seal| {
@@ -257,7 +260,8 @@ fn named(what: &str, path: &Path, error: &io::Error) -> io::Error {
 struct Head {
     /// The ID of the data directory.
     directory: u64,
-    /// The start offset of the first sealed file, or of the next one if there is none.
+    /// The start offset of the first log file whose checksum is stored. If no checksum is stored, this is the offset of
+    /// the next file to get one.
     begins: u64,
 }
 

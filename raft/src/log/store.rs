@@ -25,7 +25,7 @@ use crate::types::{LogEntry, LogId, TypeConfig, Vote};
 
 pub(crate) use crate::log::store::open::LogOptions;
 
-/// The number of padding records to write per lock acquisition, so that appends wait only briefly.
+/// The number of padding records that `rotate` writes each time it locks the log, so that appends wait only briefly.
 const PADDING_RECORDS: usize = 256;
 
 /// A handle to the open log. It is cheap to clone, and the files close when the last clone is dropped.
@@ -124,9 +124,10 @@ impl LogStore {
         }
     }
 
-    /// Closes the file that is being written, and returns the offset at which the next one begins.
+    /// Closes the log file that is being written, and returns the offset at which the next file begins.
     ///
-    /// `raft-log` closes only full files, so this pads the file with repetitions of the vote: less than a megabyte.
+    /// `raft-log` closes only full files, so this fills the file by writing the current vote repeatedly. The padding is
+    /// less than a megabyte.
     pub(crate) fn rotate(&self) -> io::Result<u64> {
         let newest = || self.read().stat().open_chunk.global_start;
         let closing = newest();
@@ -183,21 +184,22 @@ impl LogStore {
             .unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Runs a write operation on the log. An immediate error is recorded as fatal, like a failed flush, because the
-    /// Raft core also receives it but cannot attribute it to the disk.
+    /// Runs a write operation on the log. If it returns an error, the error is recorded as fatal, like a failed flush.
+    /// The Raft core receives the error too, but cannot tell that the disk caused it.
     fn write<T>(&self, write: impl FnOnce(&mut RaftLog<LogTypes>) -> io::Result<T>) -> io::Result<T> {
         self.group().check()?;
         let mut log = self.owner.shared.write();
         write(&mut log).inspect_err(|error| self.group().refused(error))
     }
 
-    /// Restarts the log after `applied`, an entry that it does not contain. Every existing entry has either been
-    /// applied or never will be.
+    /// Discards all entries and restarts the log after `applied`, an applied entry that the log does not contain. Every
+    /// discarded entry has either been applied or never will be.
     pub(crate) fn begin_after(&self, applied: LogId) -> io::Result<()> {
         self.write(|log| {
             let state = log.log_state();
             let settled = state.committed().max(state.purged()).map(|id| id.0);
-            // Order: truncate uncommitted entries first, or they would remain among future entries.
+            // Order: truncate the uncommitted entries before purging. Those after `applied` would otherwise stay in the
+            // log and be mixed with future entries.
             self.cut(log, settled)?;
             self.remove(log, applied)
         })
@@ -213,7 +215,8 @@ impl LogStore {
             self.tell_failure(failure.clone());
             return Err(io::Error::other(failure));
         }
-        // Order: lower the watermark first, or a crash in between would look like a lost tail.
+        // Order: lower the watermark before truncating. After a crash between the two steps, a watermark beyond the
+        // log's end would be reported as data loss.
         self.group().watermark().lower(last).map_err(io::Error::other)?;
         let written = log.truncate(last.map_or(0, |id| id.index + 1))?;
         self.group().ends_at(end_of(&written));
@@ -305,9 +308,10 @@ impl Shared {
                 Err(RecvTimeoutError::Timeout) => {}
                 Ok(Task::Stop) | Err(RecvTimeoutError::Disconnected) => break,
             }
-            // Check after every task, because under load the next task always arrives before the timeout.
+            // Check whether the watermark sync is due after every task, not only on a timeout. Under load, the next
+            // task always arrives before the timeout.
             if next_sync <= Instant::now() {
-                // Never retry after a disk error.
+                // Skip the sync if the log has failed, because disk errors are never retried.
                 if self.group.check().is_ok() {
                     self.group.sync_mark();
                 }
@@ -315,7 +319,7 @@ impl Shared {
             }
         }
         let mut log = self.write();
-        // Never retry after a disk error.
+        // Skip the final flush if the log has failed, because disk errors are never retried.
         if self.group.check().is_err() {
             return;
         }

@@ -38,7 +38,7 @@ pub(crate) struct Trimmer {
 enum Step {
     /// Do nothing.
     Rest,
-    /// Take a snapshot first, because the newest one is too old.
+    /// Take a snapshot first, because the newest snapshot covers none of the entries to purge.
     Snapshot,
     /// Purge all entries up to this index.
     Purge(u64),
@@ -87,7 +87,7 @@ impl Trimmer {
                 trigger.purge_log(upto).await
             }
         };
-        // This fails only if the Raft core has stopped, which its watcher reports.
+        // The request fails only if the Raft core has stopped, which another task reports.
         asked.ok();
     }
 
@@ -104,8 +104,9 @@ impl Trimmer {
         needed.map_or(applied, |needed| applied.min(needed.0))
     }
 
-    /// Whether purging is allowed. The first release needs the whole log, and a node can be downgraded to it until the
-    /// cluster's data format is raised. Order: mark the directory to reject that release before purging anything.
+    /// Whether purging is allowed. The first release needs the whole log, and a node can be downgraded to that release
+    /// until the cluster's data format is raised.
+    /// Order: record the data format in the directory before purging anything, so that the first release rejects it.
     fn allowed(&self) -> bool {
         let Ok(format) = query::format(&self.state.view()) else {
             return false;
@@ -125,7 +126,8 @@ fn towards(extent: &LogExtent, upto: u64, snapshot: Option<u64>) -> Step {
     if upto < extent.first {
         return Step::Rest;
     }
-    // Purge what the existing snapshot covers first, because under load the log is always ahead of the newest snapshot.
+    // Purge the entries that the existing snapshot covers before taking a new snapshot. Under load the log is always
+    // ahead of the newest snapshot, so waiting for a snapshot that covers `upto` might never end.
     match snapshot.map(|held| held.min(upto)) {
         Some(held) if held >= extent.first => Step::Purge(held),
         Some(_) | None => Step::Snapshot,

@@ -1,8 +1,8 @@
-//! Records in a small file how far the log has been synced, to distinguish a lost tail from one that was never written.
-//!
-//! Two slots are written alternately. Each fits in one sector, which disks write atomically, so a slot that is neither
-//! empty nor valid is corrupt. The watermark is written after every log flush and synced periodically by its owner. It
-//! is lowered and synced before the log is truncated.
+//! The watermark is a small file that records how far the log has been synced. It distinguishes entries that were lost
+//! from entries that were never written.
+//! The file has two slots, which are written alternately. Each fits in one sector, which disks write atomically, so a
+//! slot that is neither empty nor valid is corrupt. The watermark is written after every log flush and synced
+//! periodically. It is lowered and synced before the log is truncated.
 //! Invariant: everything that the watermark covers has been fsynced in the log and has not been truncated since.
 
 use std::fs::{File, OpenOptions};
@@ -19,9 +19,9 @@ use crate::types::{LogId, Vote};
 
 mod slot;
 
-/// The slots are in different file system blocks.
+/// The offsets of the watermark file's two slots, which are in different file system blocks.
 const SLOT_OFFSETS: [u64; 2] = [0, 4096];
-/// The file ends with the second slot, which is written first.
+/// The size of the watermark file. It ends with the second slot, which is written when the file is created.
 const FILE_BYTES: usize = 4096 + SLOT_BYTES;
 
 /// The position up to which the log is known to have been synced.
@@ -57,7 +57,7 @@ pub(crate) enum WatermarkError {
     Foreign { path: PathBuf, stranger: Stranger },
 }
 
-/// The open watermark file.
+/// The open watermark file, which records how far the log has been synced.
 #[derive(Debug)]
 pub(crate) struct Watermark {
     file: File,
@@ -71,7 +71,8 @@ struct Inner {
     /// The sequence number of the last written slot.
     sequence: u64,
     mark: Mark,
-    /// Incremented whenever the mark is lowered, so that a flush that began earlier cannot raise it again.
+    /// Incremented whenever the watermark is lowered for a truncation, so that a flush that began before the truncation
+    /// cannot raise the watermark again.
     era: u64,
     /// The sequence number of the last synced slot.
     synced: u64,
@@ -101,7 +102,7 @@ impl Watermark {
         })
     }
 
-    /// Opens the file, validates every byte, and reads the mark.
+    /// Opens the watermark file, validates every byte, and reads the position up to which the log was synced.
     pub(crate) fn open(path: &Path, origin: &Origin) -> Result<Self, WatermarkError> {
         let read = || {
             let file = OpenOptions::new().read(true).write(true).open(path)?;
@@ -140,20 +141,22 @@ impl Watermark {
         self.sync_locked(&mut inner)
     }
 
-    /// Returns the current mark.
+    /// Returns the position up to which the log is known to be synced.
     pub(crate) fn mark(&self) -> Mark {
         self.lock().mark
     }
 
-    /// Returns the current era. A flush reads it before it begins.
+    /// Returns how many times `lower` has been called. A flush reads this before it begins, and passes it to `raise`.
     pub(crate) fn era(&self) -> u64 {
         self.lock().era
     }
 
-    /// Raises the mark after a flush that began in `era`. Does not sync the file.
+    /// Advances the watermark after a flush. `era` is the value of `era()` when the flush began. Does not sync the
+    /// file.
     pub(crate) fn raise(&self, era: u64, log: Option<LogId>, sealed: Sealed) -> Result<(), WatermarkError> {
         let mut inner = self.lock();
-        // Files only grow, so their bytes are still present after a truncation. The entry may not be.
+        // If the log was truncated during the flush, the entry `log` may be gone, so do not record it. The checksum in
+        // `sealed` is still valid, because a truncation removes no bytes from the files.
         let log = if inner.era == era {
             inner.mark.log.max(log)
         } else {
@@ -170,8 +173,8 @@ impl Watermark {
         self.write(&mut inner, mark)
     }
 
-    /// Records a vote that is synced in the log, and syncs the file. Votes are rare, and a node that forgot one could
-    /// vote twice.
+    /// Records a vote that is synced in the log, and syncs the watermark immediately. Votes are rare, so the sync costs
+    /// little, and a node that forgot its vote could vote twice.
     pub(crate) fn raise_vote(&self, vote: Vote) -> Result<(), WatermarkError> {
         let mut inner = self.lock();
         let mark = Mark {
@@ -182,7 +185,7 @@ impl Watermark {
         self.sync_locked(&mut inner)
     }
 
-    /// Lowers the mark before the log is truncated after `log`, and syncs the file.
+    /// Lowers the watermark to the entry `log` and syncs the file. Call this before truncating the entries after `log`.
     pub(crate) fn lower(&self, log: Option<LogId>) -> Result<(), WatermarkError> {
         let mut inner = self.lock();
         inner.era += 1;
@@ -243,7 +246,7 @@ impl Watermark {
     }
 }
 
-/// Returns which of the two slots stores the mark with this sequence number.
+/// Returns which of the watermark file's two slots is used for the write with this sequence number.
 fn place_of(sequence: u64) -> usize {
     usize::from(sequence % 2 == 1)
 }

@@ -30,10 +30,10 @@ const ANSWER: Duration = Duration::from_millis(700);
 const PAUSE: Duration = Duration::from_millis(100);
 /// How long a node that agreed to found a cluster refuses to found a different one.
 const PROMISE: Duration = Duration::from_secs(10);
-/// How long a node waits to be contacted by a cluster that other nodes report it as a member of.
+/// How long a node waits for the leader to contact it, after other members report that they have formed the cluster.
 const HEAR: Duration = Duration::from_secs(2);
 
-/// The members of a cluster to form.
+/// The IDs and addresses of the members of a new cluster.
 pub(crate) type Members = BTreeMap<NodeId, NodeAddresses>;
 
 /// Handles this node's part in forming a cluster.
@@ -53,7 +53,7 @@ pub(crate) struct Duplicate {
     pub(crate) why: String,
 }
 
-/// A member's status, according to its introduction.
+/// Whether a node already belongs to the requested cluster, according to its response to `Introduce`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Standing {
     /// The node belongs to no cluster.
@@ -134,8 +134,8 @@ impl Bootstrapper {
         Ok(())
     }
 
-    /// Contacts all members and obtains their agreement. Does nothing if this node already belongs to a cluster,
-    /// because the Raft core knows whether it is the requested one.
+    /// Contacts all members and obtains their agreement to form a cluster. Does nothing if this node already belongs to
+    /// a cluster. The Raft core then checks whether that cluster has the requested members.
     pub(crate) async fn gather(&self, members: &Members) -> Result<(), InitError> {
         if self.belongs() {
             return Ok(());
@@ -212,7 +212,8 @@ impl Bootstrapper {
         })
     }
 
-    /// Checks that no other process runs as this node at this node's address. An unreachable address proves nothing.
+    /// Checks that no other process runs as this node at this node's address. The check passes if the address is
+    /// unreachable, because that does not indicate a duplicate.
     pub(crate) async fn alone_at(&self, address: &str) -> Result<(), Duplicate> {
         let me = self.peers.me();
         match self.introduce(me, address).await {
@@ -327,7 +328,7 @@ impl Bootstrapper {
         in_time(asking).await.map(|proto::FoundResponse {}| ())
     }
 
-    /// Checks that the node that responded at a member's address can be that member.
+    /// Checks that the node that responded at a member's address has the expected ID and belongs to no other cluster.
     fn judge(
         &self,
         wanted: NodeId,

@@ -65,7 +65,7 @@ impl Steward {
             }
             let members = match self.members() {
                 Ok(members) => members,
-                // If the error is permanent, another reader of the state stops the node.
+                // Try again at the next tick. If the error is permanent, another reader of the state stops the node.
                 Err(error) => {
                     tracing::warn!(%error, "failed to read the members");
                     continue;
@@ -84,8 +84,9 @@ impl Steward {
                     let now = self.clock.monotonic();
                     let same = considered.take().filter(|(before, _)| before == voters);
                     let (_, since) = considered.insert(same.unwrap_or_else(|| (voters.clone(), now)));
-                    // A node that has just died still counts as ready. If the new voters then had no live majority, the
-                    // change could not be undone, so wait for fresh reports.
+                    // Change the voters only after a majority of the new voters has sent a fresh report. A node that
+                    // has just died still counts as ready, and a change to voters without a live majority could not be
+                    // undone.
                     if heard_since(&self.lease_table.members(), voters, *since) > voters.len() / 2 {
                         considered = None;
                         self.take(step).await;

@@ -17,7 +17,7 @@ use crate::types::TypeConfig;
 pub(crate) type Appended = Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>;
 
 /// Interprets a heartbeat response. A heartbeat refers to an entry that the peer has acknowledged, so a conflict means
-/// that the peer has lost it.
+/// that the peer has lost that entry.
 pub(crate) fn to_heartbeat(peers: &Peers, target: NodeId, response: proto::AppendResponse) -> Appended {
     let appended = calls::appended_from(response).map_err(malformed)?;
     if let Err(StreamAppendError::Conflict(_)) = appended {
@@ -28,8 +28,9 @@ pub(crate) fn to_heartbeat(peers: &Peers, target: NodeId, response: proto::Appen
     Ok(appended)
 }
 
-/// Interprets an append response. A conflict is normal while the leader searches for the matching entry, but means data
-/// loss if it is below `acknowledged`, the index after the last entry that the peer acknowledged to this leader.
+/// Interprets an append response. A conflict is normal while the leader searches for the last matching entry. A
+/// conflict below `acknowledged`, the index after the last entry that the peer acknowledged to this leader, means that
+/// the peer has lost data.
 pub(crate) fn to_entries(
     peers: &Peers,
     target: NodeId,
@@ -42,8 +43,9 @@ pub(crate) fn to_entries(
             acknowledged.fetch_max(matched.index + 1, Ordering::AcqRel);
         }
         Err(StreamAppendError::Conflict(lacking)) if lacking.index < acknowledged.load(Ordering::Acquire) => {
-            // Order: only a heartbeat records the loss, which makes this leader hand over. The node itself must see the
-            // loss first, and it can tell only from a heartbeat.
+            // Order: do not record the data loss here, but only after a heartbeat. Recording it makes this leader
+            // transfer its leadership. The peer must notice the loss before that, and can notice it only from a
+            // heartbeat.
             return Err(unreachable(&lost_log()));
         }
         Ok(None) | Err(_) => {}
@@ -52,8 +54,8 @@ pub(crate) fn to_entries(
     Ok(appended)
 }
 
-/// Returns the error for a peer that has lost acknowledged entries. Such a peer has also lost its votes. If it were
-/// counted, it could confirm a deposed leader or complete a quorum that does not guarantee durability.
+/// Returns the error for a peer that has lost acknowledged entries. Such a peer has also lost its votes. If it counted
+/// toward a majority, it could confirm a deposed leader or help commit entries that are not durable.
 fn lost_log() -> Status {
     Status::data_loss("the node has lost acknowledged entries")
 }

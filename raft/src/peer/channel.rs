@@ -1,6 +1,7 @@
 //! A connection to one peer that notices when it has reached the wrong server, for example through a stale DNS record.
 //!
-//! Such a connection stays healthy on the TCP level, so it must be replaced: only a new one resolves the name again.
+//! Such a connection stays healthy on the TCP level. It must be replaced, because the host name is resolved again only
+//! for a new connection.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
@@ -15,11 +16,12 @@ use tower_service::Service;
 
 use crate::peer::reachability;
 
-/// The minimum age at which a misdirected connection is replaced. It doubles while its successors are misdirected too.
+/// The minimum age at which a connection to the wrong server is replaced. The age doubles each time that the
+/// replacement also reaches the wrong server.
 const BACKOFF_MIN: Duration = Duration::from_millis(100);
 const BACKOFF_MAX: Duration = Duration::from_secs(2);
 
-/// A channel that inspects every response. Clones share the connection.
+/// A gRPC channel that checks whether each response came from the wrong server. Clones share the connection.
 #[derive(Clone)]
 pub(crate) struct PeerChannel {
     channel: Channel,
@@ -37,7 +39,7 @@ impl PeerChannel {
         Self::with_backoff(channel, BACKOFF_MIN)
     }
 
-    /// Returns the channel that replaces this one.
+    /// Wraps `channel` as the replacement for this connection, with the backoff doubled.
     pub(crate) fn successor(&self, channel: Channel) -> Self {
         Self::with_backoff(channel, (self.health().backoff * 2).min(BACKOFF_MAX))
     }
@@ -93,8 +95,9 @@ impl Service<Request<Body>> for PeerChannel {
     }
 }
 
-/// Whether a response may come from another node, another cluster or another service. Released nodes report the first
-/// two only as `FAILED_PRECONDITION`. If the right node rejects a call with such a code, that costs one new connection.
+/// Whether a response may come from another node, another cluster or another service. Released versions report a wrong
+/// node or cluster only as `FAILED_PRECONDITION`. If the right node rejects a call with one of these codes, the only
+/// cost is one unnecessary reconnect.
 fn is_misdirected<B>(response: &Response<B>) -> bool {
     let is_foreign = |status: Status| {
         let rejected = matches!(

@@ -63,7 +63,7 @@ pub(crate) struct Peers {
 }
 
 impl Peers {
-    /// Creates the peer state for this start of node `me`.
+    /// Creates the peer state for node `me`, whose current boot number is `boot`.
     pub(crate) fn new(me: NodeId, boot: BootId, filter: Arc<dyn PeerFilter>) -> Self {
         let start = Start {
             boot,
@@ -125,7 +125,8 @@ impl Peers {
         self.votes.store(true, Ordering::Release);
     }
 
-    /// Whether this node may request votes. Before the cluster has an ID, its founding members may.
+    /// Whether this node may request votes. Until the node knows a cluster ID it always may, so that the founding
+    /// members can elect their first leader.
     pub(crate) fn may_campaign(&self) -> bool {
         self.votes() || self.cluster().is_none()
     }
@@ -135,7 +136,8 @@ impl Peers {
         self.reachability.answered(node);
     }
 
-    /// Returns the ID of a different cluster if it responds at the addresses of all of `others`.
+    /// Returns the ID of a different cluster if nodes of that cluster respond at the addresses of all the members
+    /// `others`.
     pub(crate) fn stranger_to(&self, others: &[NodeId]) -> Option<u128> {
         self.reachability.stranger_to(others)
     }
@@ -167,7 +169,7 @@ impl Peers {
         }
     }
 
-    /// Records that the cluster knows a later state of this node than its data directory has. The process must exit.
+    /// Records that this node's data directory is an outdated copy, with `why` as the evidence. The process must exit.
     pub(crate) fn mark_superseded(&self, why: String) {
         self.superseded.get_or_init(|| why);
     }
@@ -253,7 +255,8 @@ impl Peers {
             .max_encoding_message_size(limits::PEER_MESSAGE_BYTES_MAX))
     }
 
-    /// Records that a call succeeded on this connection, but that another node responded.
+    /// Records that a call succeeded on the connection to `to`, but that a different node responded. The connection
+    /// will be replaced.
     pub(crate) fn mark_misdirected(&self, to: NodeId, purpose: Purpose) {
         let channels = self.channels.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((_, channel)) = channels.get(&(to, purpose)) {
@@ -310,7 +313,8 @@ impl Peers {
         Ok(headers)
     }
 
-    /// Checks that an admitted stream may continue, because its next message may arrive much later.
+    /// Checks again that the sender of an open stream is accepted. A stream's messages may arrive long after its
+    /// headers were checked.
     pub(crate) fn admit_further(&self, headers: &MessageHeaders) -> Result<(), Status> {
         if !self.reaches(headers.source) {
             return Err(Status::unavailable("cut off"));
@@ -320,9 +324,9 @@ impl Peers {
             .map_err(Status::already_exists)
     }
 
-    /// Validates a vote request. A node with a new directory may reuse an old ID and have lost acknowledged entries, so
-    /// it does not vote in an existing cluster until it has applied everything committed at its first lease. Founding
-    /// members vote from the start.
+    /// Validates a vote request. A node with a new directory may reuse an old ID and have lost acknowledged entries. It
+    /// therefore does not vote in an existing cluster until it has applied everything that was committed when it got
+    /// its first lease. Founding members may vote immediately.
     pub(crate) fn admit_candidate(&self, metadata: &MetadataMap) -> Result<(), Status> {
         let headers = self.admit(metadata)?;
         if !self.votes() && headers.cluster.is_some() {

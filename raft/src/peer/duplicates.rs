@@ -1,16 +1,16 @@
 //! Detects duplicate processes of a node, so that a copied or rolled-back data directory cannot take part in the
 //! cluster alongside the original node.
 //!
-//! A data directory counts its starts, and each start also generates a random number.
-//! Invariant: messages from a node are accepted only from its latest known start or a newer one. Another process with
-//! the same or a lower start count is a copy.
+//! Each time a node starts, it increments the boot number in its data directory and generates a random process ID.
+//! Invariant: messages from a node are accepted only from its latest known process, or from a process with a higher
+//! boot number. Any other process is a copy.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
 use pushrail_model::ids::{BootId, NodeId};
 
-/// One start of a node.
+/// Identifies one process of a node, from its start until it exits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Start {
     /// The boot number, which is greater than those of all earlier starts of the directory.
@@ -19,7 +19,7 @@ pub(crate) struct Start {
     pub(crate) run: u128,
 }
 
-/// The latest known start of each node.
+/// Tracks the latest known process of each node, in order to reject messages from duplicate processes.
 #[derive(Debug)]
 pub(crate) struct Duplicates {
     me: NodeId,
@@ -30,7 +30,7 @@ pub(crate) struct Duplicates {
 #[derive(Debug)]
 struct Heard {
     latest: Start,
-    // The last rejected start, so that it is logged only once.
+    // The process that was last rejected. It is stored so that each rejected process is logged only once.
     refused: Option<Start>,
 }
 
@@ -43,7 +43,8 @@ impl Duplicates {
         }
     }
 
-    /// Checks whether messages from this start of `node` are accepted. The error is a message for the sender's log.
+    /// Checks whether messages are accepted from the process `start` of `node`. The error is a message for the sender's
+    /// log.
     pub(crate) fn admit(&self, node: NodeId, start: Start) -> Result<(), String> {
         let mut heard = self.heard.lock().unwrap_or_else(PoisonError::into_inner);
         let first = if node == self.me { self.mine } else { start };

@@ -1,5 +1,5 @@
-//! Writes and parses the headers of every message between nodes: the sender, the recipient, the cluster, and the
-//! sender's current start.
+//! Writes and parses the headers of every message between nodes. They identify the sending node and its process, the
+//! recipient, and the cluster.
 
 use pushrail_model::ids::{BootId, NodeId};
 use tonic::Status;
@@ -22,7 +22,7 @@ pub(crate) struct MessageHeaders {
     pub(crate) target: NodeId,
     /// The sender's cluster ID, if it knows it.
     pub(crate) cluster: Option<u128>,
-    /// The sender's current start.
+    /// Identifies the sender's process.
     pub(crate) start: Start,
 }
 

@@ -10,7 +10,7 @@ use tonic::{Code, Status};
 
 /// The metadata key under which a rejection names the cluster of the rejecting node.
 const CLUSTER: &str = "pushrail-cluster";
-/// The key under which a node names itself when it rejects a message for another node.
+/// The metadata key under which a node sends its own ID when it rejects a message that was meant for another node.
 const NODE: &str = "pushrail-node";
 /// The key that marks the rejection of a plaintext call.
 const TLS_REQUIRED: &str = "pushrail-tls-required";
@@ -22,9 +22,9 @@ enum Last {
     Lost,
     /// The node has lost entries that it had acknowledged.
     LostLog,
-    /// A node of another cluster responded at its address.
+    /// A node of the cluster with this ID, which is not our cluster, responded at the peer's address.
     Foreign(u128),
-    /// Another node responded at its address.
+    /// A node with a different ID responded at the peer's address.
     WrongNode,
 }
 
@@ -99,8 +99,9 @@ impl Reachability {
         lost_log.map(|(node, _)| *node).collect()
     }
 
-    /// Returns the ID of a different cluster if it responds at the addresses of all of `others`, which means that this
-    /// node is the misconfigured one. With only one other node, that cannot be determined.
+    /// Returns the ID of a different cluster if nodes of that cluster respond at the addresses of all the members
+    /// `others`. This means that this node is misconfigured. Returns `None` if there is only one other member, because
+    /// either of the two nodes could then be the misconfigured one.
     pub(crate) fn stranger_to(&self, others: &[NodeId]) -> Option<u128> {
         if others.len() < 2 {
             return None;

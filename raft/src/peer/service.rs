@@ -93,8 +93,8 @@ impl Service {
         let _passed = self.receiver.gate().read().await;
         let response = self.raft.append_entries(request).await.map_err(stopped)?;
         let result = response.into_stream_result(previous, previous);
-        // A heartbeat refers to an entry that this node has acknowledged. Only a new directory, which does not vote
-        // yet, may lack it.
+        // A heartbeat refers to an entry that this node has acknowledged, so a conflict means that the data directory
+        // is an outdated copy. The exception is a node with a new directory, which does not vote yet.
         if let Err(StreamAppendError::Conflict(lacking)) = &result
             && self.peers.votes()
         {
@@ -228,7 +228,8 @@ impl Peer for Service {
         let (sender, mut replies) = mpsc::unbounded_channel();
         let proposer = self.proposer.clone();
         let peers = Arc::clone(&self.peers);
-        // Each clone of `sender` keeps the call open, so it lasts while the batcher sends or responses are pending.
+        // The response stream stays open while a clone of `sender` exists, that is, while the other node is still
+        // sending batches or any response is pending.
         tokio::spawn(async move {
             while let Some(Ok(batch)) = batches.next().await {
                 let number = BatchNumber(batch.number);
@@ -236,7 +237,8 @@ impl Peer for Service {
                     session: 0,
                     sender: sender.clone(),
                 };
-                // Validate here rather than in the proposer, which handles all batches sequentially.
+                // Validate the batch here, not in the proposer, because the proposer handles the batches of all nodes
+                // one at a time.
                 let weight = match forward::weigh(headers.source, &batch) {
                     Ok(weight) => weight,
                     Err(why) => {

@@ -117,7 +117,8 @@ async fn respond(
     let mut routes = server.routes.clone();
     if server.port == Port::Peer {
         let response = routes.call(request).await?;
-        // A call that was rejected has its status in the headers.
+        // Treat the caller as a legitimate peer unless its call was rejected. A rejected call has `grpc-status` in its
+        // response headers.
         if !response.headers().contains_key("grpc-status") {
             client.identify_by_address();
         }
@@ -129,7 +130,8 @@ async fn respond(
         remote_addr: Some(client.address()),
     });
     request.extensions_mut().insert(client.clone());
-    // gRPC clients accept a reset after the response, and HTTP/1.1 lingers when its connection closes.
+    // Only HTTP/2 requests on the HTTP port need their unread body drained. gRPC clients tolerate a stream reset after
+    // the response, and an HTTP/1.1 connection is drained when it closes.
     let response = match server.port == Port::Http && request.version() == Version::HTTP_2 {
         true => routes.call(request.map(|body| LingeringBody::new(body, client))),
         false => routes.call(request),

@@ -27,7 +27,8 @@ struct TrackedData {
 }
 
 impl TrackedBody {
-    /// Takes the first frame at once, because HTTP/2 does not poll a body while the client's window is closed.
+    /// Wraps a response body and polls its first frame immediately, so that the frame is tracked as unsent. HTTP/2
+    /// itself does not poll a body while the client's flow control window is closed.
     pub(super) async fn start(inner: Body, call: Call) -> Self {
         let mut body = Self {
             inner,

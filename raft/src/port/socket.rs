@@ -15,8 +15,9 @@ use crate::tls::connection::Connection;
 
 /// The first bytes of every HTTP/2 connection.
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-/// Closing a socket with unread data resets it, and a client that is still uploading would lose the response that
-/// rejects its upload. So the rest is discarded until the client pauses this long, or until the limit.
+/// Before a socket is closed, incoming data is discarded until the client pauses for this long, or for at most
+/// `LINGER_MAX`. Closing a socket with unread data would reset it, and a client that is still uploading would lose the
+/// response that rejects its upload.
 const LINGER_PAUSE: Duration = Duration::from_millis(500);
 pub(super) const LINGER_MAX: Duration = Duration::from_secs(5);
 
@@ -31,7 +32,7 @@ pub(super) struct Socket {
 }
 
 impl Socket {
-    /// Reads enough to know the HTTP version.
+    /// Reads the first bytes of the connection to detect the HTTP version.
     pub(super) async fn open(
         mut connection: Connection,
         client: Client,

@@ -1,5 +1,5 @@
-//! Accounts for what each connection of a port holds, decides when it is overdue, and chooses the connection to close
-//! when the port has too many connections or too many unsent bytes.
+//! Tracks the open calls and unsent bytes of each connection of a port, and detects missed deadlines. It also chooses
+//! the connection to close when the port has too many connections or too many unsent bytes.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
@@ -13,20 +13,21 @@ use tokio_util::sync::CancellationToken;
 
 use crate::metrics::CONNECTIONS_CLOSED_TOTAL;
 
-/// The time from connecting, or from the first byte of a later request, to the end of the request's headers. For
-/// HTTP/2 it ends with the preface.
+/// The timeout for receiving a request's headers. It starts when the client connects, or at the first byte of a later
+/// request. For HTTP/2, it applies only until the connection preface has arrived.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(10);
 /// An HTTP/1.1 connection without a request is closed after this time. Common load balancers close theirs earlier.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(75);
-/// A client gets this long to read a response, plus the time that its unsent bytes take at the minimum rate.
+/// A client gets this long to read a response, plus the time needed to transfer its unsent bytes at
+/// `READ_BYTES_PER_SECOND_MIN`.
 const READ_TIMEOUT: Duration = Duration::from_secs(20);
 const READ_BYTES_PER_SECOND_MIN: usize = 64 * 1024;
 /// The memory limit for all open calls and unsent responses of a port.
 const BYTES_MAX: usize = 256 * 1024 * 1024;
 /// The memory that an open call is assumed to use.
 const CALL_BYTES: usize = 16 * 1024;
-/// Unidentified clients lose their connections first, unless they hold less than this fraction. New connections are
-/// unidentified too, and need some room.
+/// When a port exceeds a limit, it closes unidentified clients' connections first, unless together they use at most the
+/// limit divided by this number. That share is left for new connections, which always start unidentified.
 const STRANGERS_DIVISOR: usize = 8;
 
 /// The connections of a port.
@@ -37,12 +38,12 @@ pub(super) struct Usage {
     bytes: AtomicUsize,
 }
 
-/// Keeps a connection in its port's table.
+/// A guard that keeps a connection in its port's list of connections until it is dropped.
 pub(super) struct Registration {
     pub(super) client: Client,
 }
 
-/// The client of one connection. Each request on a client port has it as an extension.
+/// The client of one connection. It is attached as an extension to each request on the gRPC and HTTP ports.
 #[derive(Clone)]
 pub struct Client(Arc<Inner>);
 
@@ -121,7 +122,7 @@ impl Usage {
         }
     }
 
-    /// Closes connections until their weights add up to at most `limit`.
+    /// Closes connections until the sum of `weight` over the remaining connections is at most `limit`.
     fn evict(&self, limit: usize, weight: fn(&State) -> usize) {
         let mut clients = lock(&self.clients);
         let candidates = clients.values().map(|client| {
@@ -183,7 +184,7 @@ fn victim(candidates: &[Candidate], limit: usize) -> Option<usize> {
 }
 
 impl Client {
-    /// Names the tenant or key that this connection belongs to, after a call was authorized.
+    /// Records the tenant or API key that this connection belongs to. Call this after a call was authorized.
     pub fn identify(&self, holder: &str) {
         let mut state = self.state();
         state.is_identified = true;
@@ -192,7 +193,7 @@ impl Client {
         }
     }
 
-    /// Marks this connection as belonging to a legitimate client that has no name.
+    /// Marks this connection as belonging to a legitimate client, which is identified only by its IP address.
     pub fn identify_by_address(&self) {
         let mut state = self.state();
         state.is_identified = true;
@@ -209,7 +210,8 @@ impl Client {
         (state.uses_pings, state.head_deadline) = (true, None);
     }
 
-    /// Starts the deadline for headers, if these bytes begin an HTTP/1.1 request.
+    /// Records that bytes arrived on an HTTP/1.1 connection. If they begin a new request, this starts the timeout for
+    /// its headers.
     pub(super) fn note_input(&self) {
         let mut state = self.state();
         if state.calls == 0 {

@@ -1,9 +1,10 @@
-//! Counts commands that are about to be proposed, so that the batcher reserves an in-flight slot for them.
+//! Counts commands that are about to be proposed. While there are any, the batcher keeps one batch fewer in flight, so
+//! that it can send these commands as soon as they arrive.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// The announcements of one node.
+/// The number of commands that this node has announced and is about to propose.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Announcements(Arc<AtomicUsize>);
 

@@ -27,9 +27,10 @@ mod open;
 
 /// The maximum number of batches in flight. With fewer batches, more commands share the cost of each.
 pub(crate) const BATCHES_IN_FLIGHT: usize = 2;
-/// The limit while enough commands are waiting to fill a large batch. A higher one would only add latency.
+/// The maximum number of batches in flight while enough commands are waiting to fill a large batch. A higher limit
+/// would only add latency.
 const LARGE_BATCHES_IN_FLIGHT: usize = 6;
-/// The number of additional batches that may be in flight because they can wait at the leader.
+/// The number of non-urgent batches, which the leader may delay, that can be in flight in addition to the normal limit.
 const BATCHES_HELD_BACK: usize = 4;
 /// How often the deadlines of pending batches are checked.
 const LOOK: Duration = Duration::from_millis(50);
@@ -42,7 +43,8 @@ const _: () = assert!(BATCHES_IN_FLIGHT > 1, "an announcement keeps one place");
 const _: () =
     assert!((LARGE_BATCHES_IN_FLIGHT + BATCHES_HELD_BACK) as u64 <= limits::SESSION_BATCHES_OPEN_MAX);
 
-/// The queued commands, the pending batches, and the sessions with leaders.
+/// Groups this node's commands into batches and sends them to the leader. It holds the queued commands, the pending
+/// batches, and one session for each open link to a leader.
 pub(crate) struct Batcher {
     node: NodeId,
     boot: BootId,
@@ -150,8 +152,8 @@ impl Batcher {
         self.waiting.push_back(waiter);
     }
 
-    /// Sends the pending batches that have no copy in flight to the current leader, then new batches while slots are
-    /// free.
+    /// Sends the current leader every pending batch that is not already in flight to it. Then forms and sends new
+    /// batches until the limit on batches in flight is reached.
     fn send_all(&mut self) {
         if self.retry_at > Instant::now() {
             return;
@@ -181,12 +183,14 @@ impl Batcher {
         let places = if self.waiting_bytes >= limits::ENTRY_BYTES_WANTED / 4 {
             LARGE_BATCHES_IN_FLIGHT
         } else if self.announcements.any() {
-            // If a small batch took the last slot now, the announced commands would wait a whole round trip.
+            // Reserve one batch for the commands that were announced. If a small batch reached the limit now, those
+            // commands would wait for a whole round trip.
             BATCHES_IN_FLIGHT - 1
         } else {
             BATCHES_IN_FLIGHT
         };
-        // A batch that the leader holds back must not take the slot of the batch that it is waiting for.
+        // Non-urgent batches do not count toward the limit. The leader delays them until an urgent batch arrives, so
+        // they must not prevent that batch from being sent.
         let held_back = self.open.values().filter(|open| open.can_wait).count();
         self.open.len() < places + held_back.min(BATCHES_HELD_BACK) && !self.waiting.is_empty()
     }
@@ -217,7 +221,7 @@ impl Batcher {
         Some(number)
     }
 
-    /// Forms a new batch from the waiting commands. Returns `None` if none of them has enough time left.
+    /// Forms a new batch from the waiting commands. Returns `None` if all of them are too close to their deadlines.
     fn form(&mut self) -> Option<BatchNumber> {
         // Commands that are about to expire would time out in flight. Reject them now, while the outcome is certain.
         self.turn_away(
@@ -277,7 +281,8 @@ impl Batcher {
         open.copies.retain(|session| *session != reply.session);
         match reply.outcome {
             Outcome::Answered { answers, term } => self.settle(reply.number, answers, term),
-            // A resent copy would be retired too, as would every other batch of this process.
+            // The cluster knows a later start of this node, so it ignores every batch from this process. Resending the
+            // batch would not help.
             Outcome::Retired => {
                 self.transport.superseded();
                 self.give_up(
@@ -315,8 +320,8 @@ impl Batcher {
         }
     }
 
-    /// Starts a backoff to give the leader or an election time. Rejections of copies that were sent together count as
-    /// one.
+    /// Starts a backoff, which gives the leader time to recover or an election time to finish. Does nothing during a
+    /// backoff, so that several batches that are rejected together double the delay only once.
     fn pause(&mut self) {
         let now = Instant::now();
         if self.retry_at <= now {
@@ -346,8 +351,8 @@ impl Batcher {
         open.refuse(&error);
     }
 
-    /// Fails the commands whose deadline has passed. A batch stays pending while any caller waits for it. If it is
-    /// definitely not in any log, it is dissolved and its remaining commands are queued again.
+    /// Fails the commands whose deadline has passed. If a batch with such a command may be in a log, it stays pending
+    /// while any caller waits for it. Otherwise the batch is discarded, and its remaining commands are queued again.
     fn expire(&mut self) {
         let now = Instant::now();
         let late: Vec<BatchNumber> = self
@@ -395,7 +400,7 @@ impl Batcher {
         }
     }
 
-    /// Closes the sessions with previous leaders that have no copies in flight.
+    /// Closes each session with a previous leader once no batch is in flight on it.
     fn close_old_sessions(&mut self) {
         let (open, current) = (&self.open, self.current);
         self.sessions.retain(|number, _| {

@@ -107,10 +107,10 @@ struct Call {
     left: Arc<Left>,
 }
 
-/// The batches that were passed to the connection and have no response. Only these may have reached the leader.
+/// The batches that were passed to the connection and have no response yet. Only these may have reached the leader.
 ///
-/// The list becomes `None` once it has been read, so that the connection, which may briefly outlive its call, sends no
-/// more.
+/// The list becomes `None` when the call ends. The connection may briefly outlive the call, and sends no more batches
+/// once the list is `None`.
 struct Left(Mutex<Option<Vec<BatchNumber>>>);
 
 impl Left {
@@ -189,10 +189,11 @@ impl Call {
     }
 }
 
-/// Validates a batch from `sender` and returns its weight, or the reason that it must not be proposed.
+/// Validates a batch from `sender` and returns its weight, an estimate of the work to apply it. Returns the reason if
+/// the batch must not be proposed.
 ///
-/// A committed entry that cannot be applied would stop every node, again at each restart, so the receiver decodes each
-/// batch first. This also catches commands from a newer node that this leader does not know.
+/// The leader decodes each batch first, because a committed entry that cannot be applied would stop every node, and
+/// would do so again at each restart. This also catches commands from a newer version that this leader does not know.
 pub(crate) fn weigh(sender: NodeId, message: &proto::ForwardBatch) -> Result<usize, String> {
     let bytes = message.batch.len();
     if bytes > limits::ENTRY_BYTES_MAX {

@@ -29,16 +29,18 @@ use crate::types::{LeaderId, Payload, Raft, TypeConfig};
 
 /// The maximum number of proposed entries without a response. A higher limit would only add latency.
 const ENTRIES_IN_FLIGHT: u32 = 8;
-/// How long an entry that is not full waits for those in flight: this bounds the cost of a slow disk or network.
+/// How long the leader keeps filling an entry while earlier entries are in flight. This limits the latency that a slow
+/// disk or network adds.
 const FILL_WAIT: Duration = Duration::from_millis(5);
-/// How long batches that can wait are held back for another batch, which causes an entry anyway.
+/// How long the leader delays non-urgent batches, in the hope that they can share an entry with an urgent batch.
 const RIDE_WAIT: Duration = Duration::from_millis(50);
-/// The maximum number of batches waiting to be proposed, each up to about 1 MiB. The pending batches of five nodes fit.
+/// The maximum number of batches waiting to be proposed, each up to about 1 MiB. This is enough for all pending batches
+/// of five nodes.
 const QUEUE: usize = 64;
 /// How long a new leader may wait for clock readings from a majority before it rejects batches.
 const CLOCKS_WAIT: Duration = Duration::from_secs(1);
 
-/// The outcome of one copy of a batch.
+/// The result of sending a batch to the leader once. A batch can be sent several times, and each time is a *copy*.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
     /// The batch was applied, from this copy or an earlier one.
@@ -48,23 +50,23 @@ pub(crate) enum Outcome {
         /// The term of the entry.
         term: u64,
     },
-    /// The sending node has abandoned the batch or has restarted, so this copy changed nothing.
+    /// This copy of the batch changed nothing, because the sending node has abandoned the batch or has restarted.
     Retired,
-    /// This copy is definitely not in any log and never will be.
+    /// This copy of the batch is definitely not in any log and never will be.
     Refused {
         /// The current leader, if known.
         leader: Option<NodeId>,
         /// The reason.
         why: String,
     },
-    /// This copy may or may not be in the log.
+    /// This copy of the batch may or may not be in the log.
     Unknown {
         /// The reason.
         why: String,
     },
 }
 
-/// The return address for an outcome.
+/// Identifies where to send the outcome of a batch.
 #[derive(Clone, Debug)]
 pub(crate) struct ReplyTo {
     /// The batcher's session that sent the batch.
@@ -73,7 +75,7 @@ pub(crate) struct ReplyTo {
     pub sender: mpsc::UnboundedSender<Reply>,
 }
 
-/// The outcome of one copy of a batch.
+/// A message that tells the batcher the outcome of a batch that it sent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Reply {
     /// The batcher's session that sent the batch.
@@ -101,7 +103,7 @@ impl ReplyTo {
             number,
             outcome,
         };
-        // The receiver may have stopped waiting. Tracking the batch is its own responsibility.
+        // Ignore a failed send. The batcher may have stopped waiting, and it is responsible for tracking its batches.
         self.sender.send(reply).ok();
     }
 }
@@ -181,7 +183,8 @@ struct Proposer {
 impl Proposer {
     async fn run(mut self) {
         let places = Arc::new(Semaphore::new(ENTRIES_IN_FLIGHT as usize));
-        // Order: acquire a slot before taking batches, so that batches accumulate while all slots are in use.
+        // Order: wait until another entry may be in flight before taking batches from the queue, so that batches
+        // accumulate in the meantime.
         while let Ok(place) = Arc::clone(&places).acquire_owned().await {
             let Some(first) = self.next().await else { return };
             let gathered = self.gather(first, &places).await;
@@ -202,7 +205,7 @@ impl Proposer {
     }
 
     /// Collects batches after `first` until the entry is full, no other entry is in flight, or `FILL_WAIT` has passed.
-    /// While all batches can wait, it first waits up to `RIDE_WAIT` for one that cannot.
+    /// If none of the collected batches is urgent, it first waits up to `RIDE_WAIT` for an urgent batch.
     async fn gather(&mut self, first: Arrival, places: &Semaphore) -> Vec<Arrival> {
         let filled =
             |since: Instant| timeout_at(since + FILL_WAIT, places.acquire_many(ENTRIES_IN_FLIGHT - 1));
@@ -286,8 +289,9 @@ impl Proposer {
     }
 }
 
-/// Rejects a batch that has waited past the proposal deadline, as happens while the leader has no majority. A command
-/// whose outcome was reported as *unknown* minutes ago must not take effect now or delay new commands.
+/// Returns `arrival`, or rejects it if it has waited past the proposal deadline, as happens while the leader has no
+/// majority. A command whose outcome was reported as *unknown* minutes ago must not take effect now or delay new
+/// commands.
 fn in_time(arrival: Arrival) -> Option<Arrival> {
     if arrival.at.elapsed() < PROPOSE_DEADLINE {
         return Some(arrival);
@@ -354,7 +358,7 @@ fn not_answered(error: ClientWriteError<TypeConfig>) -> Outcome {
         discarded @ ClientWriteError::LogEntryDiscarded(_) => Outcome::Unknown {
             why: discarded.to_string(),
         },
-        // A plain write never causes these errors.
+        // These errors occur only for membership changes and conditional writes, which the proposer never makes.
         other @ (ClientWriteError::ChangeMembershipError(_) | ClientWriteError::PreconditionFailed(_)) => {
             Outcome::Unknown {
                 why: other.to_string(),

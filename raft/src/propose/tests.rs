@@ -197,7 +197,7 @@ async fn commands_gather_while_earlier_batches_are_on_their_way() {
     for _ in 0..10 {
         waiting.push(world.propose(LONG));
     }
-    // Wait until all ten are in the batcher before freeing a slot.
+    // Wait until all ten commands are in the batcher before responding to a batch, which lets the next batch be sent.
     while world.batcher.others.waiters.capacity() < QUEUE
         || world.batcher.others.room.available_permits() > OTHERS_KIB - BATCHES_IN_FLIGHT - 10
     {

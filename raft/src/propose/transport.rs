@@ -18,7 +18,7 @@ pub(crate) struct LeaderSeen {
     pub term: u64,
 }
 
-/// One copy of a batch on its way to the leader's proposer.
+/// A batch on its way to the leader's proposer. A batch can be sent several times, and each time is a *copy*.
 #[derive(Debug)]
 pub(crate) struct BatchCopy {
     /// The number that the sending node gave the batch.
@@ -29,11 +29,12 @@ pub(crate) struct BatchCopy {
     pub weight: usize,
     /// If set, the batch may only be proposed in this term.
     pub pinned: Option<u64>,
-    /// Whether the batch may wait for an entry that another batch causes.
+    /// Whether the leader may delay the batch, so that it can share a log entry with an urgent batch.
     pub can_wait: bool,
 }
 
-/// A link that sends batches to one leader. Until it closes, the outcome of each accepted copy goes to its [`ReplyTo`].
+/// A link that sends batches to one leader. Until the link closes, it reports the outcome of each batch that it
+/// accepted to the [`ReplyTo`] that it was opened with.
 pub(crate) trait Link: Send + 'static {
     /// Sends a copy of a batch. Returns `false` if the link did not accept it.
     fn send(&mut self, copy: BatchCopy) -> bool;
@@ -41,10 +42,10 @@ pub(crate) trait Link: Send + 'static {
 
 /// Opens links to leaders: directly to the local proposer, or over a stream to another node.
 pub(crate) trait Transport: Send + 'static {
-    /// Opens a link to `leader`. When it closes, it reports through `lost` which batches may have been sent.
+    /// Opens a link to `leader`. When the link closes, it reports through `lost` which batches may have been sent.
     fn open(&self, leader: &LeaderSeen, reply: ReplyTo, lost: LostTo) -> Box<dyn Link>;
 
-    /// Reports that a pending batch was not applied because the cluster knows a later start of this node.
+    /// Reports that a pending batch was not applied because the cluster has seen a higher boot number for this node.
     fn superseded(&self);
 }
 

@@ -21,9 +21,10 @@ use crate::status::Copying;
 const PIECE_BYTES: u32 = 1024 * 1024;
 /// The maximum number of chunks in flight.
 const WINDOW: usize = 4;
-/// How long the log is kept for a node after its transfer ends. Replication of later entries has resumed by then.
+/// How long the log entries that a node needs are kept after its snapshot transfer ends. By then, the leader has
+/// resumed replicating these entries to the node.
 const GOES_ON: Duration = Duration::from_secs(10);
-/// How long the log is kept for a node whose transfer is connected but makes no progress.
+/// How long the log entries that a node needs are kept while its snapshot transfer is connected but makes no progress.
 const STUCK: Duration = Duration::from_secs(600);
 
 /// This node's outgoing snapshot transfers.
@@ -47,7 +48,7 @@ struct Transfer {
     ended: Option<Instant>,
     /// When the transfer last made progress.
     progressed: Instant,
-    /// The node needs the log after this entry.
+    /// The receiving node needs the log entries after this index, so they must not be purged.
     after: LogIndex,
     copying: Copying,
 }

@@ -15,8 +15,9 @@ const HAND_OVER: Duration = Duration::from_secs(1);
 const LET_GO: Duration = Duration::from_secs(2);
 
 impl Parts {
-    /// Stops the replica. Order: the batcher first, so that no more commands are accepted, and the Raft core before the
-    /// state is flushed.
+    /// Stops the replica.
+    /// Order: stop the batcher first, so that no more commands are accepted. Stop the Raft core before flushing the
+    /// state.
     pub(crate) async fn stop(&self) {
         self.hand_over().await;
         self.stop.cancel();
@@ -32,7 +33,7 @@ impl Parts {
         let state = self.state.clone();
         let closing = tokio::task::spawn_blocking(move || {
             if let Err(error) = state.flush() {
-                // This is harmless, because unflushed entries are applied again from the log.
+                // A failed flush is harmless, because unflushed entries are applied again from the log.
                 tracing::warn!(%error, "the state was not flushed");
             }
             state.cancel_rewrites();
@@ -76,8 +77,8 @@ impl Parts {
 }
 
 impl Drop for Parts {
-    /// Ends the replica as in a crash, so unflushed entries are applied again at the next start. It still waits for the
-    /// Raft core's threads, because the database must not close while the process is exiting.
+    /// Stops the replica without flushing, as a crash would, so unflushed entries are applied again at the next start.
+    /// It still waits for the Raft core's threads, because the database must not close while the process is exiting.
     fn drop(&mut self) {
         self.stop.cancel();
         let runtime = self

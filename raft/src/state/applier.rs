@@ -28,10 +28,12 @@ use crate::state::{self, Generation, Progress, State};
 use crate::supervisor::catch_panic;
 use crate::types::{EntryAnswers, LogEntry, Payload, StoredMembership, TypeConfig};
 
-/// A write takes no more entries once it has changed this many rows, which takes some tens of milliseconds. Entry size
-/// does not bound a write's time or memory: one job step is 80 bytes and changes over a thousand rows.
+/// No more entries are added to a database write once it changes this many rows, which takes some tens of milliseconds.
+/// A limit on entry size would not bound a write's time or memory, because one job step is 80 bytes and changes over a
+/// thousand rows.
 const WRITE_ROWS: usize = 16 * 1024;
-/// A write takes no more entries once it has cleared this many ranges, because reads by later entries check each range.
+/// No more entries are added to a database write once it clears this many key ranges, because every read by a later
+/// entry must check each range.
 const WRITE_RANGES: usize = 64;
 
 /// Entries with the responders for their results.
@@ -94,8 +96,8 @@ fn serve(state: &State, persister: &Persister, jobs: &Receiver<Job>) {
         let result = match catch_panic("applying entries", || apply_group(state, job.group)) {
             Ok(result) => result,
             Err(failure) => {
-                // Order: report the panic before dropping `done`, from which the Raft core would derive a less specific
-                // error.
+                // Order: report the panic before dropping `job.done`. Dropping it makes the Raft core fail with a less
+                // specific error, and only the first error is reported.
                 state.fail(failure);
                 return;
             }

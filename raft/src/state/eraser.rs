@@ -28,14 +28,15 @@ use crate::state::{State, io_error};
 use crate::supervisor::blocking;
 use crate::time::clock::Clock;
 
-/// The longest time between two checks of a condition.
+/// The maximum interval at which the eraser polls while it waits.
 const POLL_MAX: Duration = Duration::from_secs(1);
-/// The maximum time that log entries are kept after their pass begins. A follower that lags less needs no snapshot.
+/// The maximum time that an erasure pass waits before it purges the log. A follower that lags by less than this can
+/// still catch up without a snapshot.
 const GRACE_MAX: Duration = Duration::from_secs(15 * 60);
-/// The shortest wait before a step is tried again.
+/// The minimum delay before a step of an erasure pass is retried.
 const RETRY_MIN: Duration = Duration::from_secs(10);
 
-/// Runs the passes for one kind of erasure.
+/// The task that removes one kind of erased data, payloads or keys, from this node's disk. Each removal is a *pass*.
 pub(crate) struct Eraser {
     pub(crate) what: Erased,
     pub(crate) within: Duration,
@@ -65,7 +66,8 @@ impl Eraser {
         let mut record = saved;
         loop {
             let (last, now) = self.position()?;
-            // Order: check the generation after the read, to be sure that the read was from this generation.
+            // Order: check after the read that no snapshot has replaced the database, to be sure that the read came
+            // from the database that `record` belongs to.
             if self.record_path() != path {
                 return Ok(());
             }
@@ -97,8 +99,9 @@ impl Eraser {
         }
     }
 
-    /// Returns the state's last erasure and the current time. If the state's clock and the wall clock differ, both
-    /// results err toward an earlier pass.
+    /// Returns the position of the state's last erasure, and the current time. The position gets the earlier of the
+    /// state's clock and the wall clock, and the current time is the later of the two. If the clocks differ, the next
+    /// erasure pass therefore starts early rather than late.
     fn position(&self) -> Result<(Position, Timestamp), StoreError> {
         let view = self.state.view()?;
         let (state_time, wall) = (query::clock(&view)?, self.clock.wall());
@@ -109,8 +112,9 @@ impl Eraser {
         Ok((position, state_time.max(wall)))
     }
 
-    /// Begins a pass. Order: flush the state and the log before the pass is recorded, because a restart resumes from
-    /// there.
+    /// Begins an erasure pass.
+    /// Order: flush the state and the log before the pass is recorded, because after a restart a recorded pass resumes
+    /// without flushing again.
     async fn begin(&self, upto: Position) -> Result<Pass, StoreError> {
         let (state, log) = (self.state.clone(), self.trimmer.log.clone());
         blocking(move || state.flush()).await?;
@@ -132,7 +136,8 @@ impl Eraser {
         sleep((self.within / 8).min(GRACE_MAX).saturating_sub(waited)).await;
         self.purge_log(pass.log_offset).await.map_err(log_error)?;
         while !self.rewrite_state().await? {}
-        // Order: remove copies after the rewrite, because every earlier checkpoint links the old files.
+        // Order: remove checkpoints and other copies after the rewrite, because every checkpoint created before it has
+        // hard links to the old files.
         self.remove_copies().await;
         Ok(())
     }
@@ -141,14 +146,15 @@ impl Eraser {
         let log = &self.trimmer.log;
         let began = Instant::now();
         while let Some(last) = log.last_before(offset) {
-            // Request a higher purge index over time. The Raft core drops a postponed purge when it loses leadership,
-            // and then ignores any request whose index is not higher than that one.
+            // Increase the requested purge index over time. The Raft core drops a postponed purge when it loses
+            // leadership, and then ignores any request whose index is not higher than that of the dropped purge.
             self.trimmer
                 .purge(last + began.elapsed().as_secs() / RETRY_MIN.as_secs())
                 .await;
             self.pause().await;
         }
-        // The log removes purged files after a flush, and before it begins the next one.
+        // Flush twice to be sure that the purged files are gone. The log removes them after one flush completes, and
+        // before the next flush begins.
         log.flushed().await?;
         log.flushed().await
     }
@@ -161,7 +167,8 @@ impl Eraser {
         while store.has_view_before(sequence)? {
             self.pause().await;
         }
-        // All nodes rewrite at about the same time, so a full disk would stop them all.
+        // Rewrite only if there is enough free space. All nodes rewrite at about the same time, so filling the disk
+        // would stop them all.
         let (needed_bytes, free_bytes) = (store.rewrite_bytes(tables)?, free_bytes(&store));
         if free_bytes < needed_bytes {
             tracing::error!(what = ?self.what, needed_bytes, free_bytes, "erasure is waiting for free disk space");
@@ -233,7 +240,7 @@ async fn save(record: Record, path: &Path) {
     }
 }
 
-/// Returns the free disk space. If the file system does not report it, it counts as unlimited so that erasure proceeds.
+/// Returns the free disk space. If the file system does not report it, returns `u64::MAX` so that erasure proceeds.
 fn free_bytes(store: &RocksStore) -> u64 {
     disk::free_bytes(&store.path()).unwrap_or(u64::MAX)
 }

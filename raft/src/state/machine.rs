@@ -20,7 +20,7 @@ use crate::state::{self, Standing, State};
 use crate::types::{LogId, StoredMembership, TypeConfig};
 
 /// The target size of a group of entries passed to the applier, which bounds memory use. The applier decides how to
-/// split it into writes.
+/// split the group into database writes.
 const GROUP_BYTES: usize = 2 * 1024 * 1024;
 
 /// The state's paths and maintenance policies.

@@ -48,7 +48,7 @@ impl OwnState {
         LogIndex(progress.applied.map_or(0, |id| id.index))
     }
 
-    /// Returns the generation, which increases whenever the store is replaced.
+    /// Returns the number of the current database, which increases whenever the database is replaced.
     pub(crate) fn generation(&self) -> u64 {
         self.state.progress().borrow().generation
     }

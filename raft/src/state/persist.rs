@@ -57,7 +57,8 @@ impl Persister {
     /// Records that `bytes` bytes of entries were applied.
     pub(crate) fn applied(&self, bytes: usize) {
         let before = self.unflushed.fetch_add(bytes.max(1), Ordering::AcqRel);
-        // Waking the thread for each write would cost more than a small write does.
+        // Wake the flush thread only for the first unflushed write and when the byte limit is reached. Waking it for
+        // each write would cost more than a small write does.
         if (before == 0 || before + bytes >= self.bytes_max)
             && let Some(wake) = &self.wake
         {
@@ -106,7 +107,7 @@ fn serve(state: &State, policy: FlushPolicy, unflushed: &AtomicUsize, woken: &Re
 }
 
 fn flush(state: &State) {
-    // Never retry after a disk error.
+    // Skip the flush if the state has failed, because disk errors are never retried.
     if state.failure().borrow().is_some() {
         return;
     }

@@ -23,12 +23,12 @@ const RETRY: Duration = Duration::from_secs(60);
 /// The column families that hold data with a retention period.
 const FAMILIES: [Family; 3] = [Family::Events, Family::Attempts, Family::Queue];
 
-/// How much work a node spends on reclaiming.
+/// Limits on the compaction work that a node spends on reclaiming the disk space of deleted rows.
 #[derive(Clone, Copy)]
 struct Effort {
-    /// The shortest time between two compactions of a family.
+    /// The shortest time between two compactions of a column family.
     interval_min: Duration,
-    /// The limit on the average compaction rate of a family.
+    /// The limit on the average compaction rate of a column family.
     bytes_per_second: u64,
     /// The bytes that may be rewritten to free one byte of a blob file.
     blob_cost_max: u64,
@@ -40,7 +40,7 @@ const RELAXED: Effort = Effort {
     blob_cost_max: 3,
 };
 
-/// The effort while less than twice the reserve is free.
+/// The compaction limits while the free disk space is less than twice the disk reserve.
 const URGENT: Effort = Effort {
     interval_min: Duration::from_secs(2),
     bytes_per_second: 64 * 1024 * 1024,
@@ -128,8 +128,8 @@ impl Reclaimer {
         Ok(reclaimed)
     }
 
-    /// Returns the effort and the free bytes, or `None` during a backup or a snapshot transfer. Their checkpoints link
-    /// the current files, so a rewrite would take space and free none.
+    /// Returns the compaction limits to use and the free bytes, or `None` during a backup or a snapshot transfer. Those
+    /// operations keep hard links to the current files, so a compaction would use more space and free none.
     async fn allowance(&self, store: &RocksStore) -> Option<(Effort, u64)> {
         let (snapshots, path) = (self.snapshots.clone(), store.path());
         let free_bytes = blocking(move || {

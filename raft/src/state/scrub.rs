@@ -14,7 +14,7 @@ use crate::state::State;
 
 /// The number of bytes to read in one step.
 const PIECE: u64 = 256 * 1024;
-/// The minimum time between the starts of two rounds, so that a small state is not read continuously.
+/// The minimum time between the starts of two scans of the whole state, so that a small state is not read continuously.
 const ROUND: Duration = Duration::from_secs(60);
 
 /// A handle to the scrub thread, which exits when this is dropped.
@@ -53,7 +53,7 @@ impl Drop for Scrubber {
     }
 }
 
-/// A scrub round in progress.
+/// The progress of one scan of the whole state.
 struct Round {
     generation: u64,
     place: ScrubPlace,
@@ -75,7 +75,8 @@ impl Round {
 fn serve(state: &State, bytes_per_second: u64, stopped: &Receiver<()>) {
     let piece = PIECE.min(bytes_per_second);
     let mut round = Round::begin(state);
-    // A round's size is known only after the first one, because keys and values are larger than their compressed files.
+    // The number of bytes that a full scan reads. It is known only after the first scan, because keys and values are
+    // larger than their compressed files.
     let mut expected = None;
     loop {
         // No view is kept between steps, because it would pin old files during the wait.

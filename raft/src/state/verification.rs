@@ -56,7 +56,7 @@ impl Comparison {
         self.digests.get(&node).copied().flatten()
     }
 
-    /// Returns the digest that more than half of all voters share, counting voters that have not responded in the
+    /// Returns the digest that more than half of all voters share. Voters that have not responded count toward the
     /// total.
     pub(crate) fn majority(&self) -> Option<Digest> {
         let votes = || self.voters.iter().filter_map(|voter| self.digest(*voter));

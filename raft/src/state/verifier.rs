@@ -30,7 +30,8 @@ use crate::time::clock::Clock;
 
 /// The interval between digest requests to a member.
 const ASK_EVERY: Duration = Duration::from_millis(200);
-/// How long to wait for a member that is not computing its digest. If the member sends a digest later, it still counts.
+/// How long to wait for the digest of a member that does not report that it is still computing. A digest that arrives
+/// later is still recorded.
 const PATIENCE: Duration = Duration::from_secs(10);
 /// How long a diverged node keeps running, so that a waiting `cluster verify` gets the result from it.
 const LINGER: Duration = Duration::from_secs(1);
@@ -112,7 +113,7 @@ impl Verifier {
         let index = LogIndex(state::applied(|key| view.meta(key))?.map_or(0, |id| id.index));
         let membership = state::membership(|key| view.meta(key))?;
         let members: Vec<NodeId> = membership.nodes().map(|(id, _)| NodeId(*id)).collect();
-        // A new node also applies entries from before it joined.
+        // Skip comparisons from before this node joined the cluster. A new node applies those entries too.
         if !members.contains(&me) {
             return Ok(());
         }
@@ -194,7 +195,9 @@ impl Verifier {
         }
     }
 
-    /// Stops the node. Order: mark the directory first, or a process supervisor would restart the node on it.
+    /// Stops the node because its state has diverged.
+    /// Order: mark the data directory as diverged first, or a process supervisor could restart the node with that
+    /// state.
     fn stop_serving(&self, why: String) {
         let dir = self.dir.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(Err(error)) = dir.as_ref().map(|dir| dir.mark_diverged(&why)) {

@@ -11,7 +11,7 @@ use pushrail_model::token::Token;
 /// How fresh the state must be for a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Freshness {
-    /// Whatever this node has applied so far.
+    /// The read uses this node's current state, however far behind it is.
     Local,
     /// At least as new as the token.
     AtLeast(Token),
@@ -74,6 +74,7 @@ pub struct Answered<T> {
     pub value: T,
     /// The token of the state that was read.
     pub token: Token,
-    /// An upper bound on that state's age: the time since this node was last known to be up to date with the leader.
+    /// An upper bound on how stale the result is: the time since this node was last known to be up to date with the
+    /// leader.
     pub age: Option<Duration>,
 }

@@ -28,8 +28,8 @@ pub(crate) enum Agreement {
     Unheard { heard: usize, needed: usize },
     /// The leader's own clock and those of a majority agree.
     Agreed { median: Offset },
-    /// The leader's clock does not agree with a majority, so it must not propose. `transfer_candidates` are the members
-    /// whose clocks do.
+    /// The leader's clock does not agree with a majority, so the leader must not propose. `transfer_candidates` are the
+    /// members whose clocks do agree with a majority.
     Apart {
         median: Offset,
         transfer_candidates: BTreeSet<NodeId>,
@@ -252,8 +252,8 @@ mod tests {
             }
         }
 
-        /// A leader that may propose is within the bound of the median. Otherwise, every transfer candidate could
-        /// propose.
+        /// If the leader may propose, its clock is within the bound of the median. If it may not, every transfer
+        /// candidate would be allowed to propose as the leader.
         #[test]
         fn who_agrees_is_near_the_median_and_who_does_not_gives_way(
             offsets in prop::collection::vec(prop::option::of(any_offset()), 1..8),

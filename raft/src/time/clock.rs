@@ -58,7 +58,7 @@ pub struct TestClock {
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Ahead {
-    // In microseconds. A negative value means that the clock was turned back.
+    // How far the wall clock is ahead, in microseconds. A negative value means that the clock was turned back.
     wall: i64,
     monotonic: Duration,
 }

@@ -9,7 +9,8 @@ use pushrail_model::time::{Span, Timestamp};
 const GAIN: u64 = 1000;
 /// If the majority's clocks are behind, time runs 10% slower, so retries are slightly late but still happen.
 const LOSS: u64 = 10;
-/// The reference point moves at most this often, so that frequent reads do not round the correction down to zero.
+/// The minimum interval between updates of the clock's reference point (`from` and `since`). If every read updated it,
+/// frequent reads would round the small rate correction down to zero.
 const STRETCH: Span = Span::from_millis(100);
 
 /// The running clock of the state.
@@ -49,10 +50,11 @@ impl StateClock {
     }
 }
 
-/// Returns the time at which a new leader starts its clock.
+/// Returns the time at which a new leader starts the state's clock.
 ///
-/// A node that followed the previous leader's time continues from it, because a forward jump would make retries come
-/// early and windows end early. Otherwise it uses the majority's clocks. The result is never before the state's clock.
+/// If the node knows the previous leader's time (`followed`), it continues from that time, because a forward jump would
+/// make retries come early and retry windows end early. Otherwise it uses the majority's wall clock time (`clocks`).
+/// The result is never before `state`, the time stored in the state.
 pub(crate) fn beginning(state: Timestamp, clocks: Timestamp, followed: Option<Timestamp>) -> Timestamp {
     followed.unwrap_or(clocks).max(state)
 }
@@ -125,7 +127,8 @@ mod tests {
     }
 
     proptest! {
-        /// This holds however the majority's clocks are adjusted, and however often the time is read.
+        /// The state's time never decreases, stops or jumps, however the majority's clocks are adjusted and however
+        /// often the time is read.
         #[test]
         fn it_never_falls_never_stands_and_never_jumps(
             steps in prop::collection::vec((1_u64..5_000_000, any::<i32>()), 1..200),
@@ -140,12 +143,12 @@ mod tests {
                 last = time;
             }
             let (passed, counted) = (now - 7, last.since(noon()).0);
-            // Allow for the maximum gain of one additional stretch.
+            // The bounds allow for the rate correction of one additional `STRETCH` interval.
             prop_assert!(counted <= passed + passed / GAIN + STRETCH.0 / GAIN, "{counted} of {passed}");
             prop_assert!(counted + STRETCH.0 >= passed - passed / LOSS, "{counted} of {passed}");
         }
 
-        /// The state's time converges to the majority's clocks and stays with them.
+        /// The state's time converges to the majority's wall clock time, and then keeps following it.
         #[test]
         fn it_comes_to_the_clocks_of_the_majority(ahead in -50_000_i64..50_000) {
             let clocks = |now: u64| Timestamp(noon().0.saturating_add_signed(ahead) + now);

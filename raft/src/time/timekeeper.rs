@@ -1,9 +1,8 @@
 //! Provides the state's time on the leader, which uses it to timestamp entries and to respond to lease requests.
 //!
 //! Members report their wall clocks in lease requests. The leader provides no time until it knows a majority's clocks
-//! in its term and has applied all entries from earlier terms, or while its own clock differs from the majority's by
-//! more than the limit. Every timestamp belongs to a term: an entry is timestamped and proposed in that term or not at
-//! all.
+//! in its term and has applied all entries from earlier terms. It also provides none while its own clock differs from
+//! the majority's by more than the limit. An entry is proposed only in the term in which it was timestamped.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -17,7 +16,8 @@ use crate::time::agreement::{Agreement, Clocks, Offset};
 use crate::time::clock::Clock;
 use crate::time::state_clock::{self, StateClock};
 
-/// A clock reading from this long before the election is still used, because its offset is as accurate as a newer one.
+/// A new leader keeps the members' clock readings that it received up to this long before its election. The offset
+/// computed from such a reading is as accurate as that from a newer reading.
 const HEARD_LATELY: Duration = Duration::from_secs(3);
 
 /// The leader's source of time. Every node has one, which provides no time while the node is not the leader.
@@ -149,8 +149,8 @@ impl Timekeeper {
         kept.term == Some(term) && kept.predecessors.is_some()
     }
 
-    /// Records that all entries before `term` are applied. `state` is the state's clock, and `followed` is the current
-    /// time according to the previous leader.
+    /// Records that all entries before `term` are applied, so that the clock can start. `state` is the time stored in
+    /// the state, and `followed` is the current time according to the previous leader.
     pub(crate) fn begin(&self, term: u64, state: Timestamp, followed: Option<Timestamp>) {
         let now = self.now();
         let mut kept = self.lock();
@@ -268,7 +268,7 @@ impl Timekeeper {
         })
     }
 
-    /// Returns all known clocks, with a fresh reading of this node's own.
+    /// Returns the members' known clock offsets, with a fresh reading of this node's own clock.
     fn clocks(&self, kept: &Kept, now: u64) -> Clocks {
         let mut offsets: BTreeMap<NodeId, Offset> = kept
             .heard

@@ -37,9 +37,9 @@ pub struct PortTls {
 /// How plaintext clients are handled.
 #[derive(Clone)]
 pub enum PlainCallers {
-    /// They are served, and counted in the metrics under this `kind` label.
+    /// Plaintext clients are served, and counted in the metrics under this `kind` label.
     Served(&'static str),
-    /// Each of their requests gets this error response.
+    /// Each plaintext request gets the error response that this function builds.
     Refused(Arc<Refusal>),
 }
 

@@ -241,7 +241,8 @@ async fn ask_for_a_vote(world: &World, from: u64, to: u64) -> Result<proto::Vote
         leadership_transfer: false,
     });
     let metadata = request.metadata_mut();
-    // Send it as an unknown node, because only the real node knows its run ID and any other would be rejected.
+    // Send the request as the unknown node 9. A request from a real node ID would be rejected as a duplicate, because
+    // this test does not know that node's random process ID (`pushrail-run`).
     metadata.insert("pushrail-source", 9.into());
     metadata.insert("pushrail-boot", 1.into());
     metadata.insert("pushrail-run", 1.into());

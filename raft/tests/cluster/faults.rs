@@ -126,7 +126,7 @@ async fn a_leader_that_is_cut_off_loses_its_lease_and_answers_nobody_for_long() 
         "after {:?}",
         begun.elapsed()
     );
-    // By now the node knows that it has no majority, so it rejects commands with certainty.
+    // By now the node knows that it has no majority, so it reports that the command was definitely not accepted.
     let certain = lone.propose(tenant("refused")).await.unwrap_err();
     assert!(certain.is_certain(), "{certain}");
     let stale = lone.read(Freshness::Linearizable, |_| ()).await;
@@ -247,7 +247,8 @@ async fn a_node_whose_history_is_not_that_of_the_others_ends_at_every_start() {
     for node in [1, 2, 3] {
         copy(&world.config(node).data_dir, &aside.path().join(node.to_string()));
     }
-    // The same node may lead the same term in both histories, so that different entries have the same IDs.
+    // Run the cluster twice from the same copies, to create two different logs. The same node may lead the same term in
+    // both runs, so different entries can have the same IDs.
     put_back(&mut world, aside.path(), &[1, 2, 3]).await;
     for number in 0..20 {
         make_tenant(&world.replica(1), &format!("first-{number}")).await;
@@ -259,7 +260,8 @@ async fn a_node_whose_history_is_not_that_of_the_others_ends_at_every_start() {
     drop(stopped);
     stop_all(&mut world).await;
     put_back(&mut world, aside.path(), &[2, 3]).await;
-    // The second history must not have an earlier term, or the other nodes would follow node 1.
+    // Force elections until the second run has reached the first run's term. Otherwise, nodes 2 and 3 would follow node
+    // 1 when it returns.
     while reign(&world.replica(world.leader().await)) < first {
         let leader = world.leader().await;
         world.stop(leader).await;

@@ -76,7 +76,7 @@ async fn commands_that_can_wait_share_the_entry_of_another_node_or_get_their_own
             indexes.push(make_tenant(&world.replica(node % 3 + 1), &name).await.index);
         }
         let index = riding.await.unwrap().token.index;
-        // On a slow machine, the other node may not propose anything in time.
+        // One shared entry in any round is enough. On a slow machine, the other node may not propose anything in time.
         if indexes.contains(&index) {
             return;
         }
@@ -237,7 +237,7 @@ async fn a_batch_that_no_node_could_apply_is_refused_before_it_is_in_the_log() {
     for outcome in outcomes {
         assert!(matches!(outcome, Outcome::Refused(_)), "{outcome:?}");
     }
-    // The cluster still works, so no node applied any of them.
+    // The cluster still works, so no node applied any of the invalid batches.
     answers(&forward(&world, leader, vec![sound]).await[0]);
     make_tenant(&world.replica(world.follower().await), "after").await;
 }

@@ -64,7 +64,7 @@ async fn a_follower_with_a_wrong_clock_changes_nothing_and_is_named() {
         assert_right(&world, time);
         assert_eq!(world.leader().await, leader);
         leases_are_held(&world).await;
-        // Outgoing requests are dated with the majority's time, not with the node's own clock.
+        // Timestamps for outgoing requests use the majority's time, not the node's own clock.
         assert_right(&world, world.replica(follower).lease().wall_now());
         let mut told = None;
         let asked = world.replica(follower);
@@ -141,7 +141,8 @@ async fn where_no_two_clocks_agree_nothing_is_accepted_and_all_are_named_until_t
         .collect::<Vec<_>>()
         .try_into()
         .unwrap();
-    // The leader notices its own clock immediately, and the others' with their next lease request.
+    // The leader notices a change of its own clock immediately, and a change of another node's clock at that node's
+    // next lease request.
     world.set_wall(leader, HOUR);
     world.set_wall(one, YEAR);
     world.set_wall(other, -YEAR);

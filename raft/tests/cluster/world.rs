@@ -45,7 +45,7 @@ pub(crate) struct World {
 /// A node's clocks, which are the shared test clock plus a wall clock error.
 struct NodeClock {
     world: Arc<TestClock>,
-    // In microseconds. A negative value means that the clock is behind.
+    // The error of the wall clock, in microseconds. A negative value means that the clock is behind.
     wrong: AtomicI64,
 }
 
@@ -239,7 +239,8 @@ fn free_port() -> u16 {
     let own = u16::try_from(std::process::id() % 400).unwrap() * 30;
     for _ in 0..PORTS {
         let port = FIRST + (own + NEXT.fetch_add(1, Ordering::Relaxed)) % PORTS;
-        // Reserve the port against other tests until the process exits, under the name that `jepsen/src/ports.rs` uses.
+        // Reserve the port against other test processes by binding an abstract socket until this process exits.
+        // `jepsen/src/ports.rs` uses the same socket name.
         let name = net::SocketAddr::from_abstract_name(format!("pushrail-port-{port}")).unwrap();
         if let Ok(reservation) = net::UnixDatagram::bind_addr(&name)
             && TcpListener::bind(("127.0.0.1", port)).is_ok()

@@ -32,7 +32,7 @@ impl DataDir {
         };
         match first_foreign(root) {
             Ok(Some(name)) => Err(refused(&name)),
-            // Another process may have filled it before the lock was taken.
+            // Check again under the lock, because another process may have created a node in the directory meanwhile.
             Ok(None) => Some(Self::open(root, node)?)
                 .filter(Self::is_fresh)
                 .ok_or_else(|| refused(IDENTITY)),
@@ -52,8 +52,8 @@ impl DataDir {
         ]
     }
 
-    /// Removes the contents of an incomplete directory. Order: the identity record is removed last, because it marks
-    /// the rest as incomplete.
+    /// Removes the contents of a directory whose creation did not finish.
+    /// Order: the identity record is removed last, because it marks the other files as incomplete.
     pub(crate) fn discard_unfinished(&self) -> io::Result<()> {
         if !self.is_fresh() {
             return Ok(());

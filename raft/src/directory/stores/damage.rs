@@ -137,7 +137,7 @@ fn rows(stores: &Stores) -> Result<Rows, StoreError> {
 enum Found {
     AtStart(String),
     WhenRead(String),
-    /// The state is older, and the log has the missing entries.
+    /// The node started with an older state, and the log has the missing entries.
     Behind,
     /// All data that is read is correct.
     Whole,
@@ -169,7 +169,8 @@ fn start(root: &Path, whole: &Rows) -> Found {
     }
 }
 
-/// Returns all ways to damage a file with this content. `others` are contents to replace it with.
+/// Returns the damaged variants of a file's `content`, each with a description. `others` holds the contents of other
+/// files, which are used as replacements.
 fn damages(content: &[u8], others: &[Vec<u8>], flips: usize) -> Vec<(String, Option<Vec<u8>>)> {
     let mut ways = vec![("deleted".to_owned(), None)];
     let length = content.len();
@@ -215,7 +216,7 @@ async fn whatever_is_damaged_in_a_stopped_nodes_directory_is_found_and_named() {
 
     let tally = damage_each(node.path(), other.path(), &names, &whole);
 
-    // Damage may go undetected in state data that is never read, such as filters and the last start's options.
+    // Damage may go undetected in RocksDB data that is never read, such as its filters and old options files.
     assert!(tally["AtStart"] > 100 && tally["WhenRead"] > 20, "{tally:?}");
 }
 
@@ -278,7 +279,7 @@ fn damage_each(node: &Path, other: &Path, names: &[PathBuf], whole: &Rows) -> BT
     tally
 }
 
-/// Whether a file is part of the log, its watermark or its seals.
+/// Whether a file is part of the log, including the log's `watermark` and `seals` files.
 fn of_log(file: &Path) -> bool {
     ["log", "watermark", "seals"]
         .iter()

@@ -59,7 +59,7 @@ async fn a_purged_log_starts_and_knows_the_members() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_purged_log_that_is_behind_the_state_begins_anew_after_it() {
-    // Test with no uncommitted tail, and with tails shorter and longer than the entries that replaced them.
+    // End the log with 0, 2 or 6 uncommitted entries: none, fewer, and more than the 3 entries that replace them.
     for tail in [0, 2, 6] {
         let root = tempfile::tempdir().unwrap();
         let mut stores = purged(root.path()).await;

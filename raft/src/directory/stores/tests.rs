@@ -143,7 +143,7 @@ async fn a_killed_node_comes_back_with_all_that_was_acknowledged_applied() {
 
         let last = found.log.get_log_state().await.unwrap().last_log_id;
         assert_eq!(last, Some(entry(index).log_id));
-        // The commit index has no sync of its own, so it lags behind by whatever followed the last flush.
+        // The applied index may lag by one entry, because the commit index is synced only with the next log flush.
         let applied = found.state.view().unwrap().applied();
         assert!(
             applied >= LogIndex(index.saturating_sub(1)),
@@ -199,7 +199,7 @@ fn a_watermark_that_cannot_be_used_is_no_damage_and_nobody_is_told_to_begin_anew
         (error.cause(), in_full(&error))
     };
 
-    // The file format of the first version.
+    // Write a watermark file in the format of its first version.
     let mut earlier = vec![0; 4096];
     earlier.extend(b"PRWM\x01");
     fs::write(&path, earlier).unwrap();

@@ -28,8 +28,8 @@ pub(crate) struct LogOptions {
     pub(crate) seals: PathBuf,
     /// The maximum size of one file.
     pub(crate) chunk_bytes: usize,
-    /// The maximum number of records in one file. Files of small entries reach this limit first, so that they can be
-    /// purged sooner.
+    /// The maximum number of records in one file. A file of small entries reaches this limit before the size limit, so
+    /// it is closed and can be purged sooner.
     pub(crate) chunk_records: usize,
     /// The size of the entry cache, in addition to the entries of the newest file.
     pub(crate) cache_bytes: usize,
@@ -69,7 +69,8 @@ impl LogStore {
                 chunk_max_records: Some(options.chunk_records),
                 chunk_max_size: Some(options.chunk_bytes),
                 truncate_incomplete_record: Some(true),
-                // The delay of `raft-log` would slow down a single entry. `flush.rs` implements group commit instead.
+                // Disable the flush delay of `raft-log`, which would slow down a single entry. `flush.rs` implements
+                // group commit instead.
                 flush_batch_wait: Some(Duration::ZERO),
                 ..chunked_wal::Config::default()
             },

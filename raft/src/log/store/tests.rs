@@ -1,5 +1,5 @@
-//! Tests what the conformance suite does not cover: when writes are acknowledged, what survives a killed process, and
-//! how corruption is reported.
+//! Tests the log behavior that openraft's conformance suite does not cover: when writes are acknowledged, what survives
+//! a killed process, and how corruption is reported.
 
 mod damage;
 mod purge;
@@ -93,15 +93,17 @@ impl Disk {
         files
     }
 
-    /// Copies the files as a process killed now would leave them. Order: the watermark first and the oldest file last,
-    /// so that a copy made during writes reflects a single moment, with only some of the newest data missing.
+    /// Copies the files as a process killed now would leave them.
+    /// Order: copy the watermark first and the oldest log file last. A copy made during writes then reflects a single
+    /// moment, with only some of the newest data missing.
     fn image(&self) -> Self {
         let image = Self {
             root: tempfile::tempdir().unwrap(),
         };
         let (from, to) = (self.root.path(), image.root.path());
         fs::create_dir(to.join("log")).unwrap();
-        // A read during a write may see half a slot, which cannot happen on disk. Retry in that case.
+        // Copy the watermark until the copy is valid. A copy made during a write may contain a half-written record,
+        // which a crash cannot leave on disk.
         while Watermark::open(&to.join("watermark"), &ORIGIN).is_err() {
             fs::copy(from.join("watermark"), to.join("watermark")).unwrap();
         }

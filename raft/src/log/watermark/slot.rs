@@ -11,7 +11,8 @@ pub(super) const SLOT_BYTES: usize = 128;
 const HEAD_BYTES: usize = 8;
 const NUMBERS: usize = 10;
 
-/// A mark with its origin and sequence number.
+/// One of the two records in the watermark file. It holds the log's synced position (`mark`), the directory and start
+/// that wrote it (`origin`), and a sequence number that identifies the newer record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Slot {
     pub(super) sequence: u64,

@@ -136,7 +136,8 @@ impl Members {
             .filter(|node| !self.owners.contains(node))
     }
 
-    /// Returns the voters after all pending changes if that is safe, and otherwise after the first safe change.
+    /// Returns the next set of voters, which must have a majority of ready nodes. It includes all pending changes if
+    /// possible, and otherwise the first single addition or removal that keeps such a majority.
     fn next_voters(&self) -> Option<BTreeSet<NodeId>> {
         let leaving: BTreeSet<NodeId> = self.leaving().filter(|node| self.voters.contains(node)).collect();
         // A replacement becomes a voter only when the voter that it replaces leaves.

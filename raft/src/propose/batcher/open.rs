@@ -1,4 +1,4 @@
-//! Tracks a pending batch: the callers waiting for it, its copies in flight, and which result may be reported.
+//! Tracks a pending batch: the callers waiting for it, and the copies of it that were sent to leaders.
 //!
 //! Invariant: each caller gets exactly one result, no later than its own deadline. The result is *not accepted* only if
 //! no copy is in flight or was lost, and no further copy will be sent.
@@ -29,19 +29,19 @@ pub(super) struct Open {
     pub(super) weight: usize,
     /// If set, the batch may only be proposed in this term.
     pub(super) pinned: Option<u64>,
-    /// Whether the leader may hold the batch back, because all its commands can wait.
+    /// Whether the leader may delay the batch, because none of its commands is urgent.
     pub(super) can_wait: bool,
-    /// The sessions that have a copy in flight.
+    /// The IDs of the leader sessions on which a copy of this batch is in flight.
     pub(super) copies: Vec<u64>,
-    /// Whether a copy with an unknown outcome may have entered the log.
+    /// Whether a copy of this batch had an unknown outcome, and so may have entered the log.
     pub(super) unknown: bool,
-    /// Whether any copy was ever sent.
+    /// Whether this batch was ever sent to a leader.
     pub(super) sent_before: bool,
     /// A description of the batch's latest status, for error messages.
     pub(super) last_why: String,
-    // One slot per caller, in order. A slot is `None` if the caller has timed out.
+    // The callers that wait for this batch, in order. An element is `None` if its caller has timed out.
     waiters: Vec<Option<Waiter>>,
-    // The number of commands of each slot.
+    // The number of commands that each caller in `waiters` submitted.
     commands: Vec<usize>,
 }
 
@@ -89,7 +89,7 @@ impl Open {
             .sum()
     }
 
-    /// Encodes the batch as this header followed by the commands.
+    /// Encodes the batch as `head` followed by the callers' commands, and stores the result in `bytes`.
     pub(super) fn under(mut self, head: &Batch) -> Self {
         let mut bytes = BytesMut::from(codec::encode_batch(head).as_ref());
         for waiter in self.waiters.iter().flatten() {
@@ -109,7 +109,7 @@ impl Open {
         self.waiters.iter().any(Option::is_some)
     }
 
-    /// Whether all copies sent so far are definitely not in any log.
+    /// Whether the batch is definitely not in any log, because no copy of it is in flight or had an unknown outcome.
     pub(super) fn is_certain(&self) -> bool {
         !self.unknown && self.copies.is_empty()
     }

@@ -57,12 +57,12 @@ impl<S: Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send> Fetch
                 .collect::<Vec<_>>())
         });
         let missing = missing.await?;
-        // The installation links the data files and copies the others.
+        // Installing the snapshot hard-links the immutable files and copies the others. The copies need space too.
         let copied = files.iter().filter(|file| !is_immutable(Path::new(&file.name)));
         let sizes = missing.iter().copied().chain(copied.map(|file| file.bytes));
         let mut needed_bytes = sizes.fold(HEADROOM_BYTES, u64::saturating_add);
         for ((number, file), missing) in (0..).zip(files).zip(missing) {
-            // Other files may fill the disk during a long transfer.
+            // Check the free space before each file, because other data may fill the disk during a long transfer.
             self.check_space(needed_bytes).await?;
             self.fetch_file(number, file).await?;
             needed_bytes = needed_bytes.saturating_sub(missing);
@@ -70,7 +70,8 @@ impl<S: Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send> Fetch
         Ok(())
     }
 
-    /// Fails if the disk has too little free space, and then removes the partial download to free what it uses.
+    /// Fails if the disk has fewer than `needed_bytes` free. In that case, it also removes the partial download to free
+    /// its space.
     async fn check_space(&self, needed_bytes: u64) -> Result<(), Status> {
         let dir = self.dir.clone();
         let too_little = blocking(move || {
@@ -211,7 +212,7 @@ fn tidy(dir: &Path, names: &BTreeSet<String>) -> io::Result<()> {
     Ok(())
 }
 
-/// Returns how many bytes of a file an earlier transfer has not written.
+/// Returns how many bytes of `file` are not yet in `dir` from an earlier transfer.
 fn missing_bytes(dir: &Path, file: &proto::SnapshotFile) -> u64 {
     let held = fs::metadata(dir.join(&file.name)).map_or(0, |held| held.len());
     file.bytes.saturating_sub(held)

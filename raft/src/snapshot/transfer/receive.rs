@@ -35,7 +35,7 @@ pub(crate) struct Receiver {
     state: OwnState,
     snapshots: Snapshots,
     log: LogStore,
-    /// Appends take this lock for reading. Installing a snapshot takes it for writing, which blocks them.
+    /// Appends take this lock for reading. Installing a snapshot takes it for writing, which blocks the appends.
     gate: Arc<RwLock<()>>,
     under_way: Arc<tokio::sync::Mutex<()>>,
     newest: Arc<Mutex<CancellationToken>>,
@@ -54,8 +54,9 @@ impl Receiver {
         }
     }
 
-    /// Returns the lock that blocks appends while a snapshot is installed. The Raft core panics if entries older than a
-    /// snapshot are applied after it (databendlabs/openraft#2116), so it must not receive any during that time.
+    /// Returns the lock that blocks appends while a snapshot is installed. The Raft core must not receive entries
+    /// during that time, because it panics if entries older than a snapshot are applied after the snapshot
+    /// (databendlabs/openraft#2116).
     pub(crate) fn gate(&self) -> &Arc<RwLock<()>> {
         &self.gate
     }
@@ -172,7 +173,8 @@ impl Receiver {
 
     /// Waits until all appended entries are synced and all committed entries are applied.
     async fn settle(&self) -> Result<(), Status> {
-        // Order: flush first, so that the Raft core handles the flush notifications before it responds.
+        // Order: wait for the flush before reading the commit index, so that the Raft core has handled the flush
+        // notifications when it reports that index.
         self.log
             .flushed()
             .await
@@ -183,7 +185,8 @@ impl Receiver {
     }
 
     async fn install(&self, vote: Vote, snapshot: Snapshot) -> Result<Vote, Status> {
-        // Order: do most of the waiting before blocking appends.
+        // Order: wait for pending entries once before blocking appends, so that the second wait, which blocks them, is
+        // short.
         self.settle().await?;
         let held = self.gate.write().await;
         self.settle().await?;

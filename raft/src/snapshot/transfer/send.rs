@@ -33,7 +33,8 @@ pub(crate) async fn send(
     vote: &Vote,
     snapshot: Snapshot,
 ) -> Result<Vote, Status> {
-    // The Raft core resumes replication from the snapshot that it knows, which is older than the state being sent.
+    // Keep the log after the snapshot that the Raft core knows, because replication resumes from there. The state that
+    // is actually sent is newer.
     let after = LogIndex(snapshot.meta.last_log_id.map_or(0, |id| id.index));
     let SnapshotFiles::Own(snapshots) = snapshot.snapshot else {
         return Err(Status::internal("a received snapshot cannot be forwarded"));
@@ -144,7 +145,8 @@ impl Offered {
 
     fn sum(&self, beginning: &proto::SnapshotBeginning) -> Result<Part, pushrail_machine::store::StoreError> {
         let sum = self.read(beginning.file, |file| seal::sum_up(file, beginning.length))?;
-        // A shorter file is a different file, so the receiver's data must not match.
+        // If this file is shorter than the receiver's prefix, the two files differ. Respond with 0, so that the
+        // checksums do not match.
         Ok(Part::Sum(sum.unwrap_or(0)))
     }
 

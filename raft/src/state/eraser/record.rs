@@ -24,12 +24,12 @@ pub(super) struct Record {
 pub(super) struct Position {
     /// The log index of the last erasure; zero before the first.
     pub(super) index: u64,
-    /// A lower bound on the time of all later erasures. It is needed because the state records only the last erasure,
-    /// not the oldest pending one.
+    /// A lower bound on the time of all erasures after `index`. The deadline for removing them from disk is computed
+    /// from this time, because the state records only the last erasure, not the oldest pending erasure.
     pub(super) time_micros: u64,
 }
 
-/// A pass that has begun.
+/// A pass that has begun to remove the erasures up to `upto` from disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Pass {
     pub(super) upto: Position,
@@ -87,8 +87,8 @@ impl Record {
         bytes
     }
 
-    /// Whether a pass for the pending erasures must begin now. The first half of `within` collects erasures, and the
-    /// second half is left for the pass.
+    /// Whether a pass that removes the pending erasures from disk must begin now. Erasures accumulate during the first
+    /// half of the time limit `within`, and the second half is left for the pass.
     pub(super) fn is_due(&self, now: Timestamp, within: Duration) -> bool {
         now.since(Timestamp(self.clean.time_micros)) >= Span::from_duration(within / 2)
     }

@@ -119,7 +119,7 @@ fn a_leader_whose_own_clock_jumps_says_nothing_more_and_names_everybody() {
         panic!("{sight:?}");
     };
     assert_eq!(transfer_candidates.len(), 2);
-    // This message is created slightly later, so its exact offset may differ.
+    // Check only the start of the offset, because this message is created slightly later than `why`.
     let apart = sight.apart.unwrap_or_default();
     assert!(apart.contains("node 1 +3"), "{apart}");
 

@@ -13,12 +13,12 @@ async fn fill(log: &mut LogStore, range: std::ops::Range<u64>) {
     }
 }
 
-/// Waits until the purged files and their seals have been removed.
+/// Waits until the purged log files and their checksums have been removed.
 fn settle(log: &LogStore) {
     log.read().wait_worker_idle().unwrap();
 }
 
-/// Returns the number of sealed files.
+/// Returns the number of log files whose checksum is stored in the `seals` file.
 fn seals(disk: &Disk) -> usize {
     let newest = Watermark::open(&disk.root.path().join("watermark"), &ORIGIN).unwrap();
     let sealed = newest.mark().sealed.chunk;
@@ -63,7 +63,7 @@ async fn a_kill_at_any_point_of_a_purge_leaves_a_log_that_starts() {
                     drop(found);
                     assert_eq!(all(&mut some_gone.open()).await.len() as u64, 49 - purged);
                 }
-                // More files are missing than were purged.
+                // Opening may fail only if more files are missing than were purged.
                 Err(error) => {
                     let error = error.to_string();
                     assert!(
@@ -170,7 +170,7 @@ async fn a_log_that_begins_anew_holds_nothing_of_what_it_had() {
     log.purge(id(1, 4)).await.unwrap();
     log.save_committed(Some(id(1, 8))).await.unwrap();
 
-    // Entries of a later term were committed in place of an uncommitted tail.
+    // Simulate that entries of a later term were committed and replaced the log's uncommitted entries.
     log.begin_after(id(2, 12)).unwrap();
     assert_eq!(log.last(), Some(id(2, 12)));
     let killed = disk.image();
@@ -196,7 +196,7 @@ async fn a_rotated_file_goes_with_its_entries_and_a_kill_meanwhile_loses_nothing
     let killed = disk.image();
     assert_eq!(log.last_before(offset), Some(1));
     log.purge(id(1, 1)).await.unwrap();
-    // Purged files are removed between two flushes.
+    // Flush twice, because purged files are removed after one flush completes and before the next begins.
     log.flushed().await.unwrap();
     log.flushed().await.unwrap();
 
