@@ -16,7 +16,7 @@ rocksdb_cold_sources=(
   '^memtable/(hash_|vectorrep|wbwi_)'
   '^table/(adaptive/|cuckoo/|plain/|external_table|sst_file_)'
 )
-# The exception: compaction calls it for every key.
+# This file matches a pattern in `rocksdb_cold_sources`, but is optimised because compaction calls it for every key.
 rocksdb_hot_utility=utilities/transactions/snapshot_checker.cc
 
 need_rocksdb() {
@@ -32,12 +32,12 @@ need_rocksdb() {
   local units=$ROCKSDB_LIB_DIR/units cold sources
   rm -rf "$units" && mkdir -p "$units" || return 1
   cold=$(IFS='|' && echo "${rocksdb_cold_sources[*]}")
-  # The crate replaces RocksDB's generated version file with its own.
+  # Use the build_version.cc of the librocksdb-sys crate in place of the one that RocksDB's own build would generate.
   sources=$(grep -v build_version "$rocksdb/rocksdb_lib_sources.txt" && echo ../build_version.cc)
   { grep -vE "$cold" <<<"$sources" && echo "$rocksdb_hot_utility"; } | write_units "$units/hot-" 16 || return 1
   grep -E "$cold" <<<"$sources" | grep -vxF "$rocksdb_hot_utility" | write_units "$units/cold-" 24 || return 1
 
-  # The crate's own flags. -O2 is the level of RocksDB's makefile.
+  # These are the compiler flags of the librocksdb-sys crate. The -O2 further down matches RocksDB's makefile.
   local compile=(
     c++ -std=c++20 -fPIC -ffunction-sections -fdata-sections -w -include cstdint -DNDEBUG -DLZ4 -DZSTD
     -DHAVE_ALIGNED_NEW -DHAVE_UINT128_EXTENSION -DOS_LINUX -DROCKSDB_PLATFORM_POSIX -DROCKSDB_LIB_IO_POSIX
@@ -60,7 +60,8 @@ write_units() {
   sed 's/.*/#include "&"/' | split -l "$2" --additional-suffix=.cc - "$1"
 }
 
-# Prints the directory of a crate's source, from `metadata`.
+# source_of CRATE: prints the crate's source directory. Reads the output of `cargo metadata` from the variable
+# `metadata`.
 source_of() {
   local manifest
   manifest=$(grep -o "\"manifest_path\":\"[^\"]*/$1-[0-9][^\"]*\"" <<<"$metadata" | head -n 1 | cut -d '"' -f 4)

@@ -13,7 +13,8 @@ nodes() { ls -v nodes; }
 host() { cat "nodes/$1" 2>/dev/null || stop "node $1 is not listed in the directory nodes"; }
 member() { echo "$1=$(host "$1"):7401,$(host "$1"):7400,$(host "$1"):7402"; }
 
-# on_host HOST COMMAND, on N COMMAND: run a command as root on a host or node. Other users need sudo.
+# `on_host HOST COMMAND` runs a command as root on a host, and `on N COMMAND` does so on node N. If the SSH user is not
+# root, the command runs through sudo.
 on_host() {
   local quote="'\\''"
   ssh -o ConnectTimeout=10 "$1" "cd / && \$([ \$(id -u) = 0 ] || echo sudo) bash -ec '${2//\'/"$quote"}'"
@@ -28,7 +29,7 @@ pushrail() {
     PUSHRAIL_SERVER="$(sed 's|.*|https://&:7400|' nodes/* | paste -sd ,)" pushrail "$@"
 }
 
-# prepare N HOST: installs the package, configuration, certificate and keys of node N on HOST. Does not start it.
+# prepare N HOST: installs the package, configuration, certificate and keys of node N on HOST. Does not start the node.
 prepare() {
   local found
   [[ $1 =~ ^[1-9][0-9]*$ ]] || stop "invalid node ID '$1'; expected a positive integer"
@@ -63,7 +64,7 @@ configure() {
 start() { on "$1" 'systemctl enable --now pushrail'; }
 readiness() { curl -sS --fail-with-body --max-time 5 --cacert certs/ca.crt "https://$(host "$1"):7402/readyz" 2>&1; }
 
-# wait_ready N…: waits until these nodes are ready, and prints the reason while one is not.
+# wait_ready N…: waits until these nodes are ready. While a node is not ready, prints the reason.
 wait_ready() {
   local n why before=
   for n; do
@@ -110,7 +111,8 @@ put_aside() {
   on "$1" 'systemctl stop pushrail; cd /var/lib/pushrail; [ ! -e data ] || mv -vT data "aside-$(date +%FT%T)"'
 }
 
-# restore N FROM TO: restores FROM into TO, as a new cluster of only node N. Both are directories in /var/lib/pushrail.
+# restore N FROM TO: restores the directory FROM into the directory TO, as a new cluster of only node N. Both
+# directories are in /var/lib/pushrail on node N.
 restore() {
   on "$1" "cd /var/lib/pushrail; runuser -u pushrail -- pushrail cluster restore --from $2 --data-dir $3 \
     --member $(member "$1") --keys-file /etc/pushrail/secrets/credential-keys"

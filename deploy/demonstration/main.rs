@@ -43,7 +43,7 @@ fn wish(args: &[String]) -> Option<Wish> {
         [] => Some(Wish::Show(After::Clean)),
         ["--keep"] => Some(Wish::Show(After::Keep)),
         ["--help" | "-h"] => Some(Wish::Help),
-        // `--keep` also uses this to start the receivers that outlive the demo.
+        // Users can run this command, and `--keep` runs it to start the receivers that outlive the demo.
         ["receive", port] => port.parse().ok().filter(|port| *port > 0).map(Wish::Receive),
         _ => None,
     }
@@ -66,7 +66,8 @@ fn main() -> ExitCode {
     }
 }
 
-/// Runs the demo until it ends or a signal arrives. Dropping it kills its processes and deletes their files.
+/// Runs the demo until it ends or a signal arrives. On a signal, the demo's future is dropped, which kills the demo's
+/// processes and deletes their files.
 async fn until_interrupted(after: After) -> ExitCode {
     let mut interrupted = signal(SignalKind::interrupt()).expect("a handler for Ctrl-C");
     let mut terminated = signal(SignalKind::terminate()).expect("a handler for SIGTERM");

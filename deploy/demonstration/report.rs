@@ -22,7 +22,8 @@ pub(crate) struct Figures {
 impl Figures {
     pub(crate) fn of(published: &Published, scene: &Scene, audit: &Audit) -> Self {
         let acknowledged = &published.acknowledged;
-        // The rate covers only the time before the leader was killed. The pause is reported separately.
+        // The publish rate covers only the time before the leader was killed. The pause in acknowledgements that
+        // follows the kill is reported separately.
         let before: Vec<Instant> = acknowledged
             .iter()
             .map(|one| one.at)

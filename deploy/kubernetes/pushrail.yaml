@@ -7,7 +7,7 @@ metadata:
 spec:
   serviceName: pushrail-nodes
   replicas: 3
-  # The pod pushrail-1 is node 1.
+  # Number the pods from 1, so that the pod pushrail-1 is node 1.
   ordinals: {start: 1}
   # No node is ready without a majority, so the pods must start together. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
@@ -19,10 +19,10 @@ spec:
     metadata:
       labels: {app.kubernetes.io/name: pushrail}
     spec:
-      # Keeps variables such as PUSHRAIL_PORT out of the node's configuration.
+      # Keeps Kubernetes from setting variables such as PUSHRAIL_PORT, which the node would read as configuration.
       enableServiceLinks: false
       automountServiceAccountToken: false
-      # Must be longer than preStop and shutdown.limit together.
+      # The grace period must be longer than the preStop sleep and the node's `shutdown.limit` together.
       terminationGracePeriodSeconds: 45
       securityContext:
         runAsNonRoot: true
@@ -59,13 +59,14 @@ spec:
             - {name: grpc, containerPort: 7400}
             - {name: peer, containerPort: 7401}
             - {name: https, containerPort: 7402}
-          # The node reads its whole Raft log at startup, which can take minutes.
+          # Allow ten minutes for startup, because the node reads its whole Raft log first.
           startupProbe:
             httpGet: {path: /healthz, port: https, scheme: HTTPS}
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 120
-          # Succeeds even without a majority, because a restart would not restore one.
+          # This probe succeeds even if the cluster has no majority, because restarting the pod would not restore the
+          # majority.
           livenessProbe:
             httpGet: {path: /healthz, port: https, scheme: HTTPS}
             periodSeconds: 10
@@ -109,7 +110,7 @@ metadata:
   namespace: pushrail
 spec:
   clusterIP: None
-  # Nodes must find each other to become ready.
+  # Publish pods that are not ready yet, because nodes must find each other before they can become ready.
   publishNotReadyAddresses: true
   selector: {app.kubernetes.io/name: pushrail}
   ports:

@@ -27,7 +27,7 @@ groups:
           runbook: runbook.md#lost-majority
 
       - alert: PushrailNoLeader
-        # A leader that has lost its majority keeps its role, but not its lease.
+        # A leader that has lost its majority still reports itself as the leader, so also require a valid lease.
         expr: max by (job) (pushrail_raft_is_leader * pushrail_lease_remaining_seconds) == 0
         for: 1m
         labels: {severity: critical}
@@ -129,7 +129,7 @@ groups:
           runbook: runbook.md#damaged-data
 
       - alert: PushrailBackupOld
-        # A restart resets the metric to 0, so this uses its maximum over the last 26 hours.
+        # A restart resets the backup timestamp to 0, so this rule uses the metric's maximum over the last 26 hours.
         expr: time() - max by (job) (max_over_time(pushrail_backup_timestamp_seconds[26h])) > 25 * 3600
         for: 1h
         labels: {severity: warning}
