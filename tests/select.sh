@@ -7,14 +7,14 @@ select_tests() {
   packages=(--workspace) targets=(--tests) programs=(--bins)
   for name; do
     [[ $name != -* ]] || continue
-    # The last part of a path is in the name of a function, or of a module's file.
+    # Search for the last segment of the test's path, in the names of functions, modules and files.
     name=${name%::} && name=${name##*::}
     [[ $name =~ ^[a-z0-9_]+$ ]] || return 0
     mapfile -t found < <(
       sources -exec grep -lE "(fn|mod) \w*$name" {} + || true
       sources -path "*$name*"
     )
-    # A word that is in no file, such as the value of an option, could select anything.
+    # If the word matches no file, it may be the value of an option and could select any test, so build everything.
     [ ${#found[@]} -gt 0 ] || return 0
     files+=("${found[@]}")
   done

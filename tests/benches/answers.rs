@@ -1,5 +1,5 @@
 //! Measures how fast a follower serves lists, explanations and console pages while events are published and delivered.
-//! It runs with few stored attempts, and then with `ATTEMPTS` (default: 100,000).
+//! It measures first with 10,000 stored attempts, and then with as many as `ATTEMPTS` specifies (default: 100,000).
 
 #![allow(
     clippy::print_stdout,
@@ -26,19 +26,19 @@ const QUESTIONS: usize = 200;
 /// The number of requests for each console page.
 const PAGES: usize = 20;
 const FEW: usize = 10_000;
-/// The number of destinations of each event. One is a webhook. The others accept batches, so that millions of attempts
-/// take only minutes.
+/// The number of destinations that receive each event. One destination is a webhook. The others accept batches, so that
+/// millions of attempts take only minutes.
 const DESTINATIONS: usize = 20;
-/// The number of event types. Each has its own destinations besides the webhook, which gives 210 in total.
+/// The number of event types. Each type has 19 destinations of its own, and all share the webhook: 210 in total.
 const TYPES: usize = 11;
-/// The number of attempts that the load and the receiver keep in memory at a time.
+/// The number of attempts generated per round, which limits the memory that the publishers and the receiver use.
 const PART: usize = 250_000;
 const LONG: Duration = Duration::from_secs(3600);
 
 #[tokio::main]
 async fn main() {
     if std::env::args().any(|argument| argument == "--list") {
-        // A test runner requests the list of tests, and a benchmark has none.
+        // A test runner passes `--list` to discover tests. A benchmark has no tests, so exit without output.
         return;
     }
     let many = std::env::var("ATTEMPTS").map_or(100_000, |number| number.parse().unwrap());
@@ -116,7 +116,7 @@ fn plan(name: &str, events: usize) -> Plan {
     }
 }
 
-/// Publishes events, waits until all are delivered or dead, and returns some of them.
+/// Publishes events, waits until every delivery has succeeded or is a dead letter, and returns a sample of event ids.
 async fn fill(cluster: &Cluster, name: &str, attempts: usize) -> Vec<String> {
     let events = attempts / DESTINATIONS;
     let begun = Instant::now();
@@ -152,8 +152,8 @@ async fn fill(cluster: &Cluster, name: &str, attempts: usize) -> Vec<String> {
         .collect()
 }
 
-/// Waits for the compactions that follow a fill at full speed. On three nodes they use all cores, so the benchmark
-/// would measure the scheduler.
+/// Waits until no node is compacting. After data is written at full speed, the compactions of three nodes use all
+/// cores, and the benchmark would mostly measure time spent waiting for a CPU.
 async fn await_compactions(cluster: &Cluster) {
     eventually("no node compacts", LONG, || async {
         for address in cluster.http_addresses() {
@@ -223,8 +223,8 @@ async fn measure(publisher: ApiClient, api: &ApiClient, console: SocketAddr, eve
     took
 }
 
-/// Publishes 200 events a second. An unthrottled load would use all cores, so the benchmark would measure the
-/// scheduler.
+/// Publishes 200 events per second. An unthrottled load would use all cores, and the benchmark would mostly measure
+/// time spent waiting for a CPU.
 async fn publish_steadily(api: ApiClient) {
     let mut ticks = tokio::time::interval(Duration::from_millis(50));
     loop {

@@ -1,6 +1,6 @@
 //! Compares batched delivery with webhook delivery. `EVENTS` (default: 20,000) events wait at a paused destination, and
-//! the benchmark measures the time from resuming it until all are delivered. One receiver responds to both with 200
-//! immediately, so only Pushrail is measured.
+//! the benchmark measures the time from resuming the destination until all events are delivered. The receiver responds
+//! to every request with 200 immediately, so only Pushrail is measured.
 
 #![allow(
     clippy::print_stdout,
@@ -17,7 +17,7 @@ use pushrail_api::v1;
 const ROUNDS: usize = 3;
 
 fn main() {
-    // A test runner requests the list of tests, and a benchmark has none.
+    // A test runner passes `--list` to discover tests. A benchmark has no tests, so exit without output.
     if std::env::args().any(|argument| argument == "--list") {
         return;
     }

@@ -1,4 +1,5 @@
-//! Measures how much publishing and reading slow down while a node receives a snapshot of `STATE_MIB` (default: 512).
+//! Measures how much publishing and reading slow down while a node receives a snapshot. The variable `STATE_MIB` sets
+//! the size of the state in MiB (default: 512).
 
 #![allow(
     clippy::print_stdout,
@@ -24,7 +25,7 @@ const SPAN: Duration = Duration::from_secs(6);
 #[tokio::main]
 async fn main() {
     if std::env::args().any(|argument| argument == "--list") {
-        // A test runner requests the list of tests, and a benchmark has none.
+        // A test runner passes `--list` to discover tests. A benchmark has no tests, so exit without output.
         return;
     }
     let mebibytes: usize = std::env::var("STATE_MIB").map_or(512, |number| number.parse().unwrap());
@@ -91,7 +92,7 @@ async fn fill(api: &ApiClient, events: usize) {
     }
 }
 
-/// Reads one tenant after the other, as fast as possible.
+/// Reads the tenant `acme` in a loop, as fast as possible, and counts the reads.
 async fn read(api: ApiClient, reads: Arc<AtomicU64>) {
     loop {
         let request = v1::GetTenantRequest {
@@ -113,7 +114,8 @@ async fn copying(api: &ApiClient, away: u64) -> bool {
     })
 }
 
-/// Returns acknowledged events and reads per second. Measures for at least [`SPAN`], and while `goes_on` is true.
+/// Returns the acknowledged events per second and the reads per second. Measures until [`SPAN`] has passed and
+/// `goes_on` returns false.
 async fn rate<F: Future<Output = bool>>(
     load: &Load,
     reads: &AtomicU64,

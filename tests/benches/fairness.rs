@@ -1,5 +1,5 @@
-//! Measures fairness in a node: one tenant has 100,000 due deliveries to a hanging destination. Another tenant's
-//! latency must grow by less than a fifth in its median and less than double in its p99.
+//! Measures fairness between two tenants on one node. One tenant has 100,000 due deliveries to a destination that never
+//! responds. The other tenant's median latency must grow by less than 20%, and its p99 latency must less than double.
 
 #![allow(clippy::print_stdout, reason = "a bench prints what it measured")]
 

@@ -28,7 +28,7 @@ enum Way {
 }
 
 fn main() {
-    // A test runner requests the list of tests, and a benchmark has none.
+    // A test runner passes `--list` to discover tests. A benchmark has no tests, so exit without output.
     if std::env::args().any(|argument| argument == "--list") {
         return;
     }

@@ -22,7 +22,7 @@ const CALL_EVENTS: u64 = 500;
 
 #[tokio::main]
 async fn main() {
-    // A test runner requests the list of tests, and a benchmark has none.
+    // A test runner passes `--list` to discover tests. A benchmark has no tests, so exit without output.
     if std::env::args().any(|argument| argument == "--list") {
         return;
     }
@@ -55,7 +55,7 @@ async fn main() {
         let mut ratios = Vec::new();
         for round in 0..ROUNDS {
             let mut seconds = [0.0; 2];
-            // The two take turns at going first.
+            // The runs with and without an ordering key take turns at going first.
             for index in [round % 2, 1 - round % 2] {
                 seconds[index] = drain(&api, kind, ["", "order-17"][index]).await;
             }

@@ -1,5 +1,6 @@
-//! Compares the batch throughput to a real PostgreSQL server of the binaries that `OLD` and `NEW` name. In each round,
-//! each binary gets a new cluster of three nodes and delivers a backlog of `EVENTS` (default: 100,000) events of 1 KiB.
+//! Compares how fast two binaries deliver batches to a real PostgreSQL server. The variables `OLD` and `NEW` give their
+//! paths. In each round, each binary gets a new cluster of three nodes and delivers a backlog of `EVENTS` (default:
+//! 100,000) events of 1 KiB.
 
 #![allow(
     clippy::print_stdout,
@@ -18,7 +19,7 @@ const ROUNDS: usize = 9;
 
 #[tokio::main]
 async fn main() {
-    // A test runner requests the list of tests, and a benchmark has none.
+    // A test runner passes `--list` to discover tests. A benchmark has no tests, so exit without output.
     if std::env::args().any(|argument| argument == "--list") {
         return;
     }

@@ -28,7 +28,7 @@ const LONG: Duration = Duration::from_secs(600);
 
 #[tokio::main]
 async fn main() {
-    // A test runner requests the list of tests, and a benchmark has none.
+    // A test runner passes `--list` to discover tests. A benchmark has no tests, so exit without output.
     if std::env::args().any(|argument| argument == "--list") {
         return;
     }
@@ -72,7 +72,8 @@ async fn main() {
     }
 }
 
-/// Runs this binary on the other binary's data format, which shows the cost of the rows that a later format adds.
+/// Restarts a cluster with this build's binary, but keeps the cluster's older data format. Measuring such a cluster
+/// shows the cost of the rows that a later format adds.
 async fn upgraded(mut cluster: Cluster) -> Cluster {
     cluster.kill_all();
     for id in cluster.ids() {

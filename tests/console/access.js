@@ -14,7 +14,7 @@ async function link(key, ...flags) {
   return JSON.parse(await text(command.stdout)).url;
 }
 
-/** Starts another site, which serves its `html`. */
+/** Starts a web server that plays a third-party site. It serves the `html` property of the returned object. */
 async function site(host, html = "") {
   const made = { html };
   const { port } = await serve((_, response) => response.setHeader("content-type", "text/html").end(made.html));
@@ -194,7 +194,7 @@ scenario(
     await call("events?type=order.paid", "{}");
     await sees(page, "401, credential rejected");
 
-    // No key signs this link, so a node that requires keys rejects it.
+    // The sandbox has no API key to sign its portal links with, so a node that requires keys rejects this link.
     const { url } = await (await call("portal-links", '{"role": "tenant"}')).json();
     assert.deepEqual([await status(`http://${places.http[0]}${url}`), await status(nodes[0] + url)], [303, 401]);
     sandbox.kill("SIGKILL");

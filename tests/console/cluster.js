@@ -31,7 +31,7 @@ export async function eventually(check) {
   }
 }
 
-/** Serves on a free port below those of the sandbox and of the other tests. */
+/** Starts an HTTP server on a free port, below the port ranges of the sandbox and of the other tests. */
 export function serve(handler) {
   return eventually(async () => {
     const server = createServer(handler).listen(randomInt(7500, 9000), "127.0.0.1").unref();
@@ -93,7 +93,7 @@ export async function api(path, body, method = body ? "POST" : "GET") {
 await eventually(() => api("cluster:init", { members }));
 for (const node of nodes) await eventually(async () => assert.ok((await fetch(`${node}/readyz`)).ok));
 
-/** Starts a receiver, which responds with its `status` and records its `requests`. */
+/** Starts a receiver. The returned object's `status` sets the response, and `requests` records the requests. */
 export async function receiver(status = 200) {
   const hook = { status, requests: [] };
   const { port } = await serve(async (request, response) => {
@@ -103,7 +103,7 @@ export async function receiver(status = 200) {
   return Object.assign(hook, { url: `http://127.0.0.1:${port}/hooks` });
 }
 
-/** Creates a tenant with a key of the same name. */
+/** Creates a tenant and an API key with the same name, and returns helpers that act on the tenant. */
 export async function tenant(id, fields = {}) {
   await api("tenants", { tenant: id, ...fields });
   const call = (path, ...rest) => api(`tenants/${id}/${path}`, ...rest);

@@ -5,7 +5,7 @@ import { createHmac } from "node:crypto";
 import { field, inspect, press, scenario, sees, signIn } from "./browser.js";
 import { api, MARKUP, receiver, tenant } from "./cluster.js";
 
-/** Sends a test event, and checks that the secret on the page, and no other, has signed it. */
+/** Sends a test event, and checks that the request is signed only with the secret that the page shows. */
 async function testWithShownSecret(page, hook) {
   await press(page, "Copy");
   const secret = await page.evaluate(() => navigator.clipboard.readText());

@@ -1,4 +1,4 @@
-"""Checks that each alert fires on the right series, is quiet on healthy ones, and names a section of the runbook."""
+"""Checks that each alert fires on faulty metrics, is quiet on healthy metrics, and links to a runbook section."""
 
 import json
 from typing import Any
@@ -8,7 +8,7 @@ import yaml
 from commands import CACHE, DEPLOY, SCRATCH, Page, run, step
 
 FILE = DEPLOY / "monitoring/alerts.yml"
-# One value for each minute of two days, in promtool's notation.
+# Constant time series in promtool's notation, with one value per minute for two days.
 ZERO, ONE = "0x2880", "1x2880"
 # The series of a healthy node.
 SOUND = {
@@ -29,7 +29,7 @@ SOUND = {
     "pushrail_disk_reserve_bytes": "1000x2880",
     "pushrail_disk_reserve_reached": ZERO,
     "pushrail_state_mismatch": ZERO,
-    # A backup, and a restart after it.
+    # One backup is taken, and a later restart resets the metric to 0.
     "pushrail_backup_timestamp_seconds": "0x1999 120000x99 0x780",
     "pushrail_awaits_resume": ZERO,
     "pushrail_certificate_end_timestamp_seconds": "9000000x2880",

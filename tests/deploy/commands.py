@@ -13,7 +13,7 @@ DEPLOY = HERE.parent.parent / "deploy"
 CACHE = Path(os.environ["DEPLOY_CACHE"])
 # This directory is in memory, and visible only to this run.
 SCRATCH = CACHE / "scratch"
-# The timeout of every operation, in seconds. It is long because loaded machines are slow.
+# The timeout of every operation, in seconds. The timeout is long because a busy machine can be slow.
 PATIENCE = int(os.environ.get("DEPLOY_PATIENCE", "180"))
 
 

@@ -16,7 +16,7 @@ NODES = ["node-1", "node-2", "node-3"]
 
 
 class Compose:
-    """A copy of the folder, with its volumes and containers."""
+    """Emulates a Compose project: a copy of deploy/docker, with its volumes and containers."""
 
     def __init__(self, name: str) -> None:
         self.folder = SCRATCH / name

@@ -26,7 +26,7 @@ class Image:
 
 
 def lines(text: str) -> list[str]:
-    """The commands of a script or a Dockerfile."""
+    """Splits a script or a Dockerfile into commands, joining continued lines and dropping comments."""
     return [line for line in text.replace("\\\n", "").splitlines() if line and not line.startswith("#")]
 
 
@@ -64,13 +64,14 @@ def _build() -> Image:
 
 
 class Container(Machine):
-    """Runs the command as the first process, without any way to gain privileges."""
+    """A simulated container. It runs the command as its first process, which cannot gain privileges."""
 
     def __init__(
         self, name: str, command: list[str], user: str, variables: dict[str, str], mounts: list[Mount], read_only: bool
     ) -> None:
         uid, gid = user.split(":")
-        # This is the only setting that the tests add. Their webhook has no public address.
+        # Allow deliveries to the test network, because the tests' webhook has no public address. The tests add no other
+        # setting.
         variables = image().environment | variables | {"PUSHRAIL_DELIVERY__ALLOWED_NETWORKS": NETWORK}
         self.prefix = shlex.split(f"setpriv --reuid {uid} --regid {gid} --clear-groups --no-new-privs env")
         self.prefix += [f"{name}={value}" for name, value in variables.items()]

@@ -16,7 +16,7 @@ from typing import Any
 from commands import Failed, eventually, fails
 from machines import GATEWAY
 
-# The retry delays are short at first, and last long enough in total for a slow restore.
+# The destination's retry flags. The first delays are short, and all delays together outlast a slow restore.
 RETRIES = "--retry-floor 2s --retry-waits " + ",".join(["2s"] * 25 + ["20s"] * 25)
 
 _ports = itertools.count(9000)
@@ -43,7 +43,7 @@ class Customer:
         self.hosts = hosts
         self.trust = ssl.create_default_context(cafile=authority)
         self.acknowledged: list[str] = []
-        # The events that each address has sent, and the events that the webhook accepted.
+        # `sent` maps each node's address to the events that the node sent. `taken` has the events that were accepted.
         self.sent: dict[str, set[str]] = {}
         self.taken: set[str] = set()
         self.is_down = False
@@ -74,7 +74,7 @@ class Customer:
         return f"http://{GATEWAY}:{port}/"
 
     def call(self, path: str, body: str | None = None, idempotency_key: str = "") -> Any:
-        """Tries each node once."""
+        """Calls the tenant's API on one node after another, and returns the first successful response."""
         headers = {"authorization": f"Bearer {self.key}", "content-type": "application/json"}
         if idempotency_key:
             headers["idempotency-key"] = idempotency_key
@@ -94,7 +94,7 @@ class Customer:
 
     @contextmanager
     def publishing(self) -> Iterator[None]:
-        """Publishes while the enclosed block runs. No event may be lost."""
+        """Publishes events while the enclosed block runs, and then checks that no event was lost."""
         done = threading.Event()
 
         def go_on() -> None:

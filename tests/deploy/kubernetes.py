@@ -114,7 +114,7 @@ class Kubernetes:
         return Container(host, command, user, variables, mounts, container["securityContext"]["readOnlyRootFilesystem"])
 
     def _volume(self, volume: Any, group: int) -> Path:
-        """Volumes belong to root and the pod's fsGroup."""
+        """Returns the directory of a volume. As in Kubernetes, it belongs to root and to the pod's fsGroup."""
         if secret := volume.get("secret"):
             path = self.volumes / secret["secretName"]
             for name, source in self.secrets[secret["secretName"]].items():
@@ -137,7 +137,7 @@ class Kubernetes:
         eventually(f"{probe} of {node}", lambda: self.probe(node, probe))
 
     def check_objects(self) -> None:
-        """Checks what no schema checks and the substitute for `kubectl` assumes."""
+        """Checks the manifest fields that the `kubectl` emulation relies on and that schema validation misses."""
         labels = self.stateful_set["template"]["metadata"]["labels"]
         names = self.objects["service/" + self.stateful_set["serviceName"]]
         assert names["clusterIP"] == "None" and names["publishNotReadyAddresses"]
@@ -185,7 +185,8 @@ def test() -> None:
         customer.check_nothing_lost()
         new.paste(page.block("Backup"))
     with step("kubernetes: lost majority"):
-        # The client calls node 1 first, and a node has applied every event that it acknowledges.
+        # The event survives the loss of nodes 2 and 3: the client calls node 1 first, and a node has applied every
+        # event that it acknowledges.
         customer.leave_one_waiting()
         for node in (new.nodes.pop(), new.nodes.pop()):
             new.pods.pop(node).power_off()

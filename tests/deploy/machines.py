@@ -11,7 +11,7 @@ from pathlib import Path
 from commands import CACHE, HERE, SCRATCH, eventually, run
 
 NETWORK = "10.74.0.0/24"
-# The address at which the machines reach the tests.
+# The address at which the simulated machines reach servers that the test process runs.
 GATEWAY = "10.74.0.1"
 HOSTS = SCRATCH / "hosts"
 # The path on the host, the path in the machine, and whether the mount is read-only.
@@ -28,14 +28,15 @@ def set_up() -> None:
     run("mount", "-t", "tmpfs", "tmpfs", SCRATCH)
     HOSTS.write_text("127.0.0.1 localhost\n")
     run("mount", "--bind", HOSTS, "/etc/hosts")
-    # Without a fixed MAC address, a bridge changes its address as machines join, and the others lose the gateway.
+    # Give the bridge a fixed MAC address. Otherwise the address changes when a machine joins, and the running machines
+    # can no longer reach the gateway.
     bridge = "link add name lan address 02:00:00:00:74:01 up type bridge"
     links = f"link set lo up\n{bridge}\naddress add {GATEWAY}/24 dev lan\n"
     run("ip", "-batch", "-", text=links)
 
 
 class Machine:
-    """A fresh Debian with these layers of files on it, whose first process is the command."""
+    """A simulated machine: a fresh Debian with `layers` of files on top. Its first process runs `command`."""
 
     def __init__(
         self,
@@ -89,7 +90,8 @@ class Machine:
         )
         run("unshare", flag, "ip", "-batch", "-", text=inside + "link set eth0 up\nlink set lo up\n")
         run("ip", "link", "set", f"port{self.number}", "master", "lan", "up")
-        # Edit the file in place, because other processes are reading it. The name's previous line becomes a comment.
+        # Edit the hosts file in place, because other processes are reading it. Comment out any previous line for this
+        # machine's name.
         with _naming, HOSTS.open("r+") as hosts:
             lines = ["#" + line[1:] if line.split()[1] == self.name else line for line in hosts.readlines()]
             hosts.seek(0)
@@ -100,7 +102,7 @@ class Machine:
         return self.root / inside.lstrip("/")
 
     def pid(self) -> int:
-        """The first process."""
+        """Returns the id of the machine's first process."""
         assert self.process.poll() is None, f"{self.name} has ended:\n{self.log.read_text()[-2000:]}"
         return int(run("pgrep", "--parent", str(self.process.pid)))
 
@@ -120,12 +122,12 @@ class Machine:
         eventually(f"{self.name} listens on {port}", listens)
 
     def power_off(self) -> None:
-        """Kills all processes at once. The address no longer responds."""
+        """Disconnects the machine and kills all its processes. Connections to its address then time out."""
         run("ip", "link", "set", f"port{self.number}", "down")
         self.crash()
 
     def crash(self) -> None:
-        """Kills all processes at once. The address refuses connections, so clients do not wait for it."""
+        """Kills all of the machine's processes. Its address then refuses connections, so clients fail at once."""
         self.process.kill()
         self.process.wait()
 

@@ -28,10 +28,10 @@ def main() -> None:
     names = sys.argv[1:] or list(TESTS)
     if not set(names) <= set(TESTS):
         sys.exit(f"usage: tests/deploy/run [{'|'.join(TESTS)} …]")
-    # This is the first process of its namespace, so all others exit with it.
+    # This process is PID 1 of its namespace, so its exit also ends every process that the tests started.
     signal.signal(signal.SIGINT, lambda *_: os._exit(130))
     machines.set_up()
-    # The runbook takes longer than the others together.
+    # Two workers are enough, because the runbook test takes longer than all other tests together.
     with ThreadPoolExecutor(2) as pool:
         passed = list(pool.map(passes, names))
     os._exit(0 if all(passed) else 1)

@@ -1,5 +1,8 @@
-"""Runs each block of deploy/runbook.md as it is printed, in the life of one cluster. The machines have a fresh Debian
-with systemd and ssh, and get the package; none sees the checkout."""
+"""Runs each command block of deploy/runbook.md unchanged, over the lifetime of one cluster.
+
+Each simulated machine has a fresh Debian with systemd and ssh. Pushrail is installed from its package, and no machine
+can see the source checkout.
+"""
 
 import os
 import shlex
@@ -16,7 +19,7 @@ STEPS = "/usr/share/pushrail/runbook.sh"
 
 
 class Runbook:
-    """An operator at the admin machine, and the machines that were set up so far."""
+    """Plays an operator who runs the runbook on the admin machine, and tracks the machines set up so far."""
 
     def __init__(self) -> None:
         self.page = Page(DEPLOY / "runbook.md")
@@ -41,7 +44,7 @@ class Runbook:
         return " ".join(self.servers[number].name for number in numbers)
 
     def check_members(self, *numbers: int) -> None:
-        """Checks that the folder and the cluster both list the nodes on these hosts."""
+        """Checks that the cluster directory and the cluster's status both list exactly these hosts."""
         status = self.pushrail("cluster status -o json")
         assert self.hosts() == [self.servers[number].name for number in numbers]
         assert {number for number, server in self.servers.items() if server.name in status} == set(numbers), status
@@ -88,7 +91,7 @@ def change_the_configuration(book: Runbook) -> None:
 
 def add_a_node(book: Runbook) -> None:
     host = book.new_hosts(4)
-    # This host is reached as another user, with sudo.
+    # The runbook logs in to this host as a user other than root, and so must use sudo.
     book.servers[4].shell("""useradd --create-home --password '*' ann; mv .ssh ~ann; chown -R ann ~ann
         echo 'ann ALL=NOPASSWD: ALL' >/etc/sudoers.d/ann""")
     book.admin.shell(f"printf 'Host {host}\\nUser ann\\n' >>.ssh/config")
@@ -186,7 +189,7 @@ def backup(book: Runbook) -> None:
 
 
 def lost_majority(book: Runbook) -> None:
-    # Two of four nodes survive, and the best one to restore from is not the first.
+    # Two of four nodes survive. The best node to restore from is node 4, which is not the first in the list.
     book.paste("Add a node", answers=f"6 {book.new_hosts(6)}")
     assert "has a majority" in fails(lambda: book.paste("Lost majority", 1, "4"))
     assert "has a majority" in fails(lambda: book.paste("Lost majority", 2, "4"))

@@ -5,7 +5,7 @@ import subprocess
 import zlib
 from pathlib import Path
 
-# The host that SRV records name.
+# The host name that the tests' DNS SRV records point to.
 SRV_HOST = "db.pushrail.test"
 NAMES = f"IP:127.0.0.1,DNS:localhost,DNS:{SRV_HOST}"
 

@@ -35,7 +35,7 @@ def test_call(product: Product, target: Target) -> None:
 
 
 def accepted(product: Product, target: Target) -> None:
-    """Events are reported as delivered. Nothing more can be checked for a server that the user provides."""
+    """Checks only that events are reported as delivered, because the tests cannot read a user's own server."""
     name = made(product, target)
     product.delivered(name, product.publish(name, [b'{"number":%d}' % number for number in range(100)]))
 
@@ -77,11 +77,12 @@ def special_payloads(product: Product, target: Target) -> None:
 
 
 def lost_answer(product: Product, target: Target) -> None:
-    """A lost response loses no event, and duplicates are handled as the type's page describes."""
+    """Checks that a lost response loses no event, and that duplicates are handled as documented for the type."""
     gate = Gate(target.address)
     try:
         name = product.destination(target.kind, target.settings(("127.0.0.1", gate.port)), target.credential())
-        # Open the connection first, so that the next response on it is the one to the events below.
+        # Deliver one event first to open the connection, so that the dropped response is for the events below and not
+        # part of the login.
         product.delivered(name, product.publish(name, [b'{"first":1}']))
         gate.lose_answers(1)
         events = product.publish(name, [b'{"number":%d}' % number for number in range(20)])
@@ -124,7 +125,7 @@ def wrong_credential(product: Product, target: Target) -> None:
 
 
 def missing_target(product: Product, target: Target) -> None:
-    """A missing target is reported as the cause of the failure."""
+    """Checks that a missing table, topic or similar target is reported as the cause of the failure."""
     refused_with(product, target, target.missing(target.address), "missing")
 
 
@@ -171,7 +172,7 @@ def rotated(product: Product, target: Target) -> None:
 
 
 def refused_address(product: Product, target: Target) -> None:
-    """The node does not connect to a blocked address, even if a server refers it there."""
+    """Checks that the node never connects to a blocked address, even if the server redirects it there."""
     settings = target.settings((REFUSED, target.address[1]))
     refused_with(product, target, settings, "missing")
     try:

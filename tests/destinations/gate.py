@@ -30,7 +30,7 @@ class Gate:
 
     @contextmanager
     def stalled(self) -> Iterator[None]:
-        """Until the block exits, any connection that receives a response goes silent permanently."""
+        """Until the block exits, a connection on which the server responds stops forwarding responses permanently."""
         self._stalls = True
         try:
             yield

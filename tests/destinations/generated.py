@@ -22,7 +22,7 @@ ODD_KEYS = ["a.b", "$date", "$numberLong", "", "_id"]
 
 
 def text(chance: random.Random, words: list[str]) -> str:
-    """A string of one to three awkward words."""
+    """Returns a string of one to three words that are prone to escaping or encoding errors."""
     return " ".join(chance.choices(words, k=chance.randint(1, 3)))
 
 
@@ -56,10 +56,10 @@ def members(chance: random.Random, without: Collection[str], depth: int) -> dict
 
 
 def events(seed: int, count: int, without: Collection[str]) -> list[Event]:
-    """Generates events. `without` can name `large integers`, `NUL`, `odd keys` and `old times`."""
+    """Generates events. `without` lists kinds of values to omit: `large integers`, `NUL`, `odd keys`, `old times`."""
     chance = random.Random(seed)
     now = datetime.now(UTC).replace(microsecond=0)
-    # Thirty years include changes to and from summer time.
+    # Spread the event times over thirty years, so that they cover changes to and from summer time.
     span = timedelta(hours=1) if "old times" in without else timedelta(days=30 * 365)
     return [
         Event(

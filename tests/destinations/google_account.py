@@ -47,7 +47,7 @@ class Account:
         }
 
     def refuses(self, request: Request) -> Answer | None:
-        """The response to a request that lacks a token of this account for the requested service."""
+        """Returns a 401 response if the request lacks a valid token of this account for the service, or else `None`."""
         scheme, _, token = request.headers.get("authorization", "").partition(" ")
         service = f"http://{request.headers.get('host')}/"
         try:

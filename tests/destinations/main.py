@@ -92,7 +92,10 @@ def outcome(product: Product, target: Target, name: str, check: Check) -> str:
 
 
 def nodes(stack: ExitStack) -> Product:
-    """Starts a normal node and one with a short timeout. Each type gets its own, so types cannot disturb each other."""
+    """Starts a normal node and a node with a short attempt timeout.
+
+    Each destination type gets its own nodes, so that the types' checks cannot disturb each other.
+    """
     binary = os.environ["PUSHRAIL"]
     product = stack.enter_context(started(binary))
     product.twin = stack.enter_context(started(binary, overrides={"PUSHRAIL_DELIVERY__ATTEMPT_TIMEOUT": "2s"}))
@@ -115,7 +118,7 @@ def row(product: Product, target: Target, kind: str, only: str) -> dict[str, str
 
 
 def served(kind: str, only: str) -> dict[str, str]:
-    """Starts a type's server and checks it. The row is empty if the server is missing."""
+    """Starts a type's server and returns the results of its checks. The results are empty if the server is missing."""
     with ExitStack() as stack:
         try:
             target = start(kind, stack, Path(os.environ["DESTINATIONS_CACHE"]))

@@ -36,7 +36,8 @@ def name_server(records: list[str]) -> Iterator[list[str]]:
         tried = subprocess.run([*prefix, "true"], capture_output=True, text=True, check=False)
         if tried.returncode != 0:
             raise Missing(f"cannot mount a private resolv.conf: {tried.stderr.strip()}")
-        # With --no-daemon it keeps its user. A change of user would clear the signal that stops it when we exit.
+        # With --no-daemon, dnsmasq does not switch users. Switching would clear the parent-death signal, which stops
+        # dnsmasq when this process exits.
         command = [
             dnsmasq, "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts", "--local=/test/",
             "--bind-interfaces", f"--listen-address={address}", *records,

@@ -20,9 +20,9 @@ from product import eventually
 from receiver import Answer, Request
 from target import Stored, Target, program
 
-# The buckets that checks read. The second accepts only small objects.
+# The buckets whose objects the checks read back. The bucket `small` accepts only small objects.
 READ_PLACES = ["events", "small"]
-# The check for leaks has its own bucket, so that later checks do not download its 1,000 objects.
+# The connection leak check writes to the bucket `unread`, so that later checks do not download its 1,000 objects.
 PLACES = [*READ_PLACES, "unread"]
 SMALL_BYTES = 4000
 # Hive-style partitions, as query engines expect them.
@@ -38,7 +38,7 @@ class Object(NamedTuple):
     body: bytes
     content_type: str
     content_encoding: str | None
-    # The id in its metadata, if it is a single event.
+    # The event id from the object's metadata, or `None` if the object holds a batch.
     event: str | None
 
 
@@ -52,7 +52,8 @@ class Store(Target):
         self.folder = folder
         self.port = free_ports(1)[0]
         self.script: Script | None = None
-        # The position of each name's first upload. Listings are sorted by name, and their times are too coarse.
+        # Maps each object name to the order of its first upload. The store's listings cannot give that order, because
+        # they are sorted by name and their timestamps are too coarse.
         self.uploads: dict[str, int] = {}
         self.start()
         self.front = Front(("127.0.0.1", self.port), self.refuses)
@@ -173,7 +174,7 @@ class Store(Target):
         return self.settings(address, "nowhere")
 
     def picky(self, address: tuple[str, int]) -> tuple[dict[str, Any], bytes, bytes]:
-        """The bucket limits the size of an object, and the bad event alone exceeds that."""
+        """The bucket `small` limits the size of an object, and the bad event exceeds the limit even by itself."""
         return self.settings(address, "small"), b'{"good":true}', incompressible()
 
     def too_large(self, address: tuple[str, int]) -> tuple[dict[str, Any], bytes]:
@@ -220,7 +221,8 @@ def events(one: Object) -> Iterator[tuple[str, Stored]]:
         if "payload_base64" in event:
             payload = base64.b64decode(event["payload_base64"])
         elif event["content_type"] == "application/json" or not isinstance(event["payload"], str):
-            # The payload is the last member. Its bytes are kept, because Python would round its numbers.
+            # The payload is the line's last JSON member. Slice out its raw bytes, because parsing it in Python would
+            # round its numbers.
             payload = line.partition(b',"payload":')[2][:-1]
         else:
             payload = event["payload"].encode()

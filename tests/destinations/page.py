@@ -1,4 +1,4 @@
-"""Reads the commands of a destination type's page, so that the tests run what users copy."""
+"""Reads commands from a destination type's documentation page, so that the tests run the commands that users copy."""
 
 import re
 from pathlib import Path

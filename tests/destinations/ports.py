@@ -1,10 +1,13 @@
-"""Finds free ports below the kernel's ephemeral range, so that a client waiting for one cannot connect to itself."""
+"""Finds free ports for test servers.
+
+The ports are below the kernel's ephemeral range, so a client that polls a port cannot connect to itself.
+"""
 
 import random
 import socket
 import threading
 
-# Each port is given out once, because a server may not have bound its port yet.
+# The ports returned so far. None is returned twice, because its server may not have bound it yet.
 _given: set[int] = set()
 _lock = threading.Lock()
 

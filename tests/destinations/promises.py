@@ -1,4 +1,4 @@
-"""Checks that a delivered event is stored, unchanged and in order, and that delivery does the server no harm."""
+"""Checks that delivered events are stored unchanged and in order, and that delivery leaks no server resources."""
 
 import os
 import socket
@@ -13,7 +13,7 @@ from target import NotHere, Stored, Target
 
 EXISTED = "existed, content not compared"
 TRANSFORM = '({marker: "transformed"})'
-# The destination's concurrency in the check for leaks.
+# The destination's concurrency in `nothing_left`, the check for leaked connections and statements.
 CONCURRENCY = 4
 
 
@@ -75,7 +75,7 @@ def values(product: Product, target: Target) -> None:
 
 
 def nothing_left(product: Product, target: Target) -> None:
-    """After 1,000 requests, and after timeouts, the server has no more connections and statements than before."""
+    """Checks that connections and statements do not pile up on the server after 1,000 requests or after timeouts."""
     node = product.impatient()
     with closing(Gate(target.address)) as gate:
         settings = target.one_by_one(("127.0.0.1", gate.port))
@@ -114,7 +114,7 @@ def bad_host(product: Product, target: Target) -> None:
     """The first attempt reaches the third host of a list that starts with a silent host and a closed port."""
     silent, closed = (("127.0.0.1", port) for port in free_ports(2))
     settings = target.listed([silent, closed, target.address])
-    # The kernel accepts connections, and no data ever follows.
+    # Listen on the silent port without ever accepting. The kernel completes connections, but no data is sent on them.
     with socket.create_server(silent):
         name = product.destination(target.kind, settings, target.credential())
         events = product.publish(name, [b"{}"])

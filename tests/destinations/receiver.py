@@ -43,7 +43,8 @@ class Receiver:
 
         class Handler(BaseHTTPRequestHandler):
             protocol_version = "HTTP/1.1"
-            # The head and the body are separate writes, and the second would wait 40 ms for an acknowledgement.
+            # The headers and the body are written separately. With Nagle's algorithm, the body would wait 40 ms for a
+            # TCP acknowledgement.
             disable_nagle_algorithm = True
 
             def handle_one(self) -> None:
@@ -68,7 +69,7 @@ class Receiver:
         class Server(ThreadingHTTPServer):
             daemon_threads = True
             allow_reuse_address = True
-            # With the default of 5, concurrent connections are dropped and can time out.
+            # With the default listen backlog of 5, concurrent connection attempts are dropped and can time out.
             request_queue_size = 128
 
             def get_request(self) -> tuple[socket.socket, object]:

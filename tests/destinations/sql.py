@@ -22,7 +22,7 @@ BYTES = [rb"C:\\dir", rb"\"", rb"\x41", rb"\101", b"a\0b", bytes(range(256)), "Ã
 
 
 def issue(file: Path, authority: Path | None, names: str = "") -> Path:
-    """Writes a server's certificate and key to one file. Without an `authority`, it creates an authority instead."""
+    """Generates a certificate and its key in one file. `authority` signs it; without one, the certificate is a CA."""
     key = file.with_suffix(".key")
     command = [program("openssl"), "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "2", "-keyout", str(key)]
     command += ["-subj", f"/CN=project:{file.name}", *(["-addext", f"subjectAltName={names}"] if names else [])]
@@ -55,7 +55,7 @@ def first_failure(product: Product, name: str) -> dict[str, Any]:
 
 
 def fails_as(product: Product, name: str, expected: dict[str, str]) -> None:
-    """Publishes an event for each key in turn, and checks the class and cause of its first failure."""
+    """Publishes each key of `expected` as a payload, and checks the class and cause of the event's first failure."""
     for payload, outcome in expected.items():
         [event] = product.publish(name, [json.dumps(payload).encode()])
 

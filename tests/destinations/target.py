@@ -24,7 +24,7 @@ class Missing(Exception):
 
 @dataclass
 class Stored:
-    """An event as an independent client reads it. A part is `None` if the type does not send it."""
+    """An event as an independent client reads it. A field is `None` if the destination type does not send it."""
 
     payload: bytes
     attributes: dict[str, str] | None
@@ -35,17 +35,19 @@ class Target:
     """A running server that can receive events. Subclasses override only the methods that their server supports."""
 
     kind: str
-    # Whether a resent event leaves only one copy. Otherwise there are several with the same id, as the type's page
-    # says.
+    # Whether the server deduplicates a resent event. If not, it stores several copies with the same id, as the
+    # destination type's documentation says.
     folds_repeats: ClassVar[bool] = True
-    # Whether the server keeps the first copy of an id, so that an attempt may report that one existed.
+    # Whether the server keeps the first copy of an event and ignores later copies. An attempt may then report that the
+    # event already existed.
     keeps_first_copy: ClassVar[bool] = False
-    # What `generated.events` omits. The type's page must list each as something that the server cannot store.
+    # The kinds of values that `generated.events` must omit. The destination type's documentation must list each kind as
+    # one that the server cannot store.
     cannot_store: ClassVar[frozenset[str]] = frozenset()
     # The precision of stored times.
     time_step: ClassVar[timedelta] = timedelta(microseconds=1)
-    # Requests in the check for leaks, and how many connections or statements each concurrent request may leave open.
-    # A pool can open a second connection while the first becomes free.
+    # Parameters of the leak check: the number of requests to send, and how many connections or statements may stay open
+    # per concurrent request. A pool can open a second connection just as the first becomes free.
     leak_events: ClassVar[int] = 1000
     held_per_request: ClassVar[int] = 2
     # Whether events of one ordering key share a batch.
@@ -79,11 +81,11 @@ class Target:
         return sent == found
 
     def layouts(self, address: tuple[str, int]) -> list[dict[str, Any]]:
-        """Returns settings for each way in which the type detects duplicates. `arrived` covers them all."""
+        """Returns settings for each of the type's ways to detect duplicates. `arrived` must read events from all."""
         return [self.settings(address)]
 
     def every_part(self, address: tuple[str, int]) -> dict[str, Any]:
-        """Returns settings that send the payload, attributes and time to where `stored` reads them."""
+        """Returns settings that deliver the payload, attributes and time, so that `stored` can read them back."""
         return self.settings(address)
 
     def stored(self) -> dict[str, Stored]:
@@ -99,7 +101,7 @@ class Target:
         return {**self.settings(address), "batch": {"events": 1}}
 
     def held(self) -> dict[str, int]:
-        """The server's own counts of `connections`, statements and whatever else a client can leave behind."""
+        """Returns the server's counts of resources that a client can leak, such as `connections` and statements."""
         return {}
 
     @contextmanager
@@ -109,7 +111,7 @@ class Target:
         yield
 
     def listed(self, addresses: list[tuple[str, int]]) -> dict[str, Any]:
-        """Settings with these hosts, for a type that accepts a list."""
+        """Returns settings that list these hosts, if the destination type accepts several hosts."""
         raise NotHere
 
     def batched(self, address: tuple[str, int]) -> dict[str, Any]:
@@ -117,11 +119,12 @@ class Target:
         return self.settings(address)
 
     def unfit(self) -> set[str]:
-        """Returns the kinds of payload that the type's page says it rejects: `binary`, `empty`, `large` or `text`."""
+        """Returns the kinds of payload that the type is documented to reject: `binary`, `empty`, `large` or `text`."""
         return set()
 
     def picky(self, address: tuple[str, int]) -> tuple[dict[str, Any], bytes, bytes]:
-        """Returns settings for a target that rejects some events, an accepted payload and a rejected one."""
+        """Returns settings for a target that rejects some events, a payload that it accepts, and one that it rejects.
+        """
         raise NotHere
 
     def wrong_credential(self) -> dict[str, Any]:
@@ -173,7 +176,7 @@ def program(name: str, *folders: str) -> str:
     return found
 
 
-# Servers start concurrently, and two may need the same packages.
+# A lock for installing packages, because servers start concurrently and two may need the same packages.
 INSTALLING = threading.Lock()
 
 
@@ -220,7 +223,7 @@ class Named(Target):
 
     def __init__(self, kind: str, settings: dict[str, Any], credential: dict[str, Any]) -> None:
         self.kind = kind
-        # The server's address is only in the settings.
+        # The address is unused, because the user's settings already contain it.
         self.address = ("", 0)
         self._settings = settings
         self._credential = credential

@@ -1,4 +1,4 @@
-//! Sends a scripted response. The receiver calls this for each request.
+//! Builds the HTTP response that a path's script has chosen. The test receiver calls this module for each request.
 
 use std::time::Duration;
 

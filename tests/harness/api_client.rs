@@ -151,7 +151,7 @@ impl ApiClient {
         ClusterClient::new(self.channel.clone())
     }
 
-    /// Raises the data format; returns the new one.
+    /// Raises the cluster's data format, and returns the new format number.
     pub async fn raise_format(&self) -> Result<u32, Status> {
         let raised = self.cluster().raise_format(v1::RaiseFormatRequest {}).await?;
         Ok(raised.into_inner().format)
@@ -339,7 +339,7 @@ impl ApiClient {
     }
 }
 
-/// Returns incompressible bytes, always the same for a seed.
+/// Returns incompressible bytes. The same seed always gives the same bytes.
 pub fn incompressible(seed: u64, bytes: usize) -> Vec<u8> {
     let mut state = seed + 1;
     let mut next = || {

@@ -60,7 +60,7 @@ impl Audit {
     }
 }
 
-/// Waits until nothing is scheduled at any of these destinations.
+/// Waits until none of these destinations has a scheduled delivery.
 pub async fn settled(api: &ApiClient, endpoints: &[Endpoint], within: Duration) -> Result<(), String> {
     poll(within, || async {
         let mut waiting = Vec::new();
@@ -84,7 +84,7 @@ pub async fn settled(api: &ApiClient, endpoints: &[Endpoint], within: Duration) 
     .await
 }
 
-/// Checks every event through one node.
+/// Compares the record of every acknowledged event, read from one node, with the requests that the receivers got.
 pub async fn audit(api: &ApiClient, acknowledged: &[Acknowledged], endpoints: &[Endpoint]) -> Audit {
     let mut audit = Audit::default();
     let taken: BTreeMap<(&str, &str), BTreeMap<String, usize>> = endpoints

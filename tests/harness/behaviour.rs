@@ -1,10 +1,10 @@
-//! Scripts for the receiver's paths. A script computes a response from the earlier requests, and the common scripts
-//! have names.
+//! Scripts that decide how the test receiver responds on a path. A script chooses a response based on the number of
+//! earlier requests. Common scripts have named constructors.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The number of earlier requests.
+/// How many requests arrived before the current request.
 #[derive(Clone, Copy, Debug)]
 pub struct Seen {
     /// The number of earlier requests to the path.
@@ -25,7 +25,7 @@ pub enum Answer {
         /// The body.
         body: String,
     },
-    /// A bare status, after a delay.
+    /// Responds with a status and an empty body, after a delay.
     Late {
         /// The status.
         status: u16,
@@ -46,7 +46,7 @@ pub enum Answer {
 }
 
 impl Answer {
-    /// A bare status.
+    /// Creates a response with this status, a short body and no extra headers.
     pub fn status(status: u16) -> Self {
         Self::Status {
             status,
@@ -56,12 +56,12 @@ impl Answer {
     }
 }
 
-/// The script of a path.
+/// A script that chooses the response to each request on one path of the test receiver.
 #[derive(Clone)]
 pub struct Behaviour(Arc<dyn Fn(&Seen) -> Answer + Send + Sync>);
 
 impl Behaviour {
-    /// Uses any function.
+    /// Creates a script from a function that chooses each response.
     pub fn of(script: impl Fn(&Seen) -> Answer + Send + Sync + 'static) -> Self {
         Self(Arc::new(script))
     }

@@ -11,14 +11,14 @@ use crate::process::{Outlives, Process, Signal};
 /// The thread that applies committed entries.
 pub const APPLY: &str = "apply";
 
-/// The number of consecutive checks in which the tracer and the thread must be idle. After that, the thread stops at
-/// its next system call.
+/// The number of consecutive polls in which both `strace` and the traced thread must be sleeping. `strace` can then be
+/// stopped, which blocks the thread at its next system call.
 const AT_REST: u32 = 5;
 
-/// Keeps the thread stopped until this is dropped.
+/// A guard that keeps one thread of another process stopped until the guard is dropped.
 #[derive(Debug)]
 pub struct Brake {
-    // While the tracer is stopped, the thread blocks at its next system call. It resumes when the tracer exits.
+    // The stopped `strace` process. The traced thread blocks at its next system call, and resumes when `strace` exits.
     _tracer: Process,
 }
 

@@ -86,7 +86,7 @@ impl Shape {
         self
     }
 
-    /// Gives each node its certificate, for all of its ports or some of them.
+    /// Gives each node its TLS certificate. `secured` selects the ports that use TLS.
     pub fn certificates(mut self, certificates: &Certificates, secured: Secured) -> Self {
         self.certificates = Some((certificates.clone(), secured));
         self
@@ -191,27 +191,27 @@ impl Cluster {
         }
     }
 
-    /// Starts one more node on an empty directory; it belongs to no cluster yet. Returns once the node serves, because
-    /// the cluster rejects a new member that does not respond.
+    /// Starts an additional node with an empty data directory, without adding it to the cluster. Returns once the node
+    /// serves requests, because the cluster rejects a new member that does not respond.
     pub async fn start_spare(&mut self, id: u64) {
         let node = Node::new(id, self.directory.path(), &self.settings);
         let address = node.http_address();
         self.nodes.push(node);
         self.restart(id);
-        // The HTTP port is the last that a node opens.
+        // Poll the HTTP port, because a node opens that port last.
         eventually("the new node serves", READY_WITHIN, || {
             http::get(address, "/healthz")
         })
         .await;
     }
 
-    /// Returns a node's addresses as a member.
+    /// Returns a node's addresses in the form that membership requests use.
     pub fn addresses(&self, id: u64) -> v1::MemberAddresses {
         let node = self.nodes.iter().find(|node| node.id() == id);
         self.member(node.expect("a node of this cluster"))
     }
 
-    /// Waits until these are the members, all of them vote, and none is leaving.
+    /// Waits until the cluster's members are exactly the nodes in `ids`, all of them vote, and none is being removed.
     pub async fn consists_of(&self, ids: &[u64]) {
         let api = self.api(*ids.first().expect("a member"));
         eventually("the members are as they were wanted", READY_WITHIN, || async {
@@ -341,14 +341,14 @@ impl Cluster {
         running.map(Node::http_address).collect()
     }
 
-    /// The links of a cuttable cluster.
+    /// The proxied network between the nodes. The cluster must have been created with `Shape::cuttable`.
     pub fn network(&self) -> &Network {
         self.network
             .as_ref()
             .expect("a cluster with links that can be cut")
     }
 
-    /// The directory of all files.
+    /// The temporary directory that holds the files of all nodes.
     pub fn directory(&self) -> PathBuf {
         self.directory.path().to_owned()
     }
@@ -426,7 +426,7 @@ impl Cluster {
             .expect("a cluster of more than one")
     }
 
-    /// Waits until the running nodes have applied all committed entries, and returns their index.
+    /// Waits until the running nodes have applied all committed entries, and returns the commit index.
     pub async fn level(&self) -> u64 {
         let running = self.running();
         eventually("all nodes have applied the same", READY_WITHIN, || async {

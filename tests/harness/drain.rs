@@ -9,7 +9,7 @@ use crate::load::{Load, Plan};
 
 const LONG: Duration = Duration::from_secs(300);
 
-/// Resumes a destination that has a backlog, and returns the deliveries per second.
+/// Publishes a backlog to a paused destination, resumes the destination, and returns the deliveries per second.
 pub async fn drained(
     cluster: &Cluster,
     api: &ApiClient,

@@ -64,7 +64,7 @@ pub struct Measured {
     pub left: u64,
 }
 
-/// Measures in a cluster of its own.
+/// Starts a new cluster, and measures the quiet tenant's latency with and without the noisy tenant's backlog.
 pub async fn measure(trial: Trial) -> Measured {
     let receiver = Receiver::start().await;
     let silent = Silent::start().await;
@@ -101,7 +101,7 @@ pub async fn measure(trial: Trial) -> Measured {
     measured
 }
 
-/// Creates a destination whose shard this node owns, with a route for all events of its tenant.
+/// Creates a tenant and a webhook whose shard the node `owner` owns, with a route to it. Returns the webhook's name.
 async fn made(api: &ApiClient, owner: u64, tenant: &str, url: &str, concurrency: u32) -> String {
     api.create_tenant(tenant).await.expect("a tenant");
     for number in 0..64 {
@@ -135,7 +135,7 @@ async fn fill(cluster: &Cluster, noisy: &str, backlog: usize) {
     assert_eq!(acknowledged.expect("the backlog").len(), backlog);
 }
 
-/// Waits until almost all allowed attempts hang.
+/// Waits until at least half of `concurrency` requests are hanging at the receiver.
 async fn hangs(silent: &Silent, concurrency: u32) {
     let wanted = usize::try_from(concurrency / 2).unwrap_or(usize::MAX);
     eventually("the destination hangs", SOON, || async {
@@ -153,7 +153,7 @@ async fn idle(silent: &Silent) {
     .await;
 }
 
-/// Publishes events at a steady pace and measures each from the call to its arrival.
+/// Publishes events at a steady pace, and returns each event's latency from the publish call to the receiver.
 async fn latencies(api: &ApiClient, receiver: &Receiver, quiet: &str, events: usize) -> Vec<Duration> {
     let mut pace = tokio::time::interval(PACE);
     let mut called: HashMap<String, Instant> = HashMap::new();

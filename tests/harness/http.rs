@@ -33,7 +33,7 @@ pub async fn send(request: RequestBuilder) -> Result<(u16, String), String> {
 
 /// Returns a builder for a client that uses no proxy, follows no redirects and trusts no certificate authority.
 pub fn client() -> ClientBuilder {
-    // This fails only if the provider is already installed.
+    // Installing the crypto provider fails only if one is already installed, so ignore the error.
     rustls::crypto::ring::default_provider().install_default().ok();
     Client::builder()
         .no_proxy()

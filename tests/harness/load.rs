@@ -27,7 +27,7 @@ pub struct Plan {
     pub callers: usize,
     /// Approximate payload size.
     pub payload_bytes: usize,
-    /// Distinguishes loads on the same tenants.
+    /// A name for the load. It is part of each idempotency key, so that several loads can use the same tenants.
     pub name: String,
 }
 
@@ -40,13 +40,13 @@ pub struct Acknowledged {
     pub tenant: String,
     /// The event's payload.
     pub payload: Vec<u8>,
-    /// The number of its deliveries.
+    /// The number of deliveries that were created for the event.
     pub deliveries: u32,
     /// The consistency token of a state that contains the event.
     pub token: String,
-    /// The node that acknowledged it.
+    /// The node that acknowledged the event.
     pub node: u64,
-    /// When it was acknowledged.
+    /// When the event was acknowledged.
     pub at: Instant,
     /// Whether the event was acknowledged as a duplicate, after a retry.
     pub duplicate: bool,
@@ -63,7 +63,7 @@ struct Shared {
     plan: Plan,
     apis: Vec<ApiClient>,
     next: AtomicUsize,
-    // Only events with a lower number are published. Lowering this stops the load.
+    // Callers start a batch only if its first event number is below this limit. Lowering the limit stops the load.
     end: AtomicUsize,
     record: Mutex<Record>,
 }
@@ -126,7 +126,7 @@ impl Load {
         }
     }
 
-    /// Starts no more events, and waits until the started ones are acknowledged.
+    /// Stops publishing new events, and waits until the events in progress are acknowledged.
     pub async fn stop(self, within: Duration) -> Vec<Acknowledged> {
         self.shared.end.store(0, Ordering::SeqCst);
         self.finish(within).await.unwrap_or_else(|why| panic!("{why}"))
@@ -212,7 +212,8 @@ async fn publish_all(shared: Arc<Shared>, caller: usize) {
     }
 }
 
-/// Sends the pending events through one node, removes acknowledged ones, and returns whether none is left.
+/// Publishes the events in `open` through one node, and removes the acknowledged events from the list. Returns whether
+/// the list is now empty.
 async fn publish_once(shared: &Shared, api: &ApiClient, open: &mut Vec<(usize, v1::NewEvent)>) -> bool {
     let request = v1::PublishBatchRequest {
         events: open.iter().map(|(_, event)| event.clone()).collect(),

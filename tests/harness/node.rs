@@ -25,13 +25,13 @@ pub struct Node {
     stderr: Option<PathBuf>,
     outlives: Outlives,
     program: PathBuf,
-    // If this is set, the node's API client uses TLS.
+    // The CA certificate that the node's API client trusts. If it is set, the client uses TLS.
     authority: Option<PathBuf>,
     process: Option<Process>,
 }
 
 impl Node {
-    /// Creates a node with its files below `directory`; `settings` are `key=value` of its configuration.
+    /// Creates a node that keeps its files in `directory`. Each item of `settings` is a configuration `key=value`.
     pub fn new(id: u64, directory: &Path, settings: &[String]) -> Self {
         let ports = [Port::reserve(), Port::reserve(), Port::reserve()];
         Self::at(id, ports, directory, settings)
@@ -55,7 +55,7 @@ impl Node {
         }
     }
 
-    /// Sets whether its processes outlive the harness.
+    /// Sets whether the node's process keeps running after the harness exits.
     pub fn outlives(&mut self, outlives: Outlives) {
         self.outlives = outlives;
     }
@@ -77,7 +77,7 @@ impl Node {
         self.wall = Some(WallClock::with_counting(file));
     }
 
-    /// Redirects its stderr to this file, device or pipe from the next start on.
+    /// Redirects the node's stderr to this file, device or pipe from the next start on.
     pub fn stderr(&mut self, path: &Path) {
         self.stderr = Some(path.to_owned());
     }
@@ -90,7 +90,7 @@ impl Node {
         self.wall.as_ref().expect("a node whose wall clock can be set")
     }
 
-    /// Changes its addresses from the next start on.
+    /// Gives the node new ports, which it uses from the next start on.
     pub fn relocate(&mut self) {
         [self.client, self.peer, self.http] = [Port::reserve(), Port::reserve(), Port::reserve()];
     }
@@ -138,7 +138,7 @@ impl Node {
         self.authority = Some(authority.to_owned());
     }
 
-    /// Adds `key=value` to its configuration from the next start on.
+    /// Adds `key=value` to the node's configuration from the next start on.
     pub fn set(&mut self, setting: String) {
         let key = setting.split('=').next().unwrap_or_default().to_owned();
         self.settings
@@ -146,7 +146,7 @@ impl Node {
         self.settings.push(setting);
     }
 
-    /// The arguments of its process.
+    /// Returns the command-line arguments of the node's process.
     pub fn args(&self) -> Vec<String> {
         let mut args = vec![
             String::from("serve"),
@@ -171,10 +171,10 @@ impl Node {
         self.directory.join(format!("node-{}.toml", self.id))
     }
 
-    /// Starts its process.
+    /// Starts the node's process, and returns the process id.
     ///
     /// # Panics
-    /// If it is running, or cannot be started.
+    /// If the node is already running, or cannot be started.
     pub fn start(&mut self) -> u32 {
         assert!(self.process.is_none(), "node {} is running", self.id);
         let lines: Vec<String> = self
@@ -207,7 +207,7 @@ impl Node {
         self.process.as_mut().expect("a running node")
     }
 
-    /// Leaves its process running; returns the process id.
+    /// Detaches the node's process so that it keeps running, and returns the process id.
     pub fn let_be(&mut self) -> Option<u32> {
         let process = self.process.take()?;
         let pid = process.pid();
@@ -256,7 +256,7 @@ impl Node {
         }
     }
 
-    /// Returns the end of its log.
+    /// Returns the last lines of the node's log.
     pub fn tail(&self) -> String {
         format!(
             "--- the end of node {}'s log:\n{}",

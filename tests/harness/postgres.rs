@@ -163,8 +163,8 @@ fn programs() -> PathBuf {
     newest.expect("PostgreSQL; `tests/run` installs it").join("bin")
 }
 
-/// Runs a program as the server's user, because the server does not run as root. Changing the user clears the kernel's
-/// parent-death signal.
+/// Builds a command that runs a program as the user `postgres` if the tests run as root, because PostgreSQL refuses to
+/// run as root. The command sets the parent-death signal again, because changing the user clears that signal.
 fn as_its_user(program: &Path) -> Command {
     if !is_root() {
         return Command::new(program);

@@ -16,7 +16,7 @@ use crate::load::Acknowledged;
 /// Pause between two events of one client.
 const PACE: Duration = Duration::from_millis(20);
 
-/// The results.
+/// The acknowledgements and failures of all publishers.
 #[derive(Debug, Default)]
 pub struct Published {
     /// The acknowledged events.
@@ -33,8 +33,9 @@ pub struct Publishers {
 }
 
 impl Publishers {
-    /// Starts `count` publishers, which start at different nodes and publish to these destinations in turn. `name`
-    /// distinguishes them from earlier publishers. `trust` applies to `https://` addresses.
+    /// Starts `count` publishers. Each begins at a different position in `nodes`, and publishes to the `endpoints` in
+    /// turn. `name` distinguishes their events from those of earlier publishers. `trust` applies to `https://`
+    /// addresses.
     pub fn start(name: &str, count: usize, nodes: &[String], trust: &Trust, endpoints: &[Endpoint]) -> Self {
         let published = Arc::new(Mutex::new(Published::default()));
         let stop = CancellationToken::new();

@@ -23,14 +23,14 @@ use crate::answering::respond;
 use crate::behaviour::{Answer, Behaviour, Seen};
 use crate::ports::Port;
 
-/// The result of the reference verifier.
+/// The result of checking a request's signature with the Standard Webhooks reference library.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Signature {
     /// The signature is valid.
     Valid,
     /// The signature is invalid, with the reason.
     Invalid(String),
-    /// The path has no secret.
+    /// The signature was not checked, because the path has no secret.
     Unchecked,
 }
 
@@ -49,11 +49,11 @@ pub struct Request {
     pub body: Bytes,
     /// When the request was completely received.
     pub at: Instant,
-    /// The same time, by the wall clock.
+    /// The wall-clock time at which the request was completely received.
     pub wall: SystemTime,
-    /// The result of the reference verifier.
+    /// The result of checking the request's signature.
     pub signature: Signature,
-    /// The sending process, if the receiver looks it up.
+    /// The id of the process that sent the request. It is set only after a call to `name_senders`.
     pub sender: Option<u32>,
     /// The status of the response. It is `None` while the request is held, or if the sender disconnected.
     pub answered: Option<u16>,
@@ -133,7 +133,7 @@ impl Receiver {
             .behaviour = behaviour;
     }
 
-    /// Checks every request to a path with this secret (`whsec_…`).
+    /// Verifies the signature of every later request to `path` with this secret (`whsec_…`).
     pub fn check(&self, path: &str, secret: &str) {
         lock(&self.shared.paths)
             .entry(path.to_owned())
@@ -252,7 +252,8 @@ impl Drop for Receiver {
     }
 }
 
-/// Counts an open request. The count stays correct if the sender disconnects and the handler is dropped.
+/// A guard that decrements a path's count of open requests when it is dropped. The count therefore stays correct if the
+/// sender disconnects and the handler is cancelled.
 struct Open<'a> {
     shared: &'a Shared,
     path: &'a str,

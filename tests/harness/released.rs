@@ -28,8 +28,9 @@ pub fn unpack(release: &str, into: &Path) {
     assert!(unpacked.success(), "unpack {}", archive.display());
 }
 
-/// Unpacks the binary of a release into `into`. The variable `TESTS_RELEASED` names a directory with
-/// `<release>/pushrail.<architecture>.zst`. Without it, prints a note and returns `None`.
+/// Unpacks the binary of a release into the directory `into`, and returns its path. The variable `TESTS_RELEASED` names
+/// a directory with `<release>/pushrail.<architecture>.zst`. If the variable or the file is missing, prints a note and
+/// returns `None`.
 pub fn program(release: &str, into: &Path) -> Option<PathBuf> {
     let packed = std::env::var_os("TESTS_RELEASED").map(|released| {
         let name = format!("{release}/pushrail.{}.zst", std::env::consts::ARCH);

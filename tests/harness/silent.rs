@@ -17,7 +17,7 @@ struct Counts {
     open: AtomicUsize,
 }
 
-/// The receiver.
+/// A receiver that accepts connections and never responds.
 pub struct Silent {
     port: Port,
     counts: Arc<Counts>,

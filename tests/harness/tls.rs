@@ -78,7 +78,7 @@ impl Certificates {
         trust(&self.authority())
     }
 
-    /// A node's configuration.
+    /// Returns the `key=value` settings that give a node its certificates.
     pub fn settings(&self, node: u64, secured: Secured) -> Vec<String> {
         let of = |key: &str, path: PathBuf| format!("tls.{key}={}", path.display());
         let mut settings = vec![

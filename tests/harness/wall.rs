@@ -1,6 +1,6 @@
 //! Changes the wall clocks of running processes. `libfaketime` is loaded into the process and reads the offset from a
-//! file. The monotonic clock changes only to simulate a suspended machine, on which it stops while the time since boot
-//! keeps advancing.
+//! file. The monotonic clock is changed only to simulate a suspended machine. During a suspend, the monotonic clock
+//! stops while the time since boot keeps advancing.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -13,7 +13,7 @@ pub struct WallClock {
 }
 
 impl WallClock {
-    /// Creates a correct clock with its offset in `file`.
+    /// Creates a clock with an offset of 0. The offset is stored in `file`.
     pub fn new(file: PathBuf) -> Self {
         let clock = Self {
             file,
@@ -32,7 +32,7 @@ impl WallClock {
         }
     }
 
-    /// Sets the clock's offset in seconds; 0 is correct.
+    /// Sets the clock's offset from the real time, in seconds.
     pub fn set(&self, seconds: i64) {
         // Replaces the file atomically, because the process may read it at any time.
         let new = self.file.with_extension("new");
@@ -56,7 +56,7 @@ impl WallClock {
     }
 }
 
-/// The library's path on Debian.
+/// Returns the path of `libfaketime` on Debian.
 ///
 /// # Panics
 /// If the library is not installed. `tests/run` installs it.

@@ -1,4 +1,7 @@
-"""Publishes an event and lists its delivery by the client of openapi-python-client. Argument: a node's URL."""
+"""Publishes an event and lists its delivery, using a client that openapi-python-client generated.
+
+The argument is a node's URL.
+"""
 
 import sys
 

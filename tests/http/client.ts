@@ -1,5 +1,5 @@
-// Publishes an event and lists its delivery with openapi-fetch and the types that openapi-typescript makes. Argument: a
-// node's URL.
+// Publishes an event and lists its delivery, using openapi-fetch and the types that openapi-typescript generated. The
+// argument is a node's URL.
 
 import createClient from "openapi-fetch";
 import type { paths } from "./schema.js";

@@ -1,7 +1,7 @@
-"""Has Schemathesis read a node's /openapi.json, and send what the document allows and what it forbids.
+"""Fuzzes the HTTP API: Schemathesis reads a node's /openapi.json, and sends both valid and invalid requests.
 
-It creates destinations, so it runs where no network is but its own loopback. Arguments: the `pushrail` binary, and
-for how many seconds to go on.
+The requests create destinations, so this script must run in a network namespace that has only a loopback interface. The
+arguments are the `pushrail` binary and the duration in seconds.
 """
 
 import fcntl
@@ -27,7 +27,7 @@ CHECKS = [
 
 
 def be_alone() -> None:
-    """Turns on the loopback of this network, and makes sure that there is nothing else."""
+    """Exits if there is any network interface other than loopback, and otherwise brings loopback up."""
     others = [name for _, name in socket.if_nameindex() if name != "lo"]
     if others:
         sys.exit(f"this network has {', '.join(others)}: run this where there is nothing but loopback")
@@ -50,7 +50,8 @@ def main(pushrail: str, seconds: str) -> int:
             *("run", f"http://{address}/openapi.json", "--no-color", "--warnings", "off"),
             *("--checks", ",".join(CHECKS), "--continue-on-failure", "--max-failures", "20"),
             *("--seed", "1", "--generation-database", "none", "--max-time", seconds),
-            # Hypothesis parses source text, which fails now and then in Python 3.11 when two threads do it at once.
+            # Use one worker. Hypothesis parses source code, which sometimes fails in Python 3.11 when two threads do so
+            # at once.
             *("--workers", "1"),
         ]
         environment = os.environ | {"SCHEMATHESIS_HOOKS": "hooks", "PYTHONPATH": str(here)}

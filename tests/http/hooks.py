@@ -1,15 +1,15 @@
-"""What Schemathesis cannot read from /openapi.json: what lines of JSON look like, and which names exist."""
+"""Hooks that tell Schemathesis what /openapi.json cannot: how to write NDJSON bodies, and which objects exist."""
 
 from typing import Any
 
 import schemathesis
 
-# The sandbox has these.
+# The tenant and the destination that exist in the sandbox.
 KNOWN = {"tenant": "demo", "destination": "receiver"}
-# Without these there is nothing to test any more.
+# The ids of the sandbox's nodes. Requests must not remove these members, or the cluster under test would stop.
 NODES = {"1", "2", "3"}
 
-# Each letter of a text stands for one of these lines.
+# Valid and invalid NDJSON lines. Each character of a generated string selects one of them for the request body.
 LINES = [
     '{"type": "order.paid", "data": {"total": 12}}',
     '{"type": "order.paid", "data": null, "attributes": {"source": "shop"}, "ordering_key": "17"}',
@@ -33,16 +33,16 @@ LINES = [
 
 @schemathesis.serializer("application/x-ndjson")
 def lines(_context: Any, text: Any) -> bytes:
-    """The document's own example is sent as it is."""
+    """Converts a generated string to an NDJSON body. The OpenAPI document's own example is sent unchanged."""
     if isinstance(text, str) and not text.startswith("{"):
-        # The good ones are the first half.
+        # A string of even length selects only from the first seven lines, which are mostly valid.
         text = "\n".join(LINES[ord(letter) % (len(LINES) if len(text) % 2 else 7)] for letter in text)
     return str(text).encode(errors="surrogatepass")
 
 
 @schemathesis.hook
 def before_call(_context: Any, case: Any, _kwargs: dict[str, Any]) -> None:
-    """Half of all requests are for what exists."""
+    """Points about half of the requests at objects that exist, and keeps requests away from the sandbox's nodes."""
     parameters = case.path_parameters or {}
     for name, value in parameters.items():
         if name in KNOWN and len(str(value)) % 2 == 0:

@@ -65,7 +65,8 @@ async fn key(cluster: &Cluster, role: &str, tenant: &str) -> String {
     made["secret"].as_str().unwrap().to_owned()
 }
 
-/// Builds a request for this method. If the method has a tenant, the request uses `tenant`.
+/// Returns the path and body of a request for this API method. If the method takes a tenant, the request names
+/// `tenant`.
 fn request(binding: &Binding, tenant: &str) -> (String, Value) {
     let mut path = binding
         .path

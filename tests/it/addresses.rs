@@ -1,4 +1,5 @@
-//! Members whose addresses lead to the wrong node for a while, as with stale DNS records after pods swap IP addresses.
+//! Tests a cluster in which a member's address temporarily leads to the wrong node, as with stale DNS records after
+//! pods swap IP addresses.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -41,7 +42,7 @@ async fn recovers(shape: Shape) {
         real.insert(member.node, address);
         cluster.restart(member.node);
     }
-    // The first connection to node 3 reaches node 2, and `cluster init` succeeds once the name is correct.
+    // Node 3's address first leads to node 2. `cluster init` must fail, and then succeed once the address is corrected.
     names[&3].point_at(real[&2]);
     let api = cluster.api(1);
     eventually("node 2 responds in place of node 3", SOON, || async {
@@ -59,7 +60,8 @@ async fn recovers(shape: Shape) {
     cluster.ready().await;
     api.create_tenant("acme").await.unwrap();
 
-    // The leader's heartbeats, entries and snapshot reach the wrong node, and so do a follower's leases and batches.
+    // Misdirect two addresses. First, the leader's heartbeats, entries and snapshot for a follower reach the wrong
+    // node. Then that follower's lease requests and proposals for the leader do too.
     let (leader, away) = (cluster.leader().await, cluster.follower().await);
     let third = 6 - leader - away;
     names[&away].point_at(real[&third]);
@@ -104,7 +106,7 @@ async fn serves_everywhere(cluster: &mut Cluster) {
     }
 }
 
-/// A relay that behaves like a DNS name: a change affects only new connections.
+/// A TCP relay that behaves like a DNS name: changing its target affects only new connections.
 struct Name {
     port: Port,
     /// The current target, and the number of connections that were made to it.

@@ -12,8 +12,8 @@ use harness::process::{Outlives, Process, tail};
 use crate::over_http::{node_packages, run};
 use crate::world::{SOON, World};
 
-/// Imports the README's program, which publishes its event, and keeps publishing until a file exists. Prints the number
-/// of published events.
+/// A Python script that imports the README's program, which publishes one event on import. The script then publishes
+/// more events until the file in its argument exists, and prints the number of published events.
 const MORE: &str = "
 import itertools, os, sys
 from publish import api, publish
@@ -24,8 +24,8 @@ for number in itertools.count(2):
 print(number)
 ";
 
-/// Runs the README's commands and returns the application's directory. It is kept between runs, so that packages
-/// are installed once.
+/// Runs the README's setup commands, and returns the application's directory. The directory is kept between test runs,
+/// so that packages are installed only once.
 fn set_up() -> PathBuf {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("shop");
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();

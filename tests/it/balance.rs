@@ -1,4 +1,4 @@
-//! Deliveries are spread over the nodes, whatever the destinations are called and wherever the load is.
+//! Tests that deliveries are spread over the nodes, even if all tenants give their destinations the same name.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +24,7 @@ async fn with_webhooks_of_one_name(shape: Shape) -> World {
     world
 }
 
-/// Returns the number of webhooks of each node that owns any.
+/// Returns how many webhooks each node owns. Nodes that own no webhook are omitted.
 async fn owners(world: &World) -> BTreeMap<u64, usize> {
     let mut counts = BTreeMap::new();
     for endpoint in &world.endpoints {

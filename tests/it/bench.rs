@@ -1,4 +1,4 @@
-//! `pushrail bench` counts what the cluster did, and leaves nothing behind.
+//! Tests that `pushrail bench` reports the cluster's real counts, and removes its tenants and files afterwards.
 
 use serde_json::Value;
 
@@ -25,7 +25,8 @@ async fn every_mode_measures_a_running_cluster_and_removes_its_tenant() {
         matches!(counts("published")[..], [(1..), (7..), (1..), (7..), 0, 15]),
         "{report}"
     );
-    // Each mode first sends one event to each destination, and `drain` its backlog.
+    // Besides the reported events, each of the 6 modes first publishes one event to each of the 2 destinations, and the
+    // mode `drain` publishes a backlog of 30.
     let all = counts("published").iter().sum::<u64>() + 6 * 2 + 30;
     let (_, metrics) = harness::http::get(world.cluster.node(1).http_address(), "/metrics")
         .await
@@ -74,7 +75,7 @@ fn many_tenants_are_measured_over_tls_without_waiting_for_those_that_fail_or_han
         "{BRIEF} drain --nodes 1 --many-tenants --tenants 8 --tls-receiver --backlog 200"
     ));
 
-    // Two of the eight tenants never accept an event.
+    // The receivers of two of the eight tenants never accept an event, so only part of the backlog is delivered.
     let report: Value = serde_json::from_str(&report).unwrap();
     let delivered = report["modes"][0]["delivered"].as_u64().unwrap();
     assert!((100..190).contains(&delivered), "{report}");

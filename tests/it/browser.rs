@@ -1,11 +1,12 @@
-//! The console's forms and the HTTP API of one node, without a real browser. `tests/console` tests the pages in one.
+//! A test client for the console's forms and the HTTP API of one node. It uses no real browser; `tests/console` tests
+//! the pages in Chromium.
 
 use std::net::SocketAddr;
 
 use harness::http::{self, Method};
 use serde_json::Value;
 
-/// Sends requests to a node, with a key or a session cookie if it has one.
+/// An HTTP client for one node. It sends an API key or a session cookie, if it was given one.
 #[derive(Clone)]
 pub(crate) struct Browser {
     address: SocketAddr,
@@ -22,7 +23,7 @@ impl Browser {
         }
     }
 
-    /// Opens a new portal link of the tenant `acme`.
+    /// Creates and opens a portal link for the tenant `acme`, and returns a client with the resulting session cookie.
     pub(crate) async fn portal(&self) -> Self {
         let link = self
             .ok("POST tenants/acme/portal-links", r#"{"role":"tenant"}"#)

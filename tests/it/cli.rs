@@ -195,7 +195,8 @@ async fn a_destination_is_tested_from_a_shell_and_a_failure_is_an_exit_code() {
 
     let text = String::from_utf8(shell.exits("destinations test orders", 0).stdout).unwrap();
     let data = shell.json("destinations test orders -o json");
-    // The receiver takes longer than any other call's timeout, and must not be mistaken for an unresponsive node.
+    // The receiver takes longer to respond than the timeout of any other command. `destinations test` must still wait,
+    // and not treat the node as unresponsive.
     world
         .receiver
         .script(&hook.path, Behaviour::slow(Duration::from_secs(11)));
@@ -286,7 +287,8 @@ async fn a_frozen_node_is_passed_over_and_alone_it_leaves_a_key_for_the_repeat()
     assert!(passed < Duration::from_secs(4), "{passed:?}");
     assert_eq!(receipt["duplicate"], false, "{receipt}");
     world.cluster.thaw(frozen);
-    // The frozen node may still publish the first event when it resumes. The second is published only once in any case.
+    // The frozen node may still publish the first event when it resumes, so check only that the second event arrives
+    // exactly once.
     settled(&world.api(), &world.endpoints, SOON).await.unwrap();
     let seconds = world.receiver.requests_to(&hook.path);
     let seconds = seconds

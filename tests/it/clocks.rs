@@ -32,8 +32,9 @@ async fn goes_through(world: &World, live: &Endpoint, arrived: &mut usize) {
     world.arrived(live, *arrived).await;
 }
 
-/// Waits until the leader knows which clocks are wrong. Nodes report their time every 300 ms, and the next wrong
-/// clock could otherwise agree with the last one.
+/// Waits until the leader has every node's clock offset, and the offsets are all correct or not, as `all_right` says.
+/// Nodes report their time only every 300 ms. Without this wait, the next clock that the test sets wrong could agree
+/// with another node's outdated wrong report.
 async fn heard(world: &World, what: &str, all_right: bool) {
     eventually(what, SOON, || async {
         let status = world.api().status().await.map_err(|status| status.to_string())?;
@@ -46,7 +47,7 @@ async fn heard(world: &World, what: &str, all_right: bool) {
     .await;
 }
 
-/// Checks that events are delivered while these nodes' clocks are wrong, then corrects them.
+/// Sets the clocks of the nodes in `off` wrong, checks that events are still delivered, and corrects the clocks.
 async fn go_wrong(world: &mut World, live: &Endpoint, arrived: &mut usize, off: &[u64], wrong: i64) {
     for id in off {
         world.cluster.node(*id).wall().set(wrong);

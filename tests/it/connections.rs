@@ -33,7 +33,7 @@ fn headers(ends_stream: bool, fields: &[(&str, &str)]) -> Vec<u8> {
     frame(1, 4 | u8::from(ends_stream), 1, &block)
 }
 
-/// Responds to pings until stream 1 gets the headers that end it. Returns `false` if the connection closes first.
+/// Acknowledges HTTP/2 pings until a HEADERS frame ends the stream. Returns `false` if the connection closes first.
 async fn stream_ends(mut stream: TcpStream) -> bool {
     loop {
         let mut head = [0; 9];
@@ -88,7 +88,7 @@ async fn stalled_connections_are_closed_while_idle_channels_and_long_polls_stay(
     ]
     .concat();
     let half_grpc = send(0, &half_grpc).await;
-    // This client responds to pings, but its window for responses is zero.
+    // This client acknowledges pings, but sets its HTTP/2 flow-control window to zero, so it never receives a body.
     let get = [(":method", "GET"), (":path", "/healthz")];
     let not_reading = [
         HTTP2_START,
@@ -142,7 +142,7 @@ async fn a_flood_of_connections_leaves_descriptors_for_the_store_and_for_other_c
             for _ in 0..520 {
                 flood.push(callers::send(port, b"").await.unwrap());
             }
-            // The node has accepted them all once it responds on a later connection.
+            // Once the node responds on one more connection, it has accepted all the earlier connections.
             let mut last = callers::send(port, HTTP2_START).await.unwrap();
             timeout(SOON, last.read_u8()).await.unwrap().unwrap();
             flood

@@ -43,7 +43,7 @@ async fn all_nodes_killed_at_once_under_load_several_times_over_lose_nothing_ack
 }
 
 fn is_strict(one: &harness::load::Acknowledged) -> bool {
-    // The tenant and the type are derived from the same number, so every third event is for `strict`.
+    // The load chooses an event's type by the event's number, so every third event goes to the destination `strict`.
     String::from_utf8_lossy(&one.payload)
         .split_once(r#""number":"#)
         .and_then(|(_, rest)| rest.split(',').next()?.parse::<usize>().ok())

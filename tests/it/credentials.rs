@@ -195,7 +195,7 @@ async fn a_request_id_that_comes_again_with_another_credential_is_refused() {
 async fn once_a_rotation_is_acknowledged_every_attempt_that_starts_is_signed_by_both() {
     let mut world = World::three().await;
     let owner = world.cluster.follower().await;
-    // One attempt at a time, so that at most one request is still in flight after an acknowledgement.
+    // Allow one attempt at a time, so that at most one request is still in flight when a rotation is acknowledged.
     let hook = world
         .webhook_owned_by(owner, "acme", Behaviour::default(), |hook| hook.concurrency = 1)
         .await;
@@ -384,7 +384,7 @@ async fn without_the_key_deliveries_wait_in_sight_and_nothing_is_lost() {
         .unwrap();
     restart_all_with(&mut world, FIRST).await;
 
-    // Clients try another node, which may have the key.
+    // Both calls fail with `CREDENTIAL_LOCKED`, which makes clients try another node that may have the key.
     for refused in [refused, unkept.unwrap_err()] {
         let reason = pushrail_api::failure::reason(&refused);
         assert_eq!(reason.as_deref(), Some("CREDENTIAL_LOCKED"), "{refused}");

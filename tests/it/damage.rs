@@ -1,5 +1,5 @@
 //! A node with damaged data reports the file and the remedy, exits with the code for damaged data, and serves nothing.
-//! A test in `raft` damages every file in every way. This one checks the behaviour of the process.
+//! A test in the `raft` crate covers every kind of damage to every file. These tests check how the process behaves.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -13,7 +13,7 @@ use harness::process::pushrail;
 /// The exit code for damaged data.
 const DAMAGE: i32 = 65;
 
-/// Returns a stopped single node that has published events.
+/// Returns a cluster of one node that has stored some events and was then stopped.
 async fn stopped() -> Cluster {
     let mut cluster = Cluster::start(Shape::three().nodes(1)).await;
     let api = cluster.api(1);
@@ -71,7 +71,8 @@ async fn a_node_on_damaged_data_names_the_file_and_ends() {
     ] {
         let path = file(&data, ending);
         let whole = fs::read(&path).unwrap();
-        // Damage the first quarter of the file, which holds data both in a table and in the log.
+        // Flip a bit a quarter of the way into the file. That position holds data both in a RocksDB table file and in a
+        // Raft log file.
         let mut flipped = whole.clone();
         flipped[whole.len() / 4] ^= 0x10;
         for damaged in [&flipped[..], &whole[..whole.len() / 2]] {

@@ -44,7 +44,7 @@ async fn a_disk_that_refuses_a_write_stops_the_node_at_once_and_loses_nothing_ac
     let mut cluster = Cluster::start(Shape::three().nodes(1)).await;
     cluster.node(1).terminate(SOON).await;
     let log = cluster.directory().join("limited.log");
-    // Limits files to 3 MB and ignores the signal, so that the write fails.
+    // Limit the node's files to 3 MB, and ignore SIGXFSZ, so that a larger write returns an error.
     let args = ["--ignore-signal=XFSZ", "prlimit", "--fsize=3000000"].map(String::from);
     let program = [pushrail().display().to_string()];
     let args: Vec<String> = args
@@ -81,7 +81,7 @@ async fn a_disk_that_refuses_an_fsync_stops_the_node_at_once_and_the_others_go_o
     let leader = cluster.leader().await;
     let other = cluster.follower().await;
     let pid = cluster.node(leader).process().pid();
-    // `strace` replaces the result of the system call.
+    // Use `strace` to make every fsync of the leader fail with EIO.
     let mut tracer = Command::new("strace")
         .args(["-f", "-qq", "-o", "/dev/null", "-e", "trace=fsync,fdatasync"])
         .args(["-e", "inject=fsync,fdatasync:error=EIO", "-p", &pid.to_string()])
@@ -97,7 +97,7 @@ async fn a_disk_that_refuses_an_fsync_stops_the_node_at_once_and_the_others_go_o
             break ended;
         }
         assert!(Instant::now() < deadline, "{}", cluster.node(leader).tail());
-        // Events may be rejected during the failure. Acknowledged events are on two other disks.
+        // Publishes may fail while the leader's disk fails. Any acknowledged event is on the other two nodes' disks.
         if let Ok(published) = api.publish(event("acme", "orders.paid", "{}")).await {
             acknowledged.push(published.event);
         }

@@ -9,7 +9,7 @@ use crate::replicas::state_of;
 use crate::terminal::{Terminal, has};
 use crate::world::SOON;
 
-/// Flips a bit in the largest file of data in `dir`; returns its name.
+/// Flips a bit in the largest data file in `dir`, and returns the file's name.
 pub(crate) fn damage_largest(dir: &Path) -> String {
     let names = fs::read_dir(dir)
         .unwrap()

@@ -67,7 +67,7 @@ async fn a_drained_leader_hands_everything_over_and_goes_on_answering() {
     let receipt = api.publish(event("acme", "orders.made", "{}")).await.unwrap();
     assert_eq!(receipt.deliveries, 1);
 
-    // If another node fails, the third one takes over, not the drained one.
+    // If the new leader fails, the third node takes over its leadership and shards. The drained node gets neither.
     let next = world.cluster.leader().await;
     let mut ids = world.cluster.ids();
     ids.retain(|id| ![leader, next].contains(id));

@@ -1,4 +1,4 @@
-//! An interrupted command prints the key with which it can be retried safely.
+//! An interrupted command prints the idempotency key with which it can be retried safely.
 
 use std::fs::File;
 use std::io::Read as _;
@@ -14,7 +14,7 @@ fn said(output: &Output) -> String {
     String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
-/// Returns the flag's value in the suggested command.
+/// Extracts the value of `--idempotency-key` from the retry command that an error message suggests.
 fn key(said: &str) -> String {
     let (_, key) = said
         .split_once("try: the same command with --idempotency-key ")
@@ -39,7 +39,7 @@ fn ctrl_c_names_the_key_that_was_drawn() {
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
-    // The command is waiting for the response to its call.
+    // Wait until the command has connected and sent its first bytes. It then waits for a response that never comes.
     let (mut connection, _) = mute.accept().unwrap();
     connection.read_exact(&mut [0; 24]).unwrap();
 

@@ -106,7 +106,8 @@ async fn passes_under_load_and_kills_lose_no_acknowledged_event() {
     let load = Load::start(
         world.cluster.apis(),
         Plan {
-            // Larger calls would outrun delivery, and leave a backlog that a busy machine cannot drain in time.
+            // Publish one event per call. Larger batches would outpace delivery, and leave a backlog that a busy
+            // machine cannot drain in time.
             batch: 1,
             ..World::plan("erasing", &world.endpoints, usize::MAX)
         },
@@ -117,8 +118,8 @@ async fn passes_under_load_and_kills_lose_no_acknowledged_event() {
         let api = world.cluster.api(world.cluster.leader().await);
         erased.push(publish(&api, id, 20_000).await);
         expunge(&api, &erased).await;
-        // The nodes have the same schedule. When one has finished its pass, the others are in theirs or have just
-        // finished.
+        // All nodes erase data from disk on the same schedule. Wait until another node has finished erasing, so that
+        // this node is killed during or just after its own erasure pass.
         becomes_clean(&mut world.cluster, id % 3 + 1, &erased).await;
         world.cluster.kill(id);
         world.cluster.restart(id);
@@ -140,7 +141,8 @@ struct Published {
     payload: Vec<u8>,
 }
 
-/// Publishes two pairs of a small and a blob-sized event, and checks that they are in every node's log and state.
+/// Publishes four events, and checks that they are in every node's log and state. Returns them as two pairs, each with
+/// a small event and an event that is large enough for a RocksDB blob file.
 async fn stored_events(cluster: &mut Cluster) -> (Vec<Published>, Vec<Published>) {
     let api = cluster.api(cluster.leader().await);
     api.create_tenant("acme").await.unwrap();
@@ -149,7 +151,7 @@ async fn stored_events(cluster: &mut Cluster) -> (Vec<Published>, Vec<Published>
         events.push(publish(&api, seed, bytes).await);
     }
     cluster.level().await;
-    // A shutdown flushes the state.
+    // Stop each node before searching its files, because a shutdown flushes the state to disk.
     for id in cluster.ids() {
         assert!(cluster.node(id).terminate(SOON).await.success());
         for part in ["log", "state"] {
@@ -232,7 +234,7 @@ async fn reports(cluster: &mut Cluster, id: u64, sample: &str) {
     .await;
 }
 
-/// Counts the finished passes of each node.
+/// Counts, for each node, how often its process log reports that erased data was removed from the disk.
 fn passes(cluster: &mut Cluster) -> Vec<usize> {
     let logs = cluster
         .ids()

@@ -15,7 +15,7 @@ fn on_terminal(terminal: &Terminal, command: &str) -> String {
     let printed = terminal
         .output("script -qc 'stty cols 500 -onlcr; bash command' /dev/null")
         .stdout;
-    // CSV ends its lines with CR LF.
+    // Normalise line endings, because CSV output ends its lines with CR LF.
     String::from_utf8(printed).unwrap().replace("\r\n", "\n")
 }
 

@@ -15,7 +15,7 @@ use crate::world::{SOON, World};
 
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The expected result of an event: the causes of its failed attempts, and its final state.
+/// A receiver's behaviour, and the expected result for an event: the causes of its failed attempts and its final state.
 struct Case {
     name: &'static str,
     behaviour: Behaviour,
@@ -146,7 +146,8 @@ async fn every_class_of_answer_means_what_the_table_says() {
         assert_eq!(failed_of, case.failed_of, "{name}: {explained:?}");
         assert_eq!(explained.attempts.len(), tries, "{name}");
         let asked = world.receiver.count(&hook.path);
-        // On a reused connection, the attempt is repeated once on a new one.
+        // If the receiver closes a reused connection, the node resends the request once on a new connection. One
+        // attempt can therefore be two requests.
         let most = if name == HANGS_UP { 2 * tries } else { tries };
         assert!((tries..=most).contains(&asked), "{name}: {asked} for {tries}");
         for attempt in attempts_of(&api, &receipt.event).await {
@@ -183,7 +184,7 @@ async fn every_class_of_answer_means_what_the_table_says() {
     }
 }
 
-/// Reads the attempt log, which has complete excerpts.
+/// Lists an event's attempts from the attempt log, which has the complete excerpts of the responses.
 async fn attempts_of(api: &ApiClient, event: &str) -> Vec<v1::Attempt> {
     let request = v1::ListAttemptsRequest {
         tenant: String::from("acme"),
@@ -323,7 +324,8 @@ async fn a_receiver_s_wish_to_wait_is_honoured_in_full() {
         assert_eq!(requests.len(), 2, "{path}");
         requests[1].at - requests[0].at
     };
-    // A date has a resolution of one second, so the delay of three seconds may be up to one second shorter.
+    // Each pair is a path and the minimum delay in milliseconds before its retry. A date in `Retry-After` has a
+    // resolution of one second, so its delay of three seconds may shrink to two.
     for (path, least) in [
         (&seconds.path, 2000),
         (&date.path, 2000),

@@ -1,5 +1,5 @@
-//! A tenant's hanging destination does not delay other tenants. `tests/benches/fairness.rs` measures this with a
-//! backlog of 100,000, whereas this test passes on any machine.
+//! A tenant's hanging destination does not delay other tenants. `tests/benches/fairness.rs` measures this precisely,
+//! with a backlog of 100,000. This test uses loose limits, so that it passes on any machine.
 
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ async fn a_destination_that_hangs_under_a_backlog_slows_no_other_tenant() {
         beside < alone * 3 + Duration::from_millis(20),
         "median {beside:?} beside the one that hangs, {alone:?} alone"
     );
-    // Waiting for a hanging attempt would take its whole time limit.
+    // An event that had to wait for a hanging attempt would be delayed by up to the attempt timeout of 2 s.
     let worst = measured.beside.percentile(99);
     assert!(
         worst < Duration::from_secs(1),

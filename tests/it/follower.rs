@@ -61,7 +61,7 @@ async fn a_node_that_comes_back_sends_nothing_that_was_settled_while_it_was_away
     );
     let acknowledged = load.finish(SOON).await.unwrap();
 
-    // The follower's queue holds deliveries, which the other nodes complete before it restarts.
+    // Kill the follower while its queue holds deliveries. The other nodes complete them before it restarts.
     world.cluster.kill(away);
     world.receiver.script(&hook.path, Behaviour::default());
     world.arrived(&hook, 200).await;

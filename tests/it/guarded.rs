@@ -21,14 +21,15 @@ pub(crate) struct Guarded {
     pub(crate) world: World,
     pub(crate) http: SocketAddr,
     pub(crate) pid: u32,
-    /// Keys with the role `tenant`.
+    /// The API keys of `acme` and `globex`, each with the role `tenant`.
     pub(crate) acme: String,
     pub(crate) globex: String,
     _key_file: NamedTempFile,
 }
 
 impl Guarded {
-    /// Each tenant has a webhook `hook` for the types `hook.*`. The receiver of `acme` takes a minute to respond.
+    /// Starts the node. Each tenant has a webhook `hook` for the event types `hook.*`. The receiver of `acme` takes a
+    /// minute to respond.
     pub(crate) async fn start() -> Self {
         let key_file = NamedTempFile::new().unwrap();
         std::fs::write(key_file.path(), ADMIN_KEY).unwrap();
@@ -95,7 +96,7 @@ pub(crate) fn with_key<T>(message: T, key: &str) -> Request<T> {
     request
 }
 
-/// The header of a raw request with this key.
+/// Returns the `authorization` header line for a raw HTTP request with this API key.
 pub(crate) fn bearer(key: &str) -> String {
     format!("authorization: Bearer {key}\r\n")
 }

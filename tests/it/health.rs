@@ -19,7 +19,7 @@ use tonic_reflection::pb::v1::server_reflection_response::MessageResponse;
 
 use crate::world::{SOON, World};
 
-/// Services that need a quorum, and the node as a whole.
+/// The gRPC health service names that are healthy only with a quorum. The empty name stands for the whole node.
 const TOGETHER: [&str; 3] = ["", "pushrail.v1.Publisher", "pushrail.v1.Destinations"];
 /// Services that need no quorum.
 const ALONE: [&str; 3] = [
@@ -28,7 +28,7 @@ const ALONE: [&str; 3] = [
     "pushrail.v1.Cluster",
 ];
 
-/// Longer than a restarted node needs to rejoin.
+/// An observation period that is longer than a restarted node needs to rejoin the cluster.
 const A_WHILE: Duration = Duration::from_secs(5);
 
 async fn says(api: &ApiClient, service: &str) -> Result<ServingStatus, String> {
@@ -107,8 +107,8 @@ async fn a_node_that_lost_its_disk_makes_no_quorum_and_is_filled_once_there_is_o
     let [emptied, other]: [u64; 2] = others.collect::<Vec<_>>().try_into().unwrap();
     let address = world.cluster.node(leader).http_address();
     world.cluster.kill(emptied);
-    // The leader first sends the node an entry that it never had. Its reply to that must not count as an
-    // acknowledgement either.
+    // Commit an entry that the killed node never receives. When the node returns with an empty disk, the leader sends
+    // this entry first, and must not count the node's reply as an acknowledgement.
     let api = world.cluster.api(leader);
     api.publish(event("acme", "orders.paid", "{}")).await.unwrap();
     world.cluster.kill(other);

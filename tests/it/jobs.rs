@@ -16,13 +16,13 @@ use crate::world::{SOON, World};
 /// The time that a job for thousands of dead letters may take on a loaded machine.
 const JOB_WITHIN: Duration = Duration::from_secs(120);
 
-/// Rejects each event the first time, which makes it a dead letter, and accepts it the second time.
+/// Returns a script that rejects each event's first request, which creates a dead letter, and accepts the second.
 fn refused_once() -> Behaviour {
     Behaviour::first(1, 401)
 }
 
-/// Creates dead letters at one destination. Its concurrency is high enough for a job to take full steps, however slow
-/// the receiver was.
+/// Creates a destination with this many dead letters. The destination's concurrency is high, so that a job's steps have
+/// their full size even if the receiver has been slow.
 async fn dead(world: &mut World, events: usize) -> Endpoint {
     let hook = world
         .webhook_with("acme", "orders", refused_once(), |webhook| {
@@ -45,7 +45,7 @@ async fn counts(api: &ApiClient) -> v1::DestinationCounts {
     destination.counts.unwrap()
 }
 
-/// Waits until a job meets a condition, through any running node.
+/// Polls any running node until the job meets the condition `wanted`, and returns the job.
 async fn job_is(
     world: &World,
     job: &str,
@@ -102,7 +102,7 @@ async fn a_replay_of_five_thousand_goes_on_over_the_leader_s_death_and_takes_no_
     let hook = dead(&mut world, 5000).await;
     let first = world.receiver.count(&hook.path);
 
-    // Later dead letters do not belong to the job.
+    // Create more dead letters while the job runs. The job must not include those created after it started.
     let plan = World::plan("meanwhile", std::slice::from_ref(&hook), 300);
     let live = Load::start(world.cluster.apis(), plan);
     let job = over_the_leader_s_death(&mut world, DeadLetterJobKind::Replay).await;
@@ -116,7 +116,8 @@ async fn a_replay_of_five_thousand_goes_on_over_the_leader_s_death_and_takes_no_
     assert!(total >= 5000 && job.taken == total, "{job:?}");
     let counts = counts(&world.api()).await;
     assert_eq!(counts.delivered + counts.dead, 5300);
-    // If the leader died before a new event's first attempt was recorded, the receiver accepts the second attempt.
+    // A new event may be delivered without the job. If the leader died before recording the event's first attempt, the
+    // attempt is repeated and the receiver accepts it.
     assert!(
         counts.delivered >= total && counts.dead > 0,
         "{counts:?} of {total}"
@@ -262,7 +263,7 @@ async fn dead_letters_are_counted_by_cause_told_whole_and_discarded_one_by_one()
     assert_eq!(story.attempts[0].status, Some(404));
     assert!(story.owner.unwrap().node > 0 && told.kept_until.is_some());
 
-    // The request lists one delivery twice, and one that does not exist.
+    // The request lists the newest dead letter twice, and the oldest once.
     let request = v1::DiscardDeadLettersRequest {
         tenant: String::from("acme"),
         deliveries: vec![

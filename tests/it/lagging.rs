@@ -1,5 +1,5 @@
-//! A node whose log is current but whose state lags owns no shards and delays nothing. It does not become the leader
-//! while another node can.
+//! Tests a node whose Raft log is current but which is slow to apply it. Such a node owns no shards, delays no request,
+//! and does not become the leader while another node can.
 
 use std::time::{Duration, Instant};
 
@@ -12,7 +12,7 @@ use pushrail_api::v1;
 
 use crate::world::{SOON, World};
 
-/// Longer than the leader waits before it moves shards for balance.
+/// An observation period that is longer than the leader waits before it rebalances shards.
 const A_WHILE: Duration = Duration::from_secs(5);
 
 /// Returns a member's status as the node behind `api` sees it.
@@ -22,7 +22,7 @@ async fn seen(api: &ApiClient, id: u64) -> Result<v1::Member, String> {
     found.cloned().ok_or_else(|| brief(&status))
 }
 
-/// Stops the node's state a few entries behind the other nodes.
+/// Stops the node from applying entries, and waits until its state is more than 20 entries behind.
 async fn held_back(world: &mut World, id: u64) -> Brake {
     let api = world.cluster.api(world.cluster.leader().await);
     let brake = Brake::on(world.cluster.node(id).process().pid(), APPLY).await;
@@ -58,7 +58,7 @@ async fn a_node_that_comes_back_owns_nothing_and_keeps_nobody_waiting_until_it_h
     let api = world.cluster.api(world.cluster.leader().await);
     let slow = world.cluster.follower().await;
     let brake = held_back(&mut world, slow).await;
-    // Its lease expires, and the others get its shards.
+    // Freeze the slow node, so that its lease expires and the other nodes get its shards.
     world.cluster.freeze(slow);
     eventually("it owns nothing", SOON, || async {
         let member = seen(&api, slow).await?;
@@ -114,7 +114,8 @@ async fn a_leader_whose_state_is_behind_gives_way_to_a_level_one_and_once_only()
     let others = world.cluster.ids().into_iter().filter(|id| *id != leader);
     let [level, slow]: [u64; 2] = others.collect::<Vec<_>>().try_into().unwrap();
     let _brake = held_back(&mut world, slow).await;
-    // The up-to-date node receives messages but cannot send any, so it cannot win an election.
+    // Cut the link from the up-to-date node to the slow node, so that the up-to-date node cannot win an election. It
+    // still receives messages.
     world.cluster.network().cut(level, slow);
     world.cluster.kill(leader);
     let behind = world.cluster.api(slow);
@@ -129,7 +130,7 @@ async fn a_leader_whose_state_is_behind_gives_way_to_a_level_one_and_once_only()
     world.cluster.network().heal();
 
     let api = world.cluster.api(level);
-    // On a slow machine the first election can begin before the network has healed, and fail.
+    // Accept any later term. On a slow machine, the first election can begin before the network has healed, and fail.
     let term = eventually("the level one leads", SOON, || async {
         let status = api.status().await.map_err(|status| status.to_string())?;
         (status.leader_node == level && status.term > term)
@@ -138,7 +139,8 @@ async fn a_leader_whose_state_is_behind_gives_way_to_a_level_one_and_once_only()
     })
     .await;
     leads(&api, term).await;
-    // Publish only a few events, because the Raft core eventually blocks if its state machine applies nothing.
+    // Only poll the status here, without publishing, because the slow node's Raft core eventually blocks if too many
+    // entries are left unapplied.
     throughout("it goes on leading", A_WHILE, || async {
         let status = api.status().await.map_err(|status| status.to_string())?;
         ((status.leader_node, status.term) == (level, term))

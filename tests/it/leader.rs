@@ -38,7 +38,8 @@ async fn a_leader_killed_in_mid_stream_loses_nothing_acknowledged() {
     let audit = world.audit(&world.cluster.api(follower), &acknowledged).await;
     audit.assert_clean();
     assert_eq!((audit.delivered, audit.dead_letters()), (2000, 0));
-    // Half of the events failed once. Attempts that were lost with their owner are not counted.
+    // Half of the events fail once and are retried. The count can be lower, because attempts that the killed leader had
+    // not yet recorded are lost.
     assert!((900..=1000).contains(&audit.retried), "{} retried", audit.retried);
     assert!(world.api().status().await.unwrap().term > term);
 

@@ -50,7 +50,8 @@ fn cap_memory(node: &Guarded) -> u64 {
     status_kib(node.pid, "VmHWM")
 }
 
-/// Returns the first result that takes less than a second. Other tests can delay a single try.
+/// Repeats a call up to ten times, and returns the result of the first call that takes less than a second. A single
+/// call can be slow because of other tests.
 async fn within_a_second<T>(case: &str, call: impl AsyncFn() -> T) -> T {
     for _ in 0..10 {
         let began = Instant::now();
@@ -257,7 +258,7 @@ async fn ten_times_each_size_and_count_is_rejected_within_a_second() {
     assert!(status_kib(node.pid, "VmHWM") < before + GROWTH_KIB_MAX);
 }
 
-/// Makes calls until this many have been rejected as overload, and returns those that are still in progress.
+/// Runs the calls concurrently until `rejected` of them have failed as overloaded. Returns the calls still in progress.
 async fn overload<F: Future<Output = Result<(), Status>>>(
     calls: impl Iterator<Item = F>,
     rejected: usize,
@@ -323,7 +324,7 @@ async fn a_tenant_that_asks_for_ten_times_its_share_leaves_slots_to_others() {
             let mut stream = callers::send(node.http, &upload).await.unwrap();
             uploads.push(async move { callers::response_head(&mut stream).await.unwrap() });
         }
-        // The first uploads can reach their deadline on a busy machine.
+        // Skip responses with status 408, because the first uploads can time out on a busy machine.
         let (status, head) = uploads
             .by_ref()
             .filter(|(status, _)| std::future::ready(*status != 408))

@@ -61,7 +61,7 @@ fn every_relative_link_leads_to_a_file_and_heading() {
 #[test]
 fn the_runbook_links_only_to_files_in_the_debian_package() {
     let runbook = fs::read_to_string(root().join("deploy/runbook.md")).unwrap();
-    // `deploy/debian/build` installs these next to the runbook. An empty name is the runbook itself.
+    // The files that `deploy/debian/build` installs next to the runbook. The empty name is a link within the runbook.
     let installed = ["", "runbook.sh", "config/node.toml"];
 
     let files = relative_links(&runbook).map(|link| link.split('#').next().unwrap());

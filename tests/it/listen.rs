@@ -63,7 +63,7 @@ impl Terminal {
         .await
     }
 
-    /// Sends Ctrl-C, and returns the event after which to resume.
+    /// Stops the listener with Ctrl-C, and returns the event id that it prints for resuming with `--after`.
     async fn end(mut self) -> String {
         self.process.signal(Signal::Int);
         let status = self.process.end(SOON).await.unwrap();
@@ -278,7 +278,7 @@ async fn a_node_that_stops_sends_whoever_waits_to_another_one() {
     let (mut waits, mut looks) = (api.events(), api.events());
 
     let (refused, ()) = tokio::join!(waits.list(waiting(15)), async {
-        // Both calls use the same connection, so the node has received the other call when this one returns.
+        // Both calls share a connection, so once this immediate call returns, the node has received the long poll too.
         looks.list(waiting(0)).await.unwrap();
         world.cluster.node(node).process().signal(Signal::Term);
     });

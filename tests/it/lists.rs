@@ -156,7 +156,7 @@ async fn pages_neither_lose_nor_repeat_a_row_while_others_write() {
     let (rows, _) = attempts(&api, &of_acme()).await;
     let before: BTreeSet<String> = rows.into_iter().map(|attempt| attempt.attempt).collect();
     assert_eq!(before.len(), 400);
-    // A later event that marks the time.
+    // Deliver one more event. The start of its attempt is the end time for the lists below.
     api.publish(event("acme", "orders.mark", "{}")).await.unwrap();
     settled(&api, &world.endpoints, SOON).await.unwrap();
     let last = attempts(&api, &of_acme()).await.0[0].started;

@@ -109,7 +109,7 @@ async fn a_node_that_was_removed_while_it_was_away_ends_and_stays_away() {
     let api = cluster.api(1);
     cluster.kill(3);
     cluster.leader_among(&[1, 2]).await;
-    // Node 3 is not reported as unresponsive while it may still hold a lease.
+    // Wait until node 3 is reported as unresponsive, which happens only after its lease has expired.
     eventually("the cluster misses node 3", SOON, || async {
         let status = api.status().await.map_err(|status| status.to_string())?;
         let silent = status.members.iter().any(|member| member.live == Some(false));
@@ -168,7 +168,7 @@ async fn a_removal_right_after_another_member_died_does_not_stop_the_cluster() {
     let hook = world.webhook("acme", "hook", Behaviour::default()).await;
 
     world.cluster.kill(others[0]);
-    // This may be accepted or rejected, because the dead node counts as live until its lease expires.
+    // The removal may be accepted or rejected, because the dead node counts as live until its lease expires.
     remove(&api, others[1]).await.ok();
     eventually("the leader misses the dead node", SOON, || async {
         let status = api.status().await.map_err(|status| status.to_string())?;

@@ -62,7 +62,7 @@ async fn the_metrics_count_what_was_done() {
     }
     world.arrived(&hook, 10).await;
 
-    // The last outcomes may not be in the log yet.
+    // Poll the metrics, because the last attempts may not be recorded in the log yet.
     eventually("all ten are counted", SOON, || async {
         let texts = scraped(&world).await?;
         let counts = [
@@ -82,7 +82,7 @@ async fn the_metrics_count_what_was_done() {
         wrong.is_empty().then_some(()).ok_or(wrong.join("; "))
     })
     .await;
-    // Labels have a fixed set of values, so a tenant or a destination must never be one.
+    // Each label must have a fixed set of values, so no tenant or destination name may appear as a label value.
     let all = scraped(&world).await.unwrap().join("\n");
     assert!(
         !all.contains("acme") && !all.contains("orders"),
@@ -90,8 +90,8 @@ async fn the_metrics_count_what_was_done() {
     );
 }
 
-/// Does everything that changes a metric: a success, a transient and a permanent failure, a rejected event, a duplicate
-/// and a replay.
+/// Generates activity for the metrics: a success, a transient and a permanent failure, a rejected event and a
+/// duplicate.
 async fn work(world: &mut World) {
     let well = world.webhook("acme", "well", Behaviour::first(1, 500)).await;
     let ill = world
@@ -154,7 +154,7 @@ async fn scraped(world: &World) -> Result<Vec<String>, String> {
     Ok(texts)
 }
 
-/// Parses metrics as a collector does.
+/// Parses metrics pages, and returns the type and label names of each metric.
 fn figures(texts: &[String]) -> BTreeMap<String, Figure> {
     let mut found: BTreeMap<String, Figure> = BTreeMap::new();
     for line in texts.iter().flat_map(|text| text.lines()) {

@@ -11,7 +11,7 @@ use harness::load::{Load, Plan};
 
 use crate::world::{SOON, World};
 
-/// Enough for each node to own some.
+/// Enough destinations for each node to own some of them.
 const DESTINATIONS: usize = 24;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -23,7 +23,7 @@ async fn shards_that_move_while_deliveries_run_duplicate_none() {
     let ended = world.cluster.node(away).terminate(SOON).await;
     assert_eq!(ended.code(), Some(0));
     world.cluster.ready().await;
-    // Slow enough that attempts are in flight whenever a shard moves.
+    // The receiver responds slowly, so that attempts are in flight whenever a shard moves.
     let slow = Behaviour::slow(Duration::from_millis(30));
     let mut hooks = Vec::new();
     for number in 0..DESTINATIONS {

@@ -1,4 +1,4 @@
-//! Destination settings that the release 9aaaee1 cannot use are rejected until the data format is raised.
+//! Destination settings that release 9aaaee1 cannot use are rejected until the cluster's data format is raised.
 
 use harness::cluster::{Cluster, Shape};
 use harness::process::pushrail;

@@ -27,7 +27,7 @@ async fn a_destination_that_fails_and_recovers_is_told_of_once_under_two_leaders
 
     api.publish(event("acme", "orders.made", "{}")).await.unwrap();
     world.arrived(&desk, 1).await;
-    // The notice would be repeated if the leader died before it recorded the attempt.
+    // Wait until the notice's delivery is recorded. It would be sent again if the leader died before that.
     harness::audit::settled(&api, std::slice::from_ref(&desk), SOON)
         .await
         .unwrap();

@@ -79,7 +79,7 @@ fn numbered(key: &str, numbers: Range<u64>) -> Vec<v1::NewEvent> {
     numbers.map(keyed).collect()
 }
 
-/// The numbers in each request to `/batches` that got this status.
+/// Returns the payload numbers of each request to `/batches` that got this status.
 fn requests(world: &World, status: u16) -> Vec<Vec<u64>> {
     let requests = world.receiver.requests_to("/batches");
     let requests = requests.iter().filter(|request| request.answered == Some(status));
@@ -170,8 +170,8 @@ async fn the_wait_of_a_batch_counts_from_acceptance() {
     });
     let key = r#"{"access_key_id":"id","secret_access_key":"secret"}"#;
     destination(&api, "s3", settings.to_string(), key).await;
-    // With alternating types, each event is a separate object. If the batch delay restarted for each, this would take
-    // 160 s.
+    // Alternating event types put each event in a separate object. If the batch wait of 8 s restarted for each object,
+    // delivery would take 160 s.
     let mut events = numbered("a", 0..20);
     for event in events.iter_mut().step_by(2) {
         "order.sent".clone_into(&mut event.event_type);

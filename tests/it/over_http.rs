@@ -31,11 +31,12 @@ pub(crate) fn run(command: &mut Command) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
-/// Returns a folder that `install` has filled. It is kept between runs until the list changes.
+/// Returns a folder in which `install` has installed the packages of the file `list`. The folder is reused between test
+/// runs until that file changes.
 fn kept(list: &str, install: impl Fn(&Path)) -> PathBuf {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("http-{list}"));
     let list = here().join(list);
-    // Tests run in parallel.
+    // Lock the folder, because tests that run in parallel may need the same packages.
     let lock = File::create(folder.with_extension("lock")).unwrap();
     lock.lock().unwrap();
     let installed = folder.join("installed");
@@ -87,8 +88,8 @@ async fn no_input_makes_a_node_fail_or_answer_otherwise_than_documented() {
     let log = folder.path().join("log");
     let python = python("fuzz-packages.txt").join("python");
     let is_root = fs::metadata("/proc/self").unwrap().uid() == 0;
-    // The fuzzer creates destinations, so it runs in a network namespace that has only loopback. All its processes exit
-    // with the first one.
+    // The fuzzer creates destinations, so it runs in a network namespace that has only loopback. It also gets a PID
+    // namespace, so that all its processes exit when the first one does.
     let alone = if is_root { "--net" } else { "--map-root-user --net" };
     let inside = "setpriv --pdeathsig KILL -- unshare --pid --fork --kill-child --";
     let words = [alone, inside].into_iter().flat_map(str::split_whitespace);
@@ -114,7 +115,8 @@ async fn a_generated_python_client_publishes_and_lists() {
     let folder = world.cluster.directory();
     let (openapi, config) = (folder.join("openapi.json"), folder.join("generator.yaml"));
     fs::write(&openapi, document).unwrap();
-    // The generator does not support NDJSON, and by default it formats its code with another program.
+    // Treat NDJSON as binary data, because the generator does not support it. Also disable the hooks that would run an
+    // external code formatter.
     let overrides =
         "content_type_overrides: {application/x-ndjson: application/octet-stream}\npost_hooks: []\n";
     fs::write(&config, overrides).unwrap();

@@ -60,7 +60,7 @@ async fn killed_in_mid_attempt(mut world: World, owner: u64) {
         gap < Duration::from_secs(5),
         "the next attempt came after {gap:?}"
     );
-    // The first attempt was never recorded, so this one has the same number and a later epoch.
+    // The killed owner never recorded its attempt, so the repeated attempt has the same number and a later epoch.
     assert_eq!(attempt.number, 1);
     assert_ne!(attempt.node, owner);
     assert!(attempt.epoch > epoch, "epoch {} after {epoch}", attempt.epoch);

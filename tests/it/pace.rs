@@ -61,7 +61,8 @@ async fn a_test_that_succeeds_ends_the_pauses_whichever_node_sends_it() {
     let hook = world
         .webhook_with("acme", "hook", Behaviour::always(500), |hook| {
             hook.waits = vec![Duration::from_secs(1); 49];
-            // A pause never exceeds the longest retry delay.
+            // Add one long retry delay, because the pause between probes never exceeds the destination's longest retry
+            // delay.
             hook.waits.push(Duration::from_secs(30));
         })
         .await;
@@ -69,7 +70,8 @@ async fn a_test_that_succeeds_ends_the_pauses_whichever_node_sends_it() {
     for _ in 0..30 {
         api.publish(event("acme", "hook.made", "{}")).await.unwrap();
     }
-    // The pauses double. Once a pause of four seconds has ended, the next lasts eight.
+    // The pause between probes of a failing destination doubles each time. Wait until a pause of four seconds has
+    // ended, so that the next pause lasts eight.
     eventually("it waits between single events", SOON, || async {
         let requests = world.receiver.requests_to(&hook.path);
         let gaps = requests.windows(2).map(|two| two[1].at - two[0].at);

@@ -50,7 +50,7 @@ async fn a_node_that_asks_and_is_not_reached_loses_its_shards_and_is_not_ready()
         .await;
     let api = world.cluster.api(leader);
 
-    // The node's own requests still reach the leader and get responses.
+    // Block only the leader's requests to the node. The node's own requests still reach the leader and get responses.
     world.cluster.network().cut(leader, deaf);
     let kind = format!("{}.made", hook.destination);
     api.publish(event("acme", &kind, "{}")).await.unwrap();
@@ -101,7 +101,7 @@ async fn cut_off(mut world: World, lonely: u64) -> CutOff {
     })
     .await;
 
-    // When: it is cut off.
+    // When: the node is cut off from the other nodes.
     let cut = Instant::now();
     world.cluster.network().isolate(lonely);
     let refused = world
@@ -145,21 +145,21 @@ async fn cut_off(mut world: World, lonely: u64) -> CutOff {
     world.cluster.ready().await;
     world.cluster.level().await;
 
-    // Then: it stopped sending in time.
+    // Then: the isolated node stopped sending within its lease.
     let last = lonely_sent.iter().map(|(at, _)| *at).max().unwrap();
     let went_on = last.saturating_duration_since(cut);
     assert!(
         went_on < LEASE_AND_SLACK,
         "it sent for {went_on:?} after it was cut off"
     );
-    // It accepted no events, and did not claim to be up to date.
+    // The isolated node accepted no events, and did not claim to be up to date.
     assert_eq!(refused.code(), Code::Unavailable, "{refused:?}");
     assert!(accepted(&refused).is_some(), "{refused:?}");
     assert!(refused_after < Duration::from_millis(5500), "{refused_after:?}");
     assert_eq!(stale.code(), Code::NotFound, "{stale:?}");
     assert_eq!(cut_read.code(), Code::Unavailable, "{cut_read:?}");
     assert_eq!(old_read.unwrap().event.unwrap().event, acknowledged[0].event);
-    // The other nodes delivered its backlog, and repeated only the attempts that it could not record.
+    // The other nodes delivered the isolated node's backlog, and repeated only the attempts that it could not record.
     let audit = world.audit(&world.cluster.api(lonely), &acknowledged).await;
     audit.assert_clean();
     assert_eq!(audit.delivered, all);
@@ -178,8 +178,8 @@ async fn cut_off(mut world: World, lonely: u64) -> CutOff {
         "sent again without need: {:?}",
         twice.difference(&unrecorded)
     );
-    // Deliveries that were settled during the partition stayed settled. The only new event that may appear is the one
-    // whose outcome the isolated node reported as unknown.
+    // Deliveries that were settled during the partition were not sent again. At most one new event may appear: the one
+    // that was published to the isolated node, if that node reported its acceptance as unknown.
     let mut taken = world.receiver.taken(&hook.path);
     let surfaced = taken.keys().filter(|id| !taken_before.contains_key(*id)).count();
     let may = usize::from(accepted(&refused) == Some(Accepted::Unknown));

@@ -15,7 +15,7 @@ use crate::world::{SOON, World};
 async fn a_pause_acknowledged_by_one_node_holds_while_another_delivers() {
     let mut world = World::three().await;
     let owner = world.cluster.follower().await;
-    // One attempt at a time, so that at most one request is still in flight after an acknowledgement.
+    // Allow one attempt at a time, so that at most one request is still in flight when a pause is acknowledged.
     let hook = world
         .webhook_owned_by(owner, "acme", Behaviour::default(), |hook| hook.concurrency = 1)
         .await;
@@ -108,8 +108,8 @@ async fn a_pause_waits_for_an_owner_that_stands_still_until_its_lease_is_over() 
         .await;
     marked(&world, &marker, 0).await;
 
-    // An unresponsive owner may hold a lease for up to two seconds, and is only certain to have stopped after that. It
-    // renewed the lease at most a little over 300 ms before it was frozen.
+    // The pause must wait for the frozen owner's lease of two seconds to expire, because only then has the owner
+    // certainly stopped. The owner last renewed its lease at most a little over 300 ms before it was frozen.
     assert!(
         waited > Duration::from_millis(1200),
         "acknowledged after {waited:?}"
@@ -162,7 +162,8 @@ async fn a_pause_while_an_attempt_is_under_way_stops_its_window_too() {
     assert_eq!(taken.get(&receipt.event), Some(&1));
 }
 
-/// Makes the marker's owner deliver twenty events. This shows that it is active and would have sent any others too.
+/// Delivers twenty events to the destination `marker`. Their arrival shows that the marker's owner is running, and
+/// would have sent the events of its paused destination if it ignored the pause.
 async fn marked(world: &World, marker: &Endpoint, round: usize) {
     let name = format!("marker-{round}");
     let load = Load::start(

@@ -196,7 +196,7 @@ async fn an_unknown_code_that_repeats_splits_the_batch_and_keeps_the_order_of_a_
 
     let events = publish_events(&api, (0..100).map(keyed).collect()).await;
 
-    // The first event fails once with its batch. All further failures are those of the bad event.
+    // The batch's first failure is recorded for its first event. All later failures belong to the bad event, number 70.
     failed(&api, 3).await;
     let attempts = attempts(&api).await;
     let failures = attempts.iter().filter(|attempt| attempt.failure.is_some());

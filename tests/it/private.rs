@@ -16,7 +16,8 @@ use crate::terminal::{Terminal, has};
 use crate::world::{SOON, World};
 
 const MARKER: &str = "Zq7xV3mK9pLw2RtY";
-/// A marker in a payload from before the tenant became private. It proves that the search can find plaintext.
+/// A string in a payload that is published before the tenant enables private payloads. Finding it proves that the
+/// search of the nodes' files can detect plaintext.
 const PUBLIC: &str = "Hb5nC8dF1gJs6AeU";
 pub(crate) const OLD_KEY: &str = "old:MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=";
 pub(crate) const NEW_KEY: &str = "new:ZmVkY2JhOTg3NjU0MzIxMGZlZGNiYTk4NzY1NDMyMTA=";
@@ -116,7 +117,7 @@ async fn a_private_payload_is_delivered_retried_and_replayed_and_nowhere_in_plai
     for address in world.cluster.http_addresses() {
         assert!(!http::get(address, "/metrics").await.unwrap().1.contains(MARKER));
     }
-    // A backup is the same snapshot that another node would receive.
+    // Take a backup to search as well. It has the same files as a snapshot that is sent to another node.
     terminal.runs("pushrail cluster backup --to snapshot");
     terminal.runs(
         "pushrail cluster restore --from snapshot --data-dir copy --without-keys \

@@ -1,5 +1,5 @@
-//! If the process log has no working reader or no space, lines are dropped and counted. Nodes keep serving and stop on
-//! request, and no command panics.
+//! Tests nodes whose stderr is full, closed or not being read. Log lines are dropped and counted, the nodes keep
+//! serving and stop on request, and no command panics.
 
 use std::fs::File;
 use std::io::{Write as _, pipe};
@@ -24,7 +24,7 @@ struct Pipe {
 }
 
 impl Pipe {
-    /// `reader` is a shell command whose stdin is the pipe.
+    /// Creates a named pipe, and starts the shell command `reader` with the pipe as its stdin.
     fn to(reader: &str) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("pipe");
@@ -107,7 +107,7 @@ async fn nodes_serve_while_the_reader_of_their_log_reads_nothing() {
     serves(World::of(shape).await).await;
 }
 
-/// Outputs that are closed or full.
+/// Returns two outputs that reject writes: a full device and a closed pipe.
 fn outputs() -> [Stdio; 2] {
     let full = File::options().write(true).open("/dev/full").unwrap();
     let (reader, closed) = pipe().unwrap();
@@ -154,7 +154,7 @@ async fn no_command_panics_where_its_output_is_not_taken() {
 fn a_node_that_cannot_start_ends_also_where_its_reason_is_not_read() {
     let (reader, mut stuck) = pipe().unwrap();
     let stderr = stuck.try_clone().unwrap();
-    // This is more than the pipe holds, so the thread blocks until the reader closes it.
+    // Write more than the pipe can hold, so that the pipe stays full until its read end is closed.
     std::thread::spawn(move || stuck.write_all(&[b'x'; 1 << 20]));
 
     let asked = Instant::now();

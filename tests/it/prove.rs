@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 
 use harness::process::{beside, pushrail};
 
-/// The backup workload finds none of the deliberate bugs, and would slow the search for them.
+/// Selects all workloads except backups, which find none of the deliberate bugs and would slow the search.
 const WITHOUT_BACKUPS: &str = "--workload=publish,settings,letters,reads";
 
-/// Unoptimised nodes can sustain this rate. At a higher one, draining the backlog takes longer than the run.
+/// A publish rate that unoptimised nodes can sustain. At a higher rate, draining the backlog outlasts the run.
 const RATE: &str = "--rate=100";
 
 /// Runs `pushrail-jepsen run` on this binary. The history is kept if the run fails.
@@ -60,7 +60,8 @@ fn is_valid(args: &[&str]) {
     assert!(said.contains("kept    A restored backup"), "{said}");
 }
 
-/// A wrapper script replaces `pushrail`, and resumes the cluster when it should only show a preview.
+/// Checks that the suite detects a restored cluster that sends too early. A wrapper script around `pushrail` turns
+/// `--dry-run` into `--yes`, so that a preview really resumes the cluster.
 #[test]
 fn a_restored_cluster_that_sends_is_found() {
     let directory = tempfile::tempdir().unwrap();
@@ -119,7 +120,7 @@ fn finds(bug: &str, faults: &str, time: &str, said: &[&str]) {
 
 #[test]
 fn an_acknowledgement_before_the_commit_is_found() {
-    // This bug appears only when a leader is cut off, and not every time.
+    // The bug `ack-before-commit` shows only when a leader is cut off, and not every time, so the run is long.
     finds("ack-before-commit", "partition", "40s", &["BROKEN"]);
 }
 
@@ -135,7 +136,7 @@ fn a_lost_outcome_is_found() {
 
 #[test]
 fn a_node_without_a_lease_is_found() {
-    // This bug appears only if a node has retries scheduled when it is cut off.
+    // The bug `no-lease` shows only if a node has retries scheduled when it is cut off, so the run is long.
     finds(
         "no-lease",
         "partition",

@@ -1,4 +1,4 @@
-//! Events can be published through any node, and each acknowledgement belongs to its event.
+//! Events can be published through any node, and each acknowledgement describes the right event.
 
 use std::time::{Duration, Instant};
 
@@ -230,7 +230,8 @@ async fn without_a_quorum_publishing_is_refused_in_time_and_what_is_said_of_it_i
         let refused = answer.unwrap_err();
         assert_eq!(refused.code(), Code::Unavailable, "{refused:?}");
         assert!(reason(&refused).is_some(), "{refused:?}");
-        // A client that follows this hint must not publish the event twice.
+        // The error may suggest a retry only if the event was certainly not accepted. Otherwise a client that retries
+        // could publish the event twice.
         assert_eq!(
             retry_after(&refused).is_some(),
             accepted(&refused) == Some(Accepted::No),

@@ -160,8 +160,8 @@ async fn no_tenant_sees_another_s_event_nor_is_a_token_guessed() {
     assert_eq!(made_up.code(), Code::InvalidArgument);
 }
 
-/// Nagle's algorithm delays a small response until the caller acknowledges the previous one, which takes 40 ms. The
-/// fastest of many calls reveals this, however busy the machine is.
+/// Checks that Nagle's algorithm is off. It would delay a small response until the caller acknowledges the previous
+/// one, which takes 40 ms. The test uses the fastest of many calls, so that a busy machine does not affect it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_small_answer_is_not_held_back() {
     let mut world = World::three().await;

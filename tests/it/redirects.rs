@@ -17,7 +17,7 @@ const SAVED: u16 = 303;
 
 struct Shop {
     world: World,
-    /// The API, and the console of a node that requires no key.
+    /// A client for the API and the operator console. The node requires no API key.
     console: Browser,
     portal: Browser,
 }
@@ -67,8 +67,8 @@ fn fields(prefix: &str, object: &Value) -> Vec<(String, String)> {
         .collect()
 }
 
-/// Returns for each type its settings, its credential, and changes that redirect the credential. These destinations
-/// have no routes, so nothing is sent to them.
+/// Returns, for each destination type, its name, settings, credential, and changes of settings that would send the
+/// credential to another address. These destinations have no routes, so nothing is sent to them.
 fn types() -> Vec<(&'static str, Value, Value, Value)> {
     let (url, other) = ("https://127.0.0.1:1/", "https://127.0.0.1:2/");
     let password = json!({ "user": "ann", "password": "typed-secret" });
@@ -100,7 +100,7 @@ fn types() -> Vec<(&'static str, Value, Value, Value)> {
             urls(&["nats://127.0.0.1:1", "nats://127.0.0.1:1,nats://127.0.0.1:2"])),
         ("s3", json!({ "bucket": "events" }), aws, region.clone()),
         ("gcs", json!({ "bucket": "events" }), google, endpoint),
-        // Its address is part of its secret.
+        // An Azure destination's address is part of its credential, so no setting can redirect the credential.
         ("azure_blob", json!({ "container": "events" }), azure, json!([])),
         ("postgres", json!({ "url": "postgres://127.0.0.1:1/d", "table": "t" }), password.clone(),
             urls(&["postgres://127.0.0.1:2/d", "postgres://127.0.0.1:2/d?sslmode=require"])),
@@ -205,7 +205,7 @@ async fn a_webhook_keeps_its_signing_secrets_and_only_its_headers_are_needed_aga
 async fn each_server_gets_only_its_own_password_while_a_destination_moves() {
     let shop = Shop::open().await;
     let (old, new) = (&shop.world.receiver, Receiver::start().await);
-    // A rejected password makes Pushrail try the previous ones.
+    // The new server rejects every password, which makes Pushrail try any previous passwords that it still has.
     new.script("/", Behaviour::always(401));
     let settings = json!({ "url": old.url("/"), "table": "t", "batch": { "wait": "0s" } });
     shop.create(

@@ -19,7 +19,7 @@ use serde_json::Value;
 
 use crate::world::SOON;
 
-/// Explanations, which may be reworded.
+/// Fields with explanatory text, whose wording may change between versions.
 const PROSE: [&str; 2] = ["why", "disabled_why"];
 /// Fields that depend on the time or on the node.
 const OF_THE_MOMENT: [&str; 5] = ["age", "applied", "applied_index", "owner_node", "next_page_token"];
@@ -70,7 +70,8 @@ async fn what_a_release_stored_opens_whole() {
     }
 }
 
-/// Starts the nodes on their old addresses. The offset `ahead` sets their clocks to the time of the stored data.
+/// Starts a release's nodes on their original addresses. Their clocks are offset by `ahead` seconds, so that they show
+/// the time at which the data was stored.
 fn opened(kept: tempfile::TempDir, ahead: i64) -> Cluster {
     let keys = kept.path().join("keys");
     let settings = [
@@ -127,7 +128,8 @@ fn told(servers: &str) -> BTreeMap<String, Vec<Value>> {
     all
 }
 
-/// The keys, events and jobs that format 2 added, and the same data over HTTP, under the headings of `expected.jsonl`.
+/// Returns the API keys, events and jobs that data format 2 added, and the tenants' lists over HTTP. The results are
+/// keyed by the headings in `expected.jsonl`.
 async fn told_of_format_2(servers: &str, http: SocketAddr) -> BTreeMap<String, Vec<Value>> {
     let over_http = async |path: String| get(http, &format!("/v1/tenants/{path}")).await.unwrap().1;
     let mut all = BTreeMap::from([("(all)".to_owned(), values(&run(servers, "keys list -o json")))]);
@@ -151,7 +153,7 @@ async fn told_of_format_2(servers: &str, http: SocketAddr) -> BTreeMap<String, V
     all
 }
 
-/// Checks that some node still has each metric, given as lines of name and type.
+/// Checks that each metric in `released`, a list of lines with a name and a type, is still exported by some node.
 async fn has_metrics(cluster: &mut Cluster, released: &str) {
     let addresses = cluster.http_addresses();
     eventually("every released metric is there", SOON, || async {
@@ -167,7 +169,8 @@ async fn has_metrics(cluster: &mut Cluster, released: &str) {
     .await;
 }
 
-/// Resumes the destinations that 9aaaee1 left paused. Their events arrive in order, transformed and decrypted.
+/// Resumes the destinations that are paused in the data of release 9aaaee1, and checks that their events arrive in
+/// order, transformed and decrypted.
 async fn sends_what_waited(servers: &str) {
     let receiver = Receiver::on(Port::exactly(RELEASED_RECEIVER)).await;
     for (tenant, destination, expected) in [

@@ -18,7 +18,7 @@ use crate::world::SOON;
 pub(crate) async fn same_state_everywhere(cluster: &mut Cluster) {
     cluster.level().await;
     // Order: freeze all nodes, and then shut them down one at a time. A node that shuts down tries to hand over its
-    // shards. Without a majority it cannot commit that, so no state changes.
+    // shards. Without a majority it cannot commit the handover, so no node's state changes.
     for id in cluster.ids() {
         cluster.freeze(id);
     }
@@ -38,7 +38,7 @@ pub(crate) async fn same_state_everywhere(cluster: &mut Cluster) {
     let mut digests = Vec::new();
     for id in cluster.ids() {
         let state = state_of(&cluster.node(id).data_dir());
-        // The kernel may release the lock shortly after the process has exited.
+        // Retry, because the kernel may release RocksDB's file lock only shortly after the process has exited.
         let store = eventually("the state can be opened", SOON, || async {
             RocksStore::open(&state, &RocksOptions::default()).map_err(|error| error.to_string())
         })

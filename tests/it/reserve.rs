@@ -1,4 +1,4 @@
-//! The disk reserve, and small file systems that really fill up.
+//! Tests the disk reserve, and nodes on small file systems that really fill up.
 
 use std::fs;
 use std::io::Write as _;
@@ -86,7 +86,7 @@ async fn a_full_disk_stops_only_its_node_and_everything_comes_back_with_the_spac
     let terminal = Terminal::of(&mut world);
 
     third.fill(64);
-    // This may be rejected if node 3 is the leader.
+    // This publish makes node 3 write to its full disk. The call may fail if node 3 is the leader.
     world
         .api()
         .publish(event("acme", "hook.made", incompressible(1, 100_000)))
@@ -102,7 +102,7 @@ async fn a_full_disk_stops_only_its_node_and_everything_comes_back_with_the_spac
         "the disk has only",
     );
     terminal.says(PUBLISH, "evt_").await;
-    // A supervisor tries again while the disk is still full.
+    // Restart the node while its disk is still full, as a supervisor would.
     world.cluster.restart(3);
     assert_eq!(
         world.cluster.node(3).process().end(SOON).await.unwrap().code(),
@@ -171,7 +171,7 @@ async fn deleted_events_free_their_space_while_the_disk_is_at_its_reserve() {
     for tenant in ["acme", "removed"] {
         api.pause(tenant, "hook").await.unwrap();
     }
-    // Each tenant has 4 MiB, and all share the same files.
+    // Publish 4 MiB for each tenant, interleaved, so that the tenants' payloads share the same files.
     let tenants = ["acme", "expired", "discarded", "removed"];
     for (seed, tenant) in (0..).zip(tenants.repeat(EVENTS)) {
         let large = event(tenant, "hook.made", incompressible(seed, 256 * 1024));
@@ -267,7 +267,7 @@ async fn on_a_small_disk(shape: Shape, id: u64) -> (World, SmallDisk) {
     (world, disk)
 }
 
-/// A file system of 64 MiB in the mount namespace of a process. It is removed when the process exits.
+/// A file system of 64 MiB, mounted in the namespace of a helper process. It disappears when that process exits.
 struct SmallDisk {
     root: PathBuf,
     _holder: Process,
@@ -308,7 +308,7 @@ impl SmallDisk {
         filler.set_len(length - (mebibytes << 20)).unwrap();
     }
 
-    /// Makes a filler file use this much space, or all that is free.
+    /// Writes a filler file of this size, or fills the disk if less space is free.
     fn fill(&self, mebibytes: usize) {
         if let Err(error) = fs::write(self.root.join("filler"), vec![1; mebibytes << 20]) {
             assert_eq!(error.kind(), std::io::ErrorKind::StorageFull);

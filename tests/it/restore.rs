@@ -100,7 +100,8 @@ async fn a_drill_beside_the_live_cluster_reaches_nobody_and_delivers_everything_
         .unwrap();
     assert_eq!(terminal.json("pushrail cluster status")["shards_unowned"], 1024);
     assert_eq!(world.receiver.requests().len(), 0);
-    // A new leader of the live cluster assigns higher ids than the leader of the restored copy would.
+    // Force an election in the original cluster, and publish an event there. Its id is higher than the ids that the
+    // restored copy would assign if it simply continued from the backup.
     let leader = world.cluster.leader().await;
     world.cluster.check();
     world.cluster.kill(leader);
@@ -173,7 +174,7 @@ async fn a_survivor_whose_log_is_damaged_gives_its_state_on_request() {
     assert!(world.arrived(&hook, 1).await.contains_key(&acknowledged));
 }
 
-/// Kills all nodes while only the leader's log has an event. Returns the leader and the event's type.
+/// Kills all nodes at a moment when an event is only in the leader's log. Returns the leader and the event's type.
 async fn lose_the_majority_under_a_publish(cluster: &mut Cluster, terminal: &Terminal) -> (u64, String) {
     for round in 0..5 {
         let (leader, event_type) = (cluster.leader().await, format!("uncommitted{round}"));
@@ -184,7 +185,8 @@ async fn lose_the_majority_under_a_publish(cluster: &mut Cluster, terminal: &Ter
             .publish(event("acme", &event_type, "{}"))
             .await
             .unwrap_err();
-        // On a slow machine the leader may have noticed the loss first.
+        // Check that the event reached the leader's log. On a slow machine, the leader may have noticed the loss of its
+        // followers first, and the loop then tries again.
         if terminal
             .output(&format!("grep -rq {event_type} node-{leader}/log"))
             .status

@@ -28,7 +28,7 @@ pub(crate) async fn seconds_later(world: &mut World, seconds: i64) {
     world.cluster.ready().await;
 }
 
-/// Waits until a node's explanation of an event meets a condition, and returns it.
+/// Waits until a node's explanation of an event meets the condition `wanted`.
 async fn told(
     api: &ApiClient,
     event: &str,

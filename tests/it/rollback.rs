@@ -1,4 +1,4 @@
-//! A node whose data directory is replaced by an older copy, as when a virtual machine is reverted to a snapshot.
+//! Tests a node whose data directory is replaced by an older copy, as when a virtual machine is reverted to a snapshot.
 
 use std::fs;
 use std::process::Command;
@@ -36,7 +36,8 @@ async fn a_copy_of_a_running_node_is_rejected_until_the_operator_replaces_it() {
     is_rejected_until_replaced(&mut cluster, node).await;
 }
 
-/// Only the leader knows what a follower has acknowledged, so a loaded machine must not cause an election.
+/// Starts a cluster with long election timeouts. Only the current leader knows what a follower has acknowledged, so an
+/// election on a busy machine would hide that the follower's data is outdated.
 async fn with_a_lasting_leader() -> Cluster {
     let shape = Shape::three().set("raft.election_min=5s");
     Cluster::start(shape.set("raft.election_max=6s")).await

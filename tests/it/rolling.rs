@@ -23,7 +23,7 @@ async fn nodes_stopped_and_restarted_one_by_one_fail_no_publish_and_repeat_nothi
 async fn roll(first: impl AsyncFn(&mut World, u64)) {
     let mut world = World::three().await;
     for tenant in ["acme", "globex", "initech"] {
-        // Slow receivers have attempts in flight whenever their shard moves.
+        // The receivers respond slowly, so that attempts are in flight whenever a shard moves.
         for (destination, takes) in [("orders", 20), ("parcels", 500)] {
             let answer = Behaviour::slow(Duration::from_millis(takes));
             world.webhook(tenant, destination, answer).await;
@@ -37,7 +37,8 @@ async fn roll(first: impl AsyncFn(&mut World, u64)) {
     let mut acknowledged = Vec::new();
 
     for node in ids {
-        // Start new publishers each time, so that some call this node first. A client stays with a node that responds.
+        // Start new publishers in each round, so that some are connected to the node that is about to stop. An existing
+        // client would stay with the node that it last switched to.
         let publishers = Publishers::start(
             &format!("round-{node}"),
             12,

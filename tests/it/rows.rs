@@ -37,7 +37,7 @@ pub(crate) async fn publish(api: &ApiClient, payloads: impl IntoIterator<Item = 
     publish_events(api, events.collect()).await
 }
 
-/// Publishes complete events at once, and returns their ids.
+/// Publishes these events in one call, and returns their ids.
 pub(crate) async fn publish_events(api: &ApiClient, events: Vec<v1::NewEvent>) -> Vec<String> {
     let request = v1::PublishBatchRequest { events };
     let answer = api.publisher().publish_batch(request).await.unwrap();

@@ -6,7 +6,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::{Command, Output};
 
-/// Runs a copy of the script with stubs for all tools. `cargo` and `rustup` are the scripts of those two stubs.
+/// Runs a copy of `tests/run` with stubs in place of all tools. The arguments `cargo` and `rustup` are the shell code
+/// of the stubs with those names.
 fn judged(args: &[&str], cargo: &str, rustup: &str) -> Output {
     let checkout = tempfile::tempdir().unwrap();
     let from = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
@@ -63,7 +64,7 @@ fn judged(args: &[&str], cargo: &str, rustup: &str) -> Output {
 
 #[test]
 fn a_tool_that_cannot_be_installed_fails_the_step_that_installs_it() {
-    // The missing tool is not the last one that is checked, and the one after it is installed.
+    // Make clippy the missing tool. The check after it succeeds, and that success must not hide the failure.
     let without_clippy = "case \"$1\" in clippy) exit 1 ;; esac";
 
     let judged = judged(&[], without_clippy, "exit 1");

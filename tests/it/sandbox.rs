@@ -1,4 +1,5 @@
-//! `pushrail sandbox`: starts, delivers to its page, sends the selected response, and leaves no files.
+//! Tests that `pushrail sandbox` starts, shows deliveries on its receiver's page, responds with the status selected
+//! there, and leaves no files behind.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -16,7 +17,7 @@ use crate::world::SOON;
 struct Sandbox {
     process: Process,
     about: Value,
-    /// The parent of its temporary directory.
+    /// The directory in which the sandbox creates its temporary directory.
     around: TempDir,
 }
 
@@ -26,7 +27,7 @@ impl Sandbox {
         let log = around.path().join("said");
         let temporary = around.path().join("tmp");
         fs::create_dir(&temporary).unwrap();
-        // `env` executes the program under the same process ID.
+        // Set `TMPDIR` through `env`, which executes the program under the same process ID, so signals still reach it.
         let mut all = vec![
             format!("TMPDIR={}", temporary.display()),
             pushrail().display().to_string(),

@@ -89,7 +89,7 @@ async fn a_handler_changes_the_request_within_the_guard_or_cancels_it() {
     }";
     std::fs::write(terminal.home.join("handler.js"), handler).unwrap();
     terminal.runs("pushrail destinations update hook --transform-file handler.js");
-    // The nodes may connect only to the IPv4 loopback address.
+    // The nodes may connect only to IPv4 loopback addresses, so this IPv6 URL must be rejected.
     let refused = format!(r#"{{"url":"http://[::1]:{}/"}}"#, world.receiver.address().port());
 
     let events =

@@ -13,7 +13,7 @@ use pushrail_api::v1;
 
 use crate::world::{SOON, World};
 
-/// Strings that must not appear. The test also searches for the secret's decoded bytes.
+/// Marker strings that must not appear in any log or metric. The test also searches for the secret's decoded bytes.
 const PAYLOAD: &str = "marker-payload-7f3a";
 const REPLY: &str = "marker-reply-7f3a";
 const REPLY_HEADER: &str = "marker-header-7f3a";
@@ -39,7 +39,7 @@ async fn no_log_and_no_metric_holds_anything_of_a_customers() {
         world.receiver.script(&format!("/{name}"), behaviour);
         destination(&world, name, &base).await;
     }
-    // Nothing listens there, so the outbound connection fails with an error that has access to the URL.
+    // Nothing listens on port 1, so the connection fails. The resulting error must not reveal the URL's query.
     destination(&world, "gone", "http://127.0.0.1:1").await;
 
     work(&mut world).await;
@@ -86,7 +86,7 @@ fn clean(place: &str, text: &str) {
     }
 }
 
-/// Responds with this status, and with its own body and header.
+/// Returns a script that responds with this status, and with marker strings in the body and in a header.
 fn telling(status: u16) -> Behaviour {
     Behaviour::of(move |_| Answer::Status {
         status,
@@ -119,7 +119,7 @@ async fn destination(world: &World, name: &str, base: &str) {
         ..Default::default()
     };
     api.destinations().create(request.clone()).await.unwrap();
-    // This is rejected, and the log must not contain the rejected URL.
+    // Creating a destination with a password in its URL fails, and the log must not contain the rejected URL.
     let with_user = url.replace("http://", &format!("http://{USER}:{USER}@"));
     let refused = v1::CreateDestinationRequest {
         destination: "refused".to_owned(),
@@ -149,7 +149,7 @@ async fn work(world: &mut World) {
             event.idempotency_key = format!("{KEY}-{name}-{}", api.node());
             api.publish(event.clone()).await.unwrap();
             event.payload = b"another".to_vec().into();
-            // The same key with another payload.
+            // Reusing the idempotency key with another payload is rejected.
             api.publish(event).await.unwrap_err();
         }
         // Publish an invalid event, and an event for a tenant that does not exist.
@@ -186,7 +186,7 @@ async fn work(world: &mut World) {
     .await;
     world.cluster.restart(leader);
     world.cluster.ready().await;
-    // The held requests were interrupted when their sender was killed.
+    // Release the requests that the receiver still holds. Those of the killed leader were already interrupted.
     world.receiver.release();
     for id in world.cluster.ids() {
         world.cluster.node(id).terminate(Duration::from_secs(60)).await;

@@ -15,7 +15,7 @@ use pushrail_api::v1::{DeadLetterJob, DeadLetterJobState};
 use crate::terminal::Terminal;
 use crate::world::{SOON, World};
 
-/// Waits until a job meets a condition, through any running node.
+/// Polls any running node until the job meets the condition `wanted`, and returns the job.
 async fn job_is(
     world: &World,
     job: &str,

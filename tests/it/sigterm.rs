@@ -204,7 +204,8 @@ async fn nodes_stopped_all_at_once_under_load_end_soon_and_repeat_nothing() {
     world.cluster.ready().await;
     let acknowledged = load.stop(SOON).await;
 
-    // This is far below the limit of 25 s, because no node waits for a majority that no longer exists.
+    // The shutdown takes far less than `shutdown.limit` (25 s), because no node waits for a majority that is already
+    // gone.
     assert!(took < Duration::from_secs(10), "{took:?}");
     let audit = world.audit(&world.api(), &acknowledged).await;
     audit.assert_clean();

@@ -19,7 +19,7 @@ use crate::world::{SOON, World};
 
 /// The shortest log that can be configured.
 pub(crate) const SHORT_LOG: &str = "raft.log_entries_max=100";
-/// The lowest snapshot rate that can be configured. At this rate, the data of these tests takes a few seconds.
+/// The lowest snapshot rate that can be configured. At this rate, sending a test's snapshot takes a few seconds.
 const SLOW: &str = "raft.snapshot_bytes_per_second=1MiB";
 const MIB: u64 = 1024 * 1024;
 /// The number of large events.
@@ -30,7 +30,7 @@ const QUARTER: usize = 256 * 1024;
 pub(crate) async fn figure(node: SocketAddr, name: &str) -> Result<u64, String> {
     let (_, text) = get(node, "/metrics").await?;
     let line = text.lines().find_map(|line| line.strip_prefix(name));
-    // A metric without samples is absent.
+    // A metric without samples is absent from the page, so treat a missing metric as 0.
     let value = line.map_or("0", str::trim);
     value.parse().map_err(|error| format!("{name} {value}: {error}"))
 }
@@ -69,7 +69,7 @@ pub(crate) fn arriving(data_dir: &Path) -> u64 {
     lengths.map(|file| file.len()).sum()
 }
 
-/// The metrics addresses of the other nodes.
+/// Returns the metrics addresses of all nodes that are not in `away`.
 pub(crate) fn others(world: &mut World, away: &[u64]) -> Vec<SocketAddr> {
     let ids = world.cluster.ids().into_iter().filter(|id| !away.contains(id));
     ids.map(|id| world.cluster.node(id).http_address()).collect()
@@ -98,7 +98,7 @@ async fn two_nodes_that_missed_more_than_the_log_holds_are_sent_the_state_under_
     for id in &away {
         world.cluster.kill(*id);
     }
-    // One of them has lost its disk, too.
+    // One of the two killed nodes also loses its data directory.
     fs::remove_dir_all(world.cluster.node(away[0]).data_dir()).unwrap();
     let load = Load::start(apis, World::plan("away", &world.endpoints, usize::MAX));
     outlast_the_log(&world.cluster.api(leader), &others(&mut world, &away)).await;
@@ -139,7 +139,7 @@ async fn a_copy_of_the_state_arrives_whole_whoever_is_killed_meanwhile() {
     }
     outlast_the_log(&api, &others(&mut world, &[away])).await;
 
-    // Interrupt the receiver. It keeps the part that it has already received.
+    // Kill the receiving node during the snapshot transfer. After a restart, it keeps the part that it already has.
     world.cluster.restart(away);
     has_arriving(&mut world.cluster, away, 3 * MIB).await;
     let member = api.status().await.unwrap().members;
@@ -158,7 +158,7 @@ async fn a_copy_of_the_state_arrives_whole_whoever_is_killed_meanwhile() {
     )
     .await;
     assert!(sent.clone().unwrap() < 6 * MIB, "{sent:?}");
-    // Kill the sender. The next leader starts the transfer again.
+    // Kill the leader, which is sending the snapshot. The next leader starts the transfer again.
     world.cluster.kill(leader);
     world.cluster.restart(leader);
     world.cluster.ready().await;
@@ -241,7 +241,8 @@ async fn a_node_that_is_sent_the_state_again_and_again_under_full_load_stays_who
     let load = Load::start(
         vec![api.clone()],
         Plan {
-            // Larger calls would outrun delivery, and leave a backlog that a busy machine cannot drain in time.
+            // Publish one event per call. Larger batches would outpace delivery, and leave a backlog that a busy
+            // machine cannot drain in time.
             batch: 1,
             ..World::plan("again", &world.endpoints, usize::MAX)
         },

@@ -26,13 +26,13 @@ const CONCEPTS: &str = "node/docs/concepts.md";
 
 /// The commands that these tests do not run.
 const SKIPPED: &[&str] = &[
-    // These install packages and build Pushrail.
+    // These commands install packages and build Pushrail.
     ". deploy/build-tools.sh && need_build_tools",
     "cargo build --release --locked --bin pushrail",
     "./deploy/demo",
     "./deploy/prove",
     "./tests/run",
-    // `application.rs` runs these.
+    // The tests in `application.rs` run these commands.
     "app=~/shop",
     "python3 -m venv $app/venv",
     ". $app/venv/bin/activate",
@@ -155,7 +155,7 @@ async fn the_readmes_first_event_is_delivered_and_explained() {
     sandbox.stop().await;
 }
 
-/// A page, with the commands that a test still has to run.
+/// A documentation page, with the commands on it that the test has not run yet.
 struct Page {
     path: &'static str,
     text: String,
@@ -201,7 +201,8 @@ impl Page {
     }
 }
 
-/// The reader's terminal. Its directory has the binary under test in `target/release`, as if it had just been built.
+/// Simulates the terminal of someone who follows the documentation. Its directory has the binary under test in
+/// `target/release`, as if it had just been built.
 struct Shell {
     directory: TempDir,
 }
@@ -219,7 +220,7 @@ impl Shell {
     /// Runs a command that must succeed, and returns its stdout.
     #[track_caller]
     fn run(&self, command: &str) -> String {
-        // Each command has its own process, so a file carries the variables to the next one.
+        // Each command runs in a new shell, so the file `variables` carries the shell variables to the next command.
         let script = r#". ./variables; eval "$1"
             declare -p $(compgen -v | grep -E '^(PATH$|PUSHRAIL_|[[:lower:]])') >variables"#;
         let output = Command::new("bash")

@@ -163,9 +163,9 @@ async fn foreign_data_is_refused() {
         args
     };
 
-    // Another node's data.
+    // The node rejects another node's data directory.
     refused(&run(&as_node(2, &data), &[]), &["node"]);
-    // A directory with unrelated files.
+    // The node rejects a directory with unrelated files.
     let other = cluster.directory().join("other");
     fs::create_dir(&other).unwrap();
     fs::write(other.join("thesis.tex"), "\\documentclass{book}").unwrap();
@@ -175,7 +175,7 @@ async fn foreign_data_is_refused() {
         1,
         "what is foreign is left as it was"
     );
-    // The node's own directory, with one part missing.
+    // The node rejects its own data directory if any part is missing.
     for part in fs::read_dir(&data).unwrap() {
         let part = part.unwrap();
         if part.file_name().to_string_lossy().to_lowercase().contains("lock") {

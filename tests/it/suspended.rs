@@ -9,7 +9,7 @@ use harness::load::Load;
 
 use crate::world::{SOON, World};
 
-/// Longer than a lease, and longer than the other nodes wait before they take over a node's shards.
+/// How long the node is suspended: longer than a lease, and longer than the leader waits to reassign a node's shards.
 const AWAY: Duration = Duration::from_secs(4);
 
 #[tokio::test(flavor = "multi_thread")]
@@ -36,8 +36,8 @@ async fn a_node_that_was_suspended_starts_nothing_that_others_did_meanwhile() {
     })
     .await;
 
-    // The other nodes deliver everything in the meantime. The held requests get responses, so that the node could start
-    // new attempts immediately.
+    // While the node is frozen, the other nodes deliver all its events. The receiver then responds to the node's held
+    // requests, so that the node has capacity for new attempts as soon as it resumes.
     world.cluster.freeze(away);
     let frozen = Instant::now();
     world.receiver.script(&hook.path, Behaviour::default());

@@ -59,7 +59,8 @@ fn every_file_of_code_opens_with_what_it_is_in_one_to_six_lines() {
 
 #[test]
 fn no_arrow_between_crates_points_up_or_sideways() {
-    // What each crate may use, as in section 2 of architecture.md; the second list is for its tests only.
+    // The crates that each crate may depend on, as in section 2 of architecture.md. The second list has the additional
+    // crates that only its tests may use.
     let allowed: BTreeMap<&str, (&[&str], &[&str])> = BTreeMap::from([
         ("storage/model", (&[][..], &[][..])),
         ("storage/machine", (&["model"], &["rocks"])),
@@ -146,7 +147,7 @@ fn no_arrow_between_crates_points_up_or_sideways() {
 
 #[test]
 fn a_module_of_the_node_uses_only_modules_below_it() {
-    // Lowest first, as in architecture.md.
+    // The modules of each crate from the lowest layer to the highest, as in architecture.md.
     let core = "text_file config telemetry metrics keyring readiness convert transform shards delivery housekeeping \
                 upkeep operations notices auth admission grpc http probes console_backend certificates serve";
     let server = "version backup sandbox commands";
@@ -169,7 +170,8 @@ fn a_module_of_the_node_uses_only_modules_below_it() {
     none("imports from a higher module", broken);
 }
 
-/// Returns the first segment of each path that starts at the crate's root, in a file `depth` modules below it.
+/// Returns the top-level modules that a source file refers to. `depth` is the file's depth below the crate root, which
+/// is the number of `super::` segments that lead to the root.
 fn modules_named(text: &str, depth: usize) -> impl Iterator<Item = &str> {
     let parents = "super::".repeat(depth);
     let paths = text.split("crate::").skip(1);
@@ -223,7 +225,7 @@ fn ring_is_the_only_crypto_provider() {
 
 #[test]
 fn nothing_is_left_for_later_and_no_test_is_switched_off() {
-    // Assembled at run time, so that this file does not match itself.
+    // The forbidden markers are assembled at run time, so that this file does not match itself.
     let marks = [
         "TO".to_owned() + "DO",
         "FIX".to_owned() + "ME",
@@ -238,7 +240,7 @@ fn nothing_is_left_for_later_and_no_test_is_switched_off() {
                     line.split(|c: char| !c.is_alphanumeric())
                         .any(|word| word == mark)
                 });
-                // The conventions mention the markers that they forbid.
+                // Skip conventions.md, which names the forbidden markers.
                 let named = path.ends_with("conventions.md");
                 if !named
                     && (mark
@@ -356,7 +358,7 @@ fn openraft_and_bincode_stay_where_they_can_be_exchanged() {
             .filter(|line| !line.trim_start().starts_with("//"))
             .collect();
         let names = |word: &str| code.iter().any(|line| line.contains(&format!("{word}::")));
-        // This file names both to search for them.
+        // Skip this test file, which has to name both crates in order to search for them.
         let here = path == "tests/it/tidy.rs";
         if names("openraft") && !path.starts_with("raft/") && !here {
             broken.push(format!("{path} names openraft"));

@@ -143,7 +143,7 @@ async fn a_cluster_is_moved_from_plain_text_to_tls_without_a_failed_publish() {
     assert!(late.contains("https://"), "{late}");
 }
 
-/// Replaces a file as Kubernetes and certbot do.
+/// Replaces a file atomically by renaming a new one over it, as Kubernetes and certbot do.
 fn replace(path: &Path, content: &[u8]) {
     let beside = path.with_extension("new");
     fs::write(&beside, content).unwrap();
@@ -190,7 +190,7 @@ async fn another_authority_takes_over_by_files_alone_without_a_failed_publish() 
     }
     let publishers = Publishers::start("renewal", 6, &nodes, &trust(&both), &world.endpoints);
 
-    // A broken file changes nothing.
+    // An invalid CA file is reported, and the nodes keep their current certificates.
     replace(&certificates.authority(), b"no certificate");
     logged(&mut world, "failed to reload certificates", 1).await;
     // Every node and client trusts both authorities before any node presents a certificate from the new one.
@@ -200,12 +200,13 @@ async fn another_authority_takes_over_by_files_alone_without_a_failed_publish() 
         replace(&certificates.certificate(*id), &read(&next.certificate(*id)));
         replace(&certificates.key(*id), &read(&next.key(*id)));
     }
-    // The line is logged once for the client port, and once for the peer port.
+    // Each node logs two more reloads: one for the client port's certificate, and one for the peer port's.
     logged(&mut world, APPLIED, 3).await;
     replace(&certificates.authority(), &new_authority);
     logged(&mut world, APPLIED, 4).await;
     reaches(&publishers, publishers.acknowledged() + 100).await;
-    // Existing connections were not affected. Now replace all of them with new ones.
+    // The reloads did not affect existing connections. Restart each node, so that all connections use the new
+    // certificates.
     for id in ids {
         restarted(&mut world, id).await;
     }

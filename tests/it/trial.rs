@@ -1,5 +1,5 @@
-//! Testing a destination sends one signed request from the called node. The result shows everything except the secret,
-//! and the test is not recorded anywhere.
+//! Testing a destination sends one signed request from the node that received the call. The result shows the request
+//! and the response, but no secrets. The test is not recorded anywhere.
 
 use harness::behaviour::{Answer, Behaviour};
 use harness::cluster::Shape;

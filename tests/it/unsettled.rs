@@ -14,7 +14,7 @@ use crate::world::World;
 
 type Call = BoxFuture<'static, Result<(), Status>>;
 
-/// One call of each type, each on its own object.
+/// Returns one call for each type of configuration change. Each call changes a different object.
 fn calls(api: &ApiClient) -> Vec<(&'static str, Call)> {
     let name = |number: usize| format!("orders-{number}");
     let (tenants, destinations) = (api.clone(), api.clone());
@@ -62,7 +62,7 @@ fn calls(api: &ApiClient) -> Vec<(&'static str, Call)> {
     ]
 }
 
-/// Whether the change was applied.
+/// Whether the configuration change named `what` was applied.
 async fn happened(api: &ApiClient, what: &str) -> bool {
     let version = |name: &'static str| async move {
         let found = api.destination("acme", name).await;
@@ -93,7 +93,7 @@ async fn happened(api: &ApiClient, what: &str) -> bool {
     }
 }
 
-/// Kills all nodes but one and makes all calls there.
+/// Kills all nodes except `alone`, requests each configuration change from that node, and checks its errors.
 async fn left_alone(mut world: World, alone: u64) {
     for name in ["orders-0", "orders-1", "orders-2"] {
         world.webhook("acme", name, Behaviour::default()).await;

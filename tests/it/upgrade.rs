@@ -101,7 +101,8 @@ async fn a_cluster_of_the_second_release_is_upgraded_under_load_and_back() {
     let load = Load::start(world.cluster.apis(), plan);
     load.reaches(200, SOON).await;
 
-    // The release does not report its version. An upgraded node knows its own, whichever node is the leader.
+    // The old release does not report its version. An upgraded node shows its own version, whichever node is the
+    // leader.
     restart_with(&mut world, &load, &pushrail(), &[1]).await;
     assert_eq!(
         versions(&world.cluster.api(1).status().await.unwrap()),

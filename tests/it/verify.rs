@@ -46,7 +46,8 @@ async fn nodes_agree_under_load_and_the_schedule_stops_one_that_differs() {
 
     diverge(&mut world.cluster, 3).await;
 
-    // At the second start, the node rejects its data directory.
+    // The node exits when the comparison shows that its state differs. After a restart, it rejects its data directory
+    // and exits again.
     for _ in 0..2 {
         let ended = world.cluster.node(3).process().end(SOON).await.unwrap();
         assert_eq!(ended.code(), Some(65));

@@ -13,7 +13,8 @@ use harness::http;
 use harness::load::{Acknowledged, Plan};
 use harness::receiver::Receiver;
 
-/// Everything in these tests is due within a few seconds. The rest is a margin for loaded machines.
+/// The usual timeout for a condition. Conditions normally hold within a few seconds; the rest is a margin for busy
+/// machines.
 pub(crate) const SOON: Duration = Duration::from_secs(60);
 
 pub(crate) struct World {
@@ -112,7 +113,7 @@ impl World {
             .owner_node
     }
 
-    /// Returns a load with events for these endpoints, in turn.
+    /// Returns a plan for a load that publishes events for each of these endpoints in turn.
     pub(crate) fn plan(name: &str, endpoints: &[Endpoint], events: usize) -> Plan {
         Plan {
             tenants: endpoints.iter().map(|endpoint| endpoint.tenant.clone()).collect(),
@@ -128,14 +129,15 @@ impl World {
         }
     }
 
-    /// Waits until all deliveries have finished and all nodes have applied the results. The log grows until then.
+    /// Waits until all deliveries have finished and all nodes have applied the results, so that the Raft log stops
+    /// growing.
     pub(crate) async fn comes_to_rest(&self) {
         let api = self.cluster.api(self.cluster.leader().await);
         settled(&api, &self.endpoints, SOON).await.unwrap();
         self.cluster.level().await;
     }
 
-    /// Waits until a path has accepted this many distinct events, and returns how often it received each.
+    /// Waits until an endpoint has accepted this many distinct events, and returns how often it accepted each event.
     pub(crate) async fn arrived(&self, endpoint: &Endpoint, events: usize) -> BTreeMap<String, usize> {
         eventually("the events arrive", SOON, || async {
             let taken = endpoint.receiver.taken(&endpoint.path);

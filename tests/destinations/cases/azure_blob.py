@@ -13,7 +13,7 @@ from targets.azure_blob import Server
 
 
 def case_a_signed_url(product: Product, server: Server) -> None:
-    """A container's SAS URL is a credential. It replaces a blob only if it has the permission to write."""
+    """A container's SAS URL works as a credential. A replay replaces a blob only if the URL permits writes."""
     end = datetime.now(UTC) + timedelta(hours=1)
     for permission, replaces in [("c", False), ("cw", True)]:
         token = generate_container_sas("acme", "events", server.key, permission=permission, expiry=end)

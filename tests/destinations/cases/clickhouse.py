@@ -7,13 +7,14 @@ from checks import holds, made
 from product import Event, Product, eventually
 from targets.clickhouse import Server, exception
 
-# The second time is in the hour that Berlin repeats when summer time ends, and the third has a short Unix time.
+# Event times to test. The second falls in the hour that Berlin repeats when summer time ends, and the third has a Unix
+# timestamp with few digits.
 TIMES = [
     datetime(2026, 1, 2, 23, 48, 0, 123456, UTC),
     datetime(2025, 10, 26, 1, 30, 0, 1, UTC),
     datetime(1970, 1, 3, 0, 0, 0, 500000, UTC),
 ]
-# Each column type, and how it shows a time in UTC.
+# For each column type, the format in which the column displays a UTC time.
 MICROS, SECONDS = "%Y-%m-%d %H:%M:%S.%f", "%Y-%m-%d %H:%M:%S"
 INSTANTS = {
     "DateTime": SECONDS,
@@ -46,7 +47,7 @@ def stores_times(product: Product, server: Server, table: str, types: dict[str, 
 
 
 def stores_objects(product: Product, server: Server, table: str) -> None:
-    """`JSON` and `Map` columns get objects, and a payload that is not one object is the only dead letter."""
+    """Checks that `JSON` and `Map` columns store objects, and that only non-object payloads become dead letters."""
     server.create(table, "event_id String, payload JSON, attributes Map(String, String), text String")
     name = destination(product, server, table, {"payload": "payload", "attributes": "attributes", "text": "payload"})
     payload = '{"at": "2026-01-02T03:04:05Z",\n"day":"2026/01/02","n":{"d":117.63331139400017},"zip":"0012"}'

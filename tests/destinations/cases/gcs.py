@@ -9,7 +9,10 @@ from product import Product
 
 
 def case_an_account_that_cannot_create(product: Product, server: Store) -> None:
-    """A missing delete permission does not prove that the object exists if the create permission is missing too."""
+    """Checks that an upload fails if the account may neither create nor delete objects.
+
+    A denied delete normally shows that the object exists, but not if the create is denied too.
+    """
     name = product.destination("gcs", server.settings(server.address), server.credential())
     denied = refusal(403, "forbidden", "Permissions storage.objects.create and storage.objects.delete denied.")
     with server.responding(lambda _: denied):

@@ -28,7 +28,7 @@ def state_after(product: Product, server: Server, name: str, code: int) -> str:
 
 
 def case_error_codes(product: Product, server: Server) -> None:
-    """Retriable and unknown codes are retried, and so is the code with which Event Hubs throttles."""
+    """Checks that Kafka's retriable codes, unknown codes and the throttling code of Event Hubs are all retried."""
     name = created(product, server)
     wanted = {9: "delivered", 44: "delivered", 74: "delivered", 75: "delivered", 999: "delivered", 43: "dead"}
     states = {code: state_after(product, server, name, code) for code in wanted}
@@ -49,7 +49,7 @@ def case_a_topic_that_worked_is_briefly_unknown(product: Product, server: Server
 
 
 def case_a_topic_is_briefly_unknown_to_a_new_owner(product: Product, server: Server) -> None:
-    """A node that has never seen the topic does not give up at the first response."""
+    """Checks that a node that has never seen a topic retries when the topic is first reported as unknown."""
     server.cluster.topic("unseen")
     server.cluster.topic_error("unseen", UNKNOWN_TOPIC)
     name = created(product, server, topic="unseen")

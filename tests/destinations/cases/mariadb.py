@@ -1,3 +1,3 @@
-"""MariaDB passes the cases of MySQL. Those for features that it lacks do not apply."""
+"""Runs the MySQL cases against MariaDB. Cases for features that MariaDB lacks are reported as not applicable."""
 
 from cases.mysql import *  # noqa: F403

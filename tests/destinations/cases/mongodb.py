@@ -72,7 +72,7 @@ def case_a_document_that_an_index_rejects_is_a_dead_letter(product: Product, ser
 
 
 def case_a_batch_that_outgrows_a_command_is_split(product: Product, server: Server) -> None:
-    # As BSON these 3 MB take 18 MB, and a command may have 16 MiB.
+    # This batch has 3 MB of JSON, which takes 18 MB as BSON. MongoDB limits a command to 16 MiB.
     settings = {**server.settings(server.address), "collection": "wide", "batch": {"events": 12, "wait": "10s"}}
     name = product.destination(server.kind, settings, server.credential())
     product.delivered(name, product.publish(name, [b"[" + b"0," * 125_000 + b"0]"] * 12), 60)

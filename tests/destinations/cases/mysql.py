@@ -24,7 +24,10 @@ def setting(server: Server, name: str, value: int) -> Iterator[None]:
 
 
 def case_maintenance_is_transient(product: Product, server: Server) -> None:
-    """Events are delivered after each of these states, although a connection keeps its read-only default."""
+    """Checks that events are delivered after each maintenance state of the server ends.
+
+    A connection that was opened while the server was read-only keeps that default, so it must not be reused.
+    """
     states = [("tx_read_only", 1, 1792)]
     if not isinstance(server, mariadb.Server):
         states = [("transaction_read_only", 1, 1792), ("offline_mode", 1, 3032)]
@@ -37,7 +40,7 @@ def case_maintenance_is_transient(product: Product, server: Server) -> None:
 
 
 def case_codes_are_classified(product: Product, server: Server) -> None:
-    """An unlisted number is transient unless its SQLSTATE class is permanent."""
+    """Checks that an unknown MySQL error number is transient, unless its SQLSTATE class is permanent."""
     signals = {
         "'HY000' SET MYSQL_ERRNO = 9001": "transient unknown",
         "'42000' SET MYSQL_ERRNO = 9002": "transient unknown",
@@ -56,7 +59,7 @@ def case_codes_are_classified(product: Product, server: Server) -> None:
 
 
 def case_values_are_rejected_and_not_changed(product: Product, server: Server) -> None:
-    """The server's default mode would truncate these values or replace their characters."""
+    """Checks that values are rejected if the server's default SQL mode would truncate or alter them."""
     column = "MODIFY payload VARCHAR(20) CHARACTER SET latin1, ADD CHECK (payload <> '\"checked\"')"
     name, [event] = deliver(product, server, server.table("narrow", column), ["ä".encode()])
     fails_as(product, name, {"x" * 20: "permanent too_large", "checked": "permanent rejected"})
@@ -87,7 +90,7 @@ def case_repeats_in_a_partitioned_table(product: Product, server: Server) -> Non
 
 
 def case_conflict_leaves_the_other_row(product: Product, server: Server) -> None:
-    """A conflict in another unique column is rejected, however long the id's column is."""
+    """Checks that a conflict in a unique column other than the id is rejected, even if the id column is LONGTEXT."""
     keys = "DROP PRIMARY KEY, MODIFY event_id LONGTEXT, ADD UNIQUE (event_id(40)), ADD UNIQUE (payload(40))"
     name, [event] = deliver(product, server, server.table("wide", keys), [b'"same"'])
     fails_as(product, name, {"same": "permanent rejected"})
@@ -106,7 +109,7 @@ def case_timed_out_statement_is_killed(product: Product, server: Server) -> None
 
 
 def case_lock_wait_without_a_second_connection(product: Product, server: Server) -> None:
-    """The server ends the wait itself if the connection for `KILL QUERY` is rejected."""
+    """Checks that the server ends a lock wait itself if Pushrail cannot open a connection for `KILL QUERY`."""
     node = product.impatient()
     server.query("CREATE USER single WITH MAX_USER_CONNECTIONS 1; GRANT SELECT, INSERT, UPDATE ON events TO single")
     name = node.destination(server.kind, server.settings(server.address), {"user": "single"})
@@ -119,7 +122,7 @@ def case_lock_wait_without_a_second_connection(product: Product, server: Server)
 
 
 def case_generated_certificate(product: Product, server: Server) -> None:
-    """The certificate that MySQL generates has its own authority and no host name."""
+    """Checks TLS with the certificate that MySQL generates, which has its own CA and names no host."""
     if isinstance(server, mariadb.Server):
         raise NotHere
     data = server.folder / "data"

@@ -53,7 +53,7 @@ def forward(client: socket.socket, address: tuple[str, int]) -> None:
 
 
 def stand_in(respond: Callable[[bytes], bytes]) -> Callable[[socket.socket], None]:
-    """A server that accepts every login, and sends what `respond` returns for a message's reply subject."""
+    """Returns a fake NATS server that accepts any login, and replies to each message with `respond(reply_subject)`."""
 
     def serve(client: socket.socket) -> None:
         client.sendall(b'INFO {"headers":true,"max_payload":1048576}\r\n')
@@ -156,7 +156,8 @@ def case_an_accounts_size_limit_rejects_only_the_large_event(product: Product, s
 def case_a_leaf_node_without_its_hub_is_transient(product: Product, server: Server) -> None:
     port = free_ports(1)[0]
     remote = f'leafnodes {{ reconnect: 1, remotes: [{{ url: "nats://127.0.0.1:{port}" }}] }}'
-    # The first server does not identify itself as a leaf node, so it must deliver an event before the hub stops.
+    # The first of these servers does not identify itself as a leaf node. Pushrail treats its missing stream as
+    # transient only if a delivery has succeeded there before, so the test delivers an event before the hub stops.
     configs = [JETSTREAM, "jetstream { store_dir: data, domain: edge }", f"server_name: edge\n{JETSTREAM}", ""]
     with ExitStack() as stack:
 
@@ -201,7 +202,7 @@ def case_tls_may_come_first_or_after_a_slow_greeting(product: Product, server: S
             forward(encrypted, server.address)
 
     def slow(client: socket.socket) -> None:
-        # This is longer than Pushrail waits for a greeting before it starts the TLS handshake.
+        # Delay the server's greeting for longer than Pushrail waits for it before starting the TLS handshake.
         time.sleep(0.6)
         forward(client, server.address)
 

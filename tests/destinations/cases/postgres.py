@@ -48,7 +48,7 @@ def pgbouncer(server: Server) -> Iterator[dict[str, Any]]:
 
 
 def case_payload_columns(product: Product, server: Server) -> None:
-    """`bytea` gets the exact bytes, also through a domain and after a change of the column's type."""
+    """Checks that `bytea` stores the exact bytes, also through a domain and after the column's type changes."""
     server.query("CREATE DOMAIN raw AS bytea")
     texts = [payload for payload in BYTES if payload != b"a\0b"]
     name, events = deliver(product, server, server.table("changed", "ALTER payload TYPE text"), texts)
@@ -64,7 +64,11 @@ def case_payload_columns(product: Product, server: Server) -> None:
 
 
 def case_repeats_with_every_key(product: Product, server: Server) -> None:
-    """A replay adds only the missing row and names the others. A conflict in another unique key is rejected."""
+    """Checks replays into tables with different primary keys.
+
+    A replay inserts only the missing row, and reports that the other rows existed. A conflict in another unique key is
+    rejected.
+    """
     partitioned = page.block("postgres", "PARTITION BY")
     for table, commands in {
         "paged": partitioned,
@@ -100,14 +104,17 @@ def case_codes_are_classified(product: Product, server: Server) -> None:
     )
     name = product.destination(server.kind, settings, server.credential())
     permanent = dict.fromkeys(["P0001", "44000", "42P01"], "permanent rejected")
-    # In a trigger, a code that is otherwise about the table or the server may be about one row.
+    # 42P01 normally means a missing table, but when a trigger raises such a code, it may concern only one row.
     unknown = dict.fromkeys(["58030", "ZZ123"], "transient unknown")
     fails_as(product, name, {**permanent, **unknown, "40001": "transient server"})
     product.ask("destinations", "pause", name)
 
 
 def case_maintenance_is_transient(product: Product, server: Server) -> None:
-    """Events are delivered after each of these states, although a connection keeps its read-only default."""
+    """Checks that events are delivered after each maintenance state of the database ends.
+
+    A connection that was opened while the database was read-only keeps that default, so it must not be reused.
+    """
     for change, undo, code in [
         ("ALLOW_CONNECTIONS false", "ALLOW_CONNECTIONS true", "55000"),
         ("SET default_transaction_read_only = on", "RESET ALL", "25006"),
@@ -123,7 +130,10 @@ def case_maintenance_is_transient(product: Product, server: Server) -> None:
 
 
 def case_standby_and_private_authority(product: Product, server: Server) -> None:
-    """A list of hosts skips a standby, and follows a failover. `verify-ca` checks the issuer and not the name."""
+    """Checks that delivery skips a standby in a list of hosts, and follows a failover.
+
+    Also checks that `verify-ca` verifies the certificate's issuer but not its host name.
+    """
     data = server.folder / "standby"
     backup = ["-h", "127.0.0.1", "-p", str(server.address[1]), "-U", "postgres", "-c", "fast", "-N", "-D", str(data)]
     subprocess.run([server.programs / "pg_basebackup", *backup], check=True)
@@ -181,7 +191,10 @@ def case_pgbouncer_logins(product: Product, server: Server) -> None:
 
 
 def case_timed_out_statements_are_cancelled(product: Product, server: Server) -> None:
-    """No statement waits for the lock after its attempt, directly or through PgBouncer, with or without TLS."""
+    """Checks that a statement blocked on a lock is cancelled when its attempt times out.
+
+    This holds for direct connections and through PgBouncer, with or without TLS.
+    """
     node = product.impatient()
     direct = server.table("locked")
     with pgbouncer(server) as pooled, server.stalled("locked"):

@@ -22,7 +22,7 @@ def case_an_alarm_leaves_one_connection_and_one_extra_copy(product: Product, ser
             eventually("three attempts are throttled", lambda: throttled() >= 3)
             eventually(lambda: f"one connection is open, not {gate.open}", lambda: gate.open == 1, 5)
         node.delivered(name, [event])
-    # An attempt that timed out on a busy machine may leave a copy too.
+    # On a busy machine an attempt may time out, and each such attempt may leave one more copy of the message.
     copies, most = len(arrived(server, [event])[event]), 2 + len(node.failures(name)) - throttled()
     holds(copies <= most, f"{copies} copies")
 

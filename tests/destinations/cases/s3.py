@@ -10,7 +10,7 @@ from targets.s3 import refusal
 
 
 def case_a_store_without_conditional_uploads(product: Product, server: Store) -> None:
-    """Backblaze B2 and Alibaba OSS reject `If-None-Match`. They receive it only once."""
+    """Checks that Pushrail stops sending `If-None-Match` once a store rejects it, as Backblaze and Alibaba do."""
     for status in [501, 400]:
         rejected: list[Request] = []
 

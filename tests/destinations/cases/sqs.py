@@ -39,7 +39,7 @@ def case_transient_errors(product: Product, server: Server) -> None:
 
 
 def case_transient_errors_of_a_role(product: Product, server: Server) -> None:
-    """The same errors are retried when STS returns them."""
+    """Checks that an expired token or signature is retried when STS reports it while a role is assumed."""
     settings = {**server.settings(server.address), "role": server.role}
     for code, message in [("ExpiredToken", "Expired."), ("SignatureDoesNotMatch", EXPIRED)]:
         name = product.destination("sqs", settings, server.credential())
@@ -48,7 +48,7 @@ def case_transient_errors_of_a_role(product: Product, server: Server) -> None:
 
 
 def case_long_session_token(product: Product, server: Server) -> None:
-    """A token of 4,096 bytes is accepted and sent whole."""
+    """Checks that a session token of 4,096 bytes is accepted and sent without truncation."""
     token = "IQoJb3Jp" * 512
     name = product.destination("sqs", server.settings(server.address), {**server.credential(), "session_token": token})
     with server.responding(Answer(200, b'{"Successful":[{"Id":"0"}]}')):
@@ -57,7 +57,7 @@ def case_long_session_token(product: Product, server: Server) -> None:
 
 
 def case_seven_attributes(product: Product, server: Server) -> None:
-    """An attribute whose name Pushrail uses itself does not displace another attribute from the message."""
+    """Checks that an attribute with a reserved name does not take one of the message's limited attribute slots."""
     name = made(product, server)
     fitting = {f"note_{number}": "x" for number in range(7)}
     [event] = product.send(name, [Event(b"{}", {"event_id": "other", **fitting})])

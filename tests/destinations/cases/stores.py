@@ -35,14 +35,14 @@ def case_a_batch_is_a_gzip_file(product: Product, server: Store) -> None:
 
 
 def case_412_from_a_policy(product: Product, server: Store) -> None:
-    """A 412 that does not say that the object exists is a failure."""
+    """Checks that status 412 fails the delivery unless the response says that the object exists."""
     for settings in server.layouts(server.address):
         name = product.destination(server.kind, settings, server.credential())
         for response in [Answer(412), *server.policies()]:
             with server.responding(lambda _: response):  # noqa: B023
                 holds(is_dead(product, name), f"delivered after {response}")
                 holds(product.run("destinations", "test", name).returncode != 0, f"a test passed after {response}")
-        # An unconditional upload cannot have failed because of a condition.
+        # An unconditional upload has no precondition, so a 412 in response cannot mean that the object exists.
         with server.responding(lambda request: Answer(412) if server.is_conditional(request) else server.exists()):
             holds(is_dead(product, name), "delivered after a 412 to an unconditional upload")
 
@@ -57,7 +57,7 @@ def case_a_test_object_cannot_exist(product: Product, server: Store) -> None:
 
 
 def case_a_digest_is_evidence(product: Product, server: Store) -> None:
-    """An object with the batch's digest is not written again."""
+    """Checks that an existing object is not overwritten if its name contains the batch's digest."""
     name = product.destination(server.kind, server.by_digest(server.address), server.credential())
     for response in [server.exists(), server.locked()[0]]:
         with server.responding(lambda request: response if server.is_conditional(request) else Answer(400)):  # noqa: B023
@@ -66,9 +66,13 @@ def case_a_digest_is_evidence(product: Product, server: Store) -> None:
 
 
 def case_an_object_that_cannot_be_replaced(product: Product, server: Store) -> None:
-    """With `{id}`, the attempt says that the object existed, whether the store checks the lock first or last."""
+    """Checks that the attempt reports an existing object if the name contains `{id}` and the object is locked.
+
+    A store may check the lock before or after the upload's precondition.
+    """
     name = product.destination(server.kind, server.by_id(server.address), server.credential())
-    # The last pair is a bucket policy that requires conditional uploads.
+    # Each pair has the responses to the conditional upload and to the overwrite that follows it. The pair that the loop
+    # adds last imitates a bucket policy that requires conditional uploads.
     pairs = [*((locked, locked) for locked in server.locked()), (server.exists(), server.locked()[0])]
     for first, second in [*pairs, (server.exists(), Answer(403))]:
         with server.responding(lambda request: first if server.is_conditional(request) else second):  # noqa: B023
@@ -77,7 +81,7 @@ def case_an_object_that_cannot_be_replaced(product: Product, server: Store) -> N
 
 
 def case_a_failed_overwrite_is_retried(product: Product, server: Store) -> None:
-    """With `{id}`, a transient failure of the overwrite does not leave the old content in place."""
+    """Checks that a transient failure to overwrite an `{id}` object is retried, so the old content is replaced."""
     name = product.destination(server.kind, server.by_id(server.address), server.credential())
     failures = [server.slow()]
 

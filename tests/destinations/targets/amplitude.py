@@ -9,7 +9,7 @@ from amplitude import BaseEvent
 from receiver import Answer, Request
 from targets.segment import Analytics, from_millis
 
-# A value that the firewall blocks.
+# A value that Amplitude's web application firewall blocks.
 BLOCKED = b"<script>alert(1)</script>"
 
 
@@ -37,7 +37,7 @@ class Server(Analytics):
             return response(429, error=error, eps_threshold=30, throttled_users=users, throttled_events=every)
         places = [place for place, event in enumerate(events) if event.get("user_id") == "null" or not known(event)]
         if places:
-            # No event of the request is ingested.
+            # Like Amplitude, reject the whole request if any of its events is invalid.
             error = "Invalid field values on some events"
             return response(400, error=error, events_with_invalid_fields={"user_id": places})
         for event in events:
@@ -57,8 +57,9 @@ class Server(Analytics):
 
 
 def known(event: dict[str, Any]) -> bool:
-    """Whether the SDK would send the same fields: it omits those that Amplitude rejects."""
-    # The SDK would drop properties with nested arrays. The API's reference has no such rule.
+    """Whether Amplitude's SDK would send all fields of this event. The SDK omits fields that Amplitude rejects."""
+    # Replace the properties before the comparison. The SDK would drop properties with nested arrays, although the API
+    # reference does not forbid them.
     fields = {**event, "event_properties": {"any": 1}}
     made = BaseEvent(**deepcopy(fields)).get_event_body()
     return all(name in made and type(made[name]) is type(value) for name, value in event.items())

@@ -24,7 +24,8 @@ class Server(Store):
         self.main = installed(cache / "azurite")
         self.key = key(b"first")
         super().__init__(folder, cache)
-        # The address is part of the credential, so `credential` uses the address of the most recent settings.
+        # Azure's credential contains the server's address. Remember the address from the most recent settings, so that
+        # `credential` can use it.
         self.named = self.address
         for place in PLACES:
             self.client().create_container(place)
@@ -57,13 +58,15 @@ class Server(Store):
         if refused or "sig=" not in request.path:
             return refused
         said = self.front.beyond(request)
-        # Azure has a specific code for this, which the emulator lacks.
+        # Azure has a specific error code for a forbidden overwrite. The emulator lacks that code, so substitute it.
         if said.headers.get("x-ms-error-code") == "AuthorizationPermissionMismatch":
             return refusal(403, "UnauthorizedBlobOverwrite")
         return said
 
     def credential(self) -> dict[str, Any]:
-        """Checks that lose responses use a signature, for which Azure reports an existing blob differently."""
+        """Checks that go through a proxy to drop responses use a shared access signature. With a signature, Azure
+        reports an existing blob differently than with the account key.
+        """
         if self.named == self.address:
             return {"connection_string": self.with_key(self.named, self.key)}
         return {"connection_string": self.with_signature(self.named)}
@@ -98,7 +101,9 @@ class Server(Store):
         return refusal(413, "RequestBodyTooLarge")
 
     def exists(self) -> Answer:
-        """The emulator only returns the other code for this case, `BlobAlreadyExists`."""
+        """Azure has two error codes for an existing blob, and the emulator returns only `BlobAlreadyExists`. Use the
+        other code here.
+        """
         return refusal(412, "ConditionNotMet")
 
     def locked(self) -> list[Answer]:

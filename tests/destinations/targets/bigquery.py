@@ -25,7 +25,7 @@ PACKAGES = [
     f"duckdb-extension-ducklake=={DUCKDB}",
     f"duckdb-extension-spatial=={DUCKDB}",
 ]
-# Starts the emulator with the installed extensions, which it would otherwise try to download.
+# A script that starts the emulator with the installed DuckDB extensions, which it would otherwise try to download.
 LAUNCHER = """
 import pathlib, sysconfig
 import duckdb
@@ -105,7 +105,7 @@ class Server(Target):
             place = {"projectId": "acme-prod", "datasetId": "shop", "tableId": name}
             self.ask("/datasets/shop/tables", {"tableReference": place, "schema": {"fields": columns}})
         self.account = Account()
-        # Responses that replace those of the next inserts.
+        # Queued responses that the next inserts get instead of the emulator's responses.
         self.failures: list[Answer] = []
         self.busy = False
         self.away = False
@@ -139,7 +139,7 @@ class Server(Target):
             return False
 
     def refuses(self, request: Request) -> Answer | None:
-        """Rejects what Google rejects and the emulator does not."""
+        """Returns an error response if Google would reject a request that the emulator accepts."""
         if self.away:
             raise ConnectionResetError
         if refused := self.account.refuses(request):
@@ -148,7 +148,7 @@ class Server(Target):
             return self.failures.pop(0)
         if self.busy:
             return refusal(403, "rateLimitExceeded", "Exceeded rate limits: too many api requests per user per method")
-        # The emulator is too slow for the thousand requests of the check for leaks.
+        # Accept inserts into `sink` without the emulator, which is too slow for the leak check's 1,000 requests.
         if "/tables/sink/" in request.path:
             return Answer(200, b"{}")
         if "/tables/small/" in request.path and len(request.body) > SMALL:

@@ -28,7 +28,7 @@ TABLES = {
     "narrow": f"event_id String, payload FixedString({WIDTH})",
     "parts": "event_id String, time DateTime64(6), attributes Map(String, String), payload String",
 }
-# The statuses of ClickHouse's `exceptionCodeToHTTPStatus.cpp`. Every other code has status 500.
+# The HTTP status for each error code, from ClickHouse's `exceptionCodeToHTTPStatus.cpp`. Other codes get status 500.
 STATUSES = {
     **dict.fromkeys([6, 25, 26, 27, 38, 41, 53, 62, 72, 117, 376], 400),
     **dict.fromkeys([497, 516], 403),
@@ -81,14 +81,14 @@ class Server(Target):
         self.password = user.split("'")[1]
         for name, columns in TABLES.items():
             self.create(name, columns)
-        # Writing a thousand parts would make the check for leaks slow.
+        # The leak check writes to `sink`, which discards its rows, because storing 1,000 data parts would be slow.
         self.query("CREATE TABLE sink AS events ENGINE = Null")
         # The user's settings, and whether constraints forbid changing them.
         self.profile: dict[str, str] = {}
         self.is_constrained = False
-        # A grant on single columns does not allow `DESCRIBE`.
+        # Whether the user may run `DESCRIBE`. A user with grants on individual columns only may not.
         self.may_describe = True
-        # Replaces the response to every insert.
+        # If set, every insert gets this response instead of being executed.
         self.failure: Answer | None = None
         self.away = False
         self.unlocked = threading.Event()
@@ -103,7 +103,7 @@ class Server(Target):
         self.engine.wait()
 
     def run(self, statement: str, settings: dict[str, str]) -> dict[str, str]:
-        """The engine's `text` or `error`."""
+        """Runs a statement in the engine, and returns a dictionary with either `text` or `error`."""
         assert self.engine.stdin and self.engine.stdout
         with self.lock:
             self.engine.stdin.write(json.dumps([statement, settings]) + "\n")
@@ -125,7 +125,7 @@ class Server(Target):
         self.query(f"CREATE TABLE {table} ({columns}) ENGINE = ReplacingMergeTree ORDER BY event_id")
 
     def respond(self, request: Request) -> Answer:
-        """The HTTP interface. Every parameter but `query` is a setting."""
+        """Handles a request as ClickHouse's HTTP interface does. Every URL parameter except `query` is a setting."""
         if self.away:
             raise ConnectionResetError
         settings = dict(parse_qsl(urlsplit(request.path).query))
@@ -225,7 +225,7 @@ class Server(Target):
 
     @contextmanager
     def changed(self, **attributes: object) -> Iterator[None]:
-        """Changes the user or the server until the block exits."""
+        """Temporarily sets attributes of this simulated server, such as the user's profile, until the block exits."""
         before = {name: getattr(self, name) for name in attributes}
         vars(self).update(attributes)
         try:

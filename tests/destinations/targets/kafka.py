@@ -133,7 +133,8 @@ class Front:
         for stream in [self.listener, *self.open]:
             with suppress(OSError):
                 stream.shutdown(socket.SHUT_RDWR)
-        # Each connection's thread closes it. If it were closed here, TLS could write to a reused file descriptor.
+        # Close only the listener, and leave each connection to be closed by its own thread. Otherwise that thread's TLS
+        # code could write to a reused file descriptor.
         self.listener.close()
         self.open.clear()
 
@@ -145,7 +146,7 @@ class Front:
                 threading.Thread(target=self.talk, args=(near,), daemon=True).start()
 
     def talk(self, near: socket.socket) -> None:
-        """Serves a connection with or without TLS. No valid message length starts with the first byte of TLS."""
+        """Serves a connection, using TLS if the first byte starts a TLS handshake. No valid Kafka message starts so."""
         with suppress(OSError, ScramException):
             if near.recv(1, socket.MSG_PEEK) == b"\x16":
                 near = self.context.wrap_socket(near, server_side=True)
@@ -159,7 +160,7 @@ class Front:
                     self.sessions.discard(near)
 
     def lets_in(self, near: socket.socket) -> bool:
-        """Returns whether a client logs in. As in Kafka, any other request before that ends the connection."""
+        """Runs the SASL login, and returns whether it succeeded. As in Kafka, any other request ends the connection."""
         number = 0
 
         def asked(wanted: int) -> Reader:
@@ -252,9 +253,10 @@ class Server(Target):
         self.produce_error = 0
         self.is_stalled = False
         self.cluster = Cluster()
-        # The mock cannot run the page's command, so it gets the command's topic and number of partitions.
+        # The mock cannot run the documented `kafka-topics.sh` command, so take the topic and the partition count from
+        # the command's text.
         [(self.topic, count)] = re.findall(r"--topic (\S+) --partitions (\d+)", page.block("kafka", "kafka-topics.sh"))
-        # Checks can only intercept the first broker, which leads all of `ordered`.
+        # Checks can put a proxy only in front of the first broker, so that broker leads all partitions of `ordered`.
         partitions = self.cluster.topic(self.topic, int(count)) + self.cluster.topic("ordered", leaders=1)
         self.cluster.topic("small")
         addresses = self.cluster.addresses.split(",")
@@ -312,7 +314,7 @@ class Server(Target):
         return sent == found
 
     def one_by_one(self, address: tuple[str, int]) -> dict[str, Any]:
-        # The proxy's SCRAM is slow, and these attempts have two seconds.
+        # Use SASL PLAIN, because the proxy's SCRAM is slow and the leak check's attempts time out after two seconds.
         return {**super().one_by_one(address), "sasl": "plain"}
 
     def held(self) -> dict[str, int]:

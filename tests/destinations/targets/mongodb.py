@@ -38,7 +38,7 @@ class ReplicaSet:
         (folder / "members").write_text(secrets.token_hex())
         (folder / "members").chmod(0o400)
         self.up()
-        # A local client may do this until the first user exists.
+        # Until the first user exists, MongoDB lets a local client initiate the replica set and create that user.
         first: MongoClient[dict[str, Any]] = self.client()
         members = [{"_id": 0, "host": f"{host}:{self.port}"}]
         soon = {"electionTimeoutMillis": 1000}
@@ -131,7 +131,8 @@ class Server(Target):
             one.down()
 
     def settings(self, address: tuple[str, int]) -> dict[str, Any]:
-        # The driver would bypass a `Gate` proxy and connect to the member that the replica set names.
+        # Use a direct connection if the address is a proxy. With `replicaSet`, the driver would bypass the proxy and
+        # connect to the address that the replica set advertises.
         way = "replicaSet=rs0" if address == self.address else "directConnection=true"
         url = f"mongodb://{address[0]}:{address[1]}/shop?{way}&tls=true"
         return {"url": url, "collection": "events"}
@@ -152,7 +153,8 @@ class Server(Target):
         }
 
     def held(self) -> dict[str, int]:
-        # A connection that Pushrail has closed stays open on the server for as long as its insert runs.
+        # Count running inserts. The server keeps a connection open while its insert runs, even if Pushrail has closed
+        # it.
         inserts = {"appName": "pushrail", "command.insert": {"$exists": True}}
         running = self.set.root.admin.aggregate([{"$currentOp": {"allUsers": True}}, {"$match": inserts}])
         return {"operations": len(list(running))}
@@ -176,7 +178,8 @@ class Server(Target):
             return sent == found
 
     def picky(self, address: tuple[str, int]) -> tuple[dict[str, Any], bytes, bytes]:
-        # Another event's document already has this voucher.
+        # The collection `picky` has a unique index on the voucher, and already holds a document with the voucher
+        # `used`.
         url = f"mongodb://{address[0]}:{address[1]}/shop"
         return {"url": url, "collection": "picky"}, b'{"voucher":"new"}', b'{"voucher":"used"}'
 
@@ -189,8 +192,8 @@ class Server(Target):
         return {"url": url, "collection": "view"}
 
     def too_large(self, address: tuple[str, int]) -> tuple[dict[str, Any], bytes]:
-        # No event can exceed the size limit of a document, but one can create too many index entries. This one creates
-        # an entry for each pair of place and tag.
+        # No event can exceed MongoDB's document size limit, but an event can create too many index entries. This
+        # payload creates an index entry for each pair of a place and a tag.
         places = {"type": "MultiPoint", "coordinates": [[place * 8, place * 4] for place in range(20)]}
         payload = {"places": places, "tags": [*range(20_000)]}
         return {**self.settings(address), "collection": "large"}, json.dumps(payload).encode()
@@ -207,7 +210,7 @@ class Server(Target):
 
     @contextmanager
     def throttled(self) -> Iterator[None]:
-        # The response of a server that has reached its request rate limit.
+        # Error 462 is the response of a server that has reached its request rate limit.
         with self.failing(["insert"], 462, ["SystemOverloadedError"]):
             yield
 
@@ -228,7 +231,8 @@ class Server(Target):
         return {"url": f"mongodb://127.0.0.1:{other.port}/shop?replicaSet=rs0", "collection": "events"}
 
     def check_srv(self, product: Product) -> None:
-        # The user is not in the URL's database, so the login needs the TXT record's `authSource`.
+        # Create the user outside the URL's database, so that the login succeeds only with the TXT record's
+        # `authSource`.
         credential = {"user": "discovered", "password": secrets.token_hex()}
         roles = [{"role": "readWrite", "db": "shop"}]
         self.set.root.accounts.command("createUser", credential["user"], pwd=credential["password"], roles=roles)
@@ -244,12 +248,12 @@ class Server(Target):
         for cluster, (host, text) in clusters.items():
             records.append(f"--srv-host=_mongodb._tcp.{cluster}.pushrail.test,{host},{self.set.port}")
             records.append(f"--txt-record={cluster}.pushrail.test,{text}")
-        # The file also has the private key, which a destination does not need.
+        # Take only the certificate from the file. The file also has the private key, which a destination does not need.
         pem = "".join(certificate().read_text().partition(ssl.PEM_FOOTER)[:2])
         overrides = {
             # This node trusts the server only through a destination's `ca_certificate`.
             "PUSHRAIL_EGRESS__CA_FILE": "",
-            # The driver looks for a usable server for half of this time before an attempt fails.
+            # The driver searches for a usable server for half of the attempt timeout before the attempt fails.
             "PUSHRAIL_DELIVERY__ATTEMPT_TIMEOUT": "4s",
         }
         payload = b'{"order":17}'
@@ -260,7 +264,7 @@ class Server(Target):
                 name = node.destination(self.kind, {"url": url, "collection": "events", **settings}, credential)
                 return name, node.publish(name, [payload])
 
-            # These start first, so that their timeouts overlap.
+            # Publish first to the destinations that must fail, so that their timeouts run concurrently.
             rejected = {
                 f"{SRV_HOST}: invalid peer certificate": publish("good"),
                 "Set Name: rs1": publish("other-set", ca_certificate=pem),

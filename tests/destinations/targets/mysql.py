@@ -23,7 +23,7 @@ class Server(Target):
     keeps_first_copy = True
     batches_one_key = True
     reads_in_order = True
-    # A mode that truncates values.
+    # An empty SQL mode makes the server truncate values silently.
     sql_mode = ""
 
     def __init__(self, folder: Path, cache: Path) -> None:
@@ -55,7 +55,7 @@ class Server(Target):
         return server, str(programs / "mysql")
 
     def table(self, name: str, changes: str = "") -> dict[str, Any]:
-        """Creates the page's table and grants under another name, alters it, and returns settings for it."""
+        """Creates the documented table and its grants under `name`, alters the table, and returns settings for it."""
         commands = page.block("mysql", "CREATE TABLE events").replace("events", name).splitlines()
         commands += [f"ALTER TABLE {name} {changes};"] if changes else []
         self.query("\n".join(line for line in commands if not line.startswith("CREATE USER")))
@@ -126,12 +126,13 @@ class Server(Target):
 
     @contextmanager
     def stalled(self) -> Iterator[None]:
-        # The server does not notice a closed connection during a wait for a row lock, as it does for a table lock.
+        # Lock the rows rather than the table. The server notices a closed connection while it waits for a table lock,
+        # but not while it waits for a row lock.
         with self.session("BEGIN; SELECT count(*) FROM events FORCE INDEX (PRIMARY) FOR UPDATE"):
             yield
 
     def picky(self, address: tuple[str, int]) -> tuple[dict[str, Any], bytes, bytes]:
-        # Another event's row has this voucher.
+        # The table `picky` has a unique voucher column, and already holds a row with the voucher `used`.
         url = f"mysql://{address[0]}:{address[1]}/shop?ssl-mode=DISABLED"
         return {"url": url, "table": "picky"}, b"{}", b'{"voucher":"used"}'
 
@@ -142,7 +143,7 @@ class Server(Target):
         return {"url": f"mysql://{address[0]}:{address[1]}/shop?ssl-mode=REQUIRED", "table": "dropped"}
 
     def too_large(self, address: tuple[str, int]) -> tuple[dict[str, Any], bytes]:
-        # The limit applies to new connections. The events of later checks are smaller.
+        # The packet limit applies to new connections. It need not be reset, because later checks send smaller events.
         self.query("SET GLOBAL max_allowed_packet = 65536")
         return self.settings(address), b"x" * 65536
 
@@ -169,7 +170,7 @@ class Server(Target):
             "ssl-cert": self.certificate,
             "ssl-key": self.certificate,
             "innodb-flush-log-at-trx-commit": 2,
-            # Defaults that would change or lose values if Pushrail relied on them.
+            # These server defaults would change or lose values unless Pushrail overrides them in its session.
             "sql-mode": self.sql_mode,
             "default-time-zone": "+05:30",
             "init-connect": "SET NAMES latin1, autocommit = 0",

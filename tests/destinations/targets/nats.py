@@ -1,4 +1,4 @@
-"""NATS JetStream: Debian's server, with the stream and permissions of the page. `nats-py` reads the messages."""
+"""NATS JetStream: Debian's server, with the documented stream and permissions. `nats-py` reads the messages."""
 
 import asyncio
 import json
@@ -33,7 +33,7 @@ OWN_HEADERS = {"Nats-Msg-Id", "event-type", "content-type", "tenant"}
 
 
 def documented_stream() -> StreamConfig:
-    """Translates the page's `nats stream add`, because Debian and conda-forge lack that program."""
+    """Converts the documented `nats stream add` command to a configuration. Debian and conda-forge lack `nats`."""
     match shlex.split(page.block("nats", "nats stream add"))[3:]:
         case [name, "--subjects", subjects, "--storage", storage, "--dupe-window", window, "--defaults"]:
             seconds = int(window.removesuffix("h")) * 3600
@@ -71,7 +71,7 @@ class Process:
         self.logs("Server is ready")
 
     def logs(self, line: str) -> None:
-        """Waits until the server has logged this."""
+        """Waits until the server's log contains `line`."""
         log = self.folder / "log"
         eventually(lambda: f"NATS logs {line!r}: {log.read_text()[-2000:]}", lambda: line in log.read_text())
 
@@ -114,7 +114,7 @@ class Process:
 
 class Server(Target):
     kind = "nats"
-    # A resent event leaves one more copy. `cases/nats.py` checks that it is only one.
+    # A resent event leaves an extra copy in the stream. `cases/nats.py` checks that there is at most one extra copy.
     folds_repeats = False
     reads_in_order = True
 
@@ -128,7 +128,7 @@ class Server(Target):
         self.nats.add_stream(StreamConfig(name="SMALL", subjects=["small.>"], max_msg_size=1000))
 
     def config(self, writer: str) -> str:
-        """The configuration with this user for Pushrail."""
+        """Returns the server's configuration. `writer` holds the login fields of the user that Pushrail connects as."""
         permissions = page.block("nats", "permissions:").replace('"order.>"', '"order.>", "small.>", "nowhere.>"')
         return f"""
             http: "127.0.0.1:{self.monitor}"

@@ -42,7 +42,10 @@ def as_text(sent: bytes) -> bytes:
 
 
 def without_root(command: list[str]) -> list[str]:
-    """PostgreSQL does not run as root, and other users may not read the cache. A user namespace solves both."""
+    """Wraps a command in a user namespace if the tests run as root.
+
+    PostgreSQL refuses to run as root, and a real other user might be unable to read the cache with its programs.
+    """
     namespace = [program("unshare"), "--map-user=65534", "--map-group=65534"] if os.geteuid() == 0 else []
     return [*namespace, *with_us(command)]
 
@@ -126,7 +129,7 @@ class Server(Target):
         )
 
     def table(self, name: str, changes: str = "") -> dict[str, Any]:
-        """Creates the page's table and grants under another name, alters it, and returns settings for it."""
+        """Creates the documented table and its grants under `name`, alters the table, and returns settings for it."""
         commands = page.block("postgres", "CREATE TABLE events").replace("events", name).splitlines()
         commands += [f"ALTER TABLE {name} {changes};"] if changes else []
         self.query("\n".join(line for line in commands if not line.startswith("CREATE USER")))
@@ -182,7 +185,7 @@ class Server(Target):
             yield
 
     def picky(self, address: tuple[str, int]) -> tuple[dict[str, Any], bytes, bytes]:
-        # Another event's row has this voucher.
+        # The table `picky` has a unique index on the voucher, and already holds a row with the voucher `used`.
         url = f"postgres://{address[0]}:{address[1]}/shop?sslmode=disable"
         return {"url": url, "table": "public.picky"}, b'{"voucher":null}', b'{"voucher":"used"}'
 

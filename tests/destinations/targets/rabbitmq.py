@@ -1,4 +1,4 @@
-"""RabbitMQ: conda-forge's server, set up with the commands of the page. `pika` reads the messages."""
+"""RabbitMQ: conda-forge's server, set up with the documented commands. `pika` reads the messages."""
 
 import json
 import os
@@ -20,7 +20,7 @@ from ports import free_ports
 from product import eventually
 from target import Stored, Target, conda, program
 
-# The size limit of a message. All payloads fit, but the largest ones do not fit in an envelope.
+# The server's message size limit. Every raw payload fits, but the largest exceed it once wrapped in an envelope.
 MESSAGE_MAX = 300_000
 # Headers that Pushrail or a quorum queue adds.
 OWN = {"tenant", "x-delivery-count", "x-acquired-count"}
@@ -41,7 +41,7 @@ class Server(Target):
 
     def __init__(self, folder: Path, cache: Path) -> None:
         self.programs = conda(cache, "rabbitmq-server=4.2")
-        # The scripts in `bin` are wrappers that change the working directory.
+        # Use the scripts in `sbin`, because those in `bin` are wrappers that change the working directory.
         self.scripts = self.programs.parent / "lib/rabbitmq/sbin"
         port, encrypted, names, nodes, control = free_ports(5)
         self.folder = folder
@@ -67,7 +67,7 @@ class Server(Target):
             "RABBITMQ_ENABLED_PLUGINS_FILE": str(folder / "plugins"),
             "RABBITMQ_MNESIA_BASE": str(folder / "data"),
             "RABBITMQ_LOG_BASE": str(folder / "log"),
-            # The script then replaces itself with the server, instead of starting a child.
+            # This variable makes the start script `exec` the server instead of starting it as a child process.
             "RUNNING_UNDER_SYSTEMD": "true",
         }
         (folder / "plugins").write_text("[].")
@@ -87,7 +87,7 @@ class Server(Target):
             "permissions": [{"user": "reader", "vhost": "/", "configure": ".*", "write": ".*", "read": ".*"}],
         }
         (folder / "definitions.json").write_text(json.dumps(definitions))
-        # If the server started `epmd`, it would outlive the tests.
+        # Start Erlang's port mapper `epmd` here. If RabbitMQ started it, `epmd` would outlive the tests.
         self.names = started([str(self.programs / "epmd"), "-port", str(names)], self.environment, folder / "epmd.log")
         self.up()
         self.shell(page.block("rabbitmq", "rabbitmqctl"))
@@ -145,7 +145,7 @@ class Server(Target):
         return {"user": "pushrail", "password": self.password}
 
     def copies(self) -> dict[str, list[Stored]]:
-        """Drains the queue, and returns every message that it has had."""
+        """Drains the queue, and returns all messages read from it so far, by event id."""
         with self.channel() as channel:
             count = channel.queue_declare("orders", passive=True).method.message_count
             if count:

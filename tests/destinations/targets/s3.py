@@ -67,7 +67,7 @@ class Server(Store):
         return {"bucket": name, "endpoint": f"http://{address[0]}:{address[1]}"}
 
     def picky(self, address: tuple[str, int]) -> tuple[dict[str, Any], bytes, bytes]:
-        """Also makes the destination assume a role, so that the check covers that too."""
+        """Also make the destination assume an IAM role, so that the check for a bad event covers roles too."""
         settings, good, bad = super().picky(address)
         return {**settings, "role": "arn:aws:iam::123456789012:role/events"}, good, bad
 

@@ -1,4 +1,4 @@
-"""Segment: our own stand-in, which accepts a call only if Segment's SDK builds the same one."""
+"""Segment: our own stand-in, which accepts a call only if Segment's SDK would build the same call for the event."""
 
 import base64
 import json
@@ -33,8 +33,8 @@ class Analytics(Target):
     def __init__(self, folder: Path, cache: Path) -> None:
         self.key = "first"
         self.throttles = False
-        # Each event's properties and time, keyed by the fields that the service deduplicates on. The first is the
-        # event's id.
+        # Each event's properties and time. The key consists of the fields that the service deduplicates on, and starts
+        # with the event's id.
         self.events: dict[tuple[str, ...], tuple[dict[str, Any], datetime]] = {}
         self.is_up = True
         self.receiver = Receiver(self.answer)

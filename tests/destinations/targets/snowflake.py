@@ -89,13 +89,14 @@ class Server(Target):
         self.key = new_key()
         self.busy = False
         self.away = False
-        # Responses that replace those of the next statements.
+        # Queued responses that the next statements get instead of being executed.
         self.failures: list[Answer] = []
         self.unlocked = threading.Event()
         self.unlocked.set()
         self.running: list[str] = []
         self.most_running = 0
-        # If present, statements get status 202 at once, as they do after 45 seconds. A poll sets the event.
+        # If this is not `None`, statements get status 202 at once, as they do in Snowflake after 45 seconds. The
+        # `threading.Event` is set when the client polls for a result.
         self.polled: threading.Event | None = None
         self.handles: dict[str, Future[Answer]] = {}
         # Finished statements, by the ids of their requests.
@@ -199,17 +200,17 @@ class Server(Target):
 
     def execute(self, asked: dict[str, Any]) -> Answer:
         """Runs a statement."""
-        # These names are case-sensitive.
+        # Snowflake compares the names of the warehouse and the role case-sensitively.
         if asked.get("warehouse") != "LOADING":
             return refused(422, "000606", "No active warehouse selected in the current session.", "57P03")
         if asked.get("role") != "PUSHRAIL":
             return refused(403, "390189", f"Role '{asked.get('role')}' does not exist or not authorized.")
         given = asked.get("bindings", {})
         values = [given[str(place)]["value"] for place in range(1, len(given) + 1)]
-        # The emulator ignores lengths.
+        # The emulator ignores VARCHAR lengths, so enforce the width of the table `narrow` here.
         if '"NARROW"' in asked["statement"] and any(len(value or "") > WIDTH for value in values):
             return refused(422, "100078", "String 'xxx' is too long and would be truncated", "22000")
-        # The emulator is too slow for the thousand statements of the check for leaks.
+        # Accept inserts into `sink` without the emulator, which is too slow for the leak check's 1,000 statements.
         said: dict[str, Any] = {"rows": [["1"]]}
         if '"SINK"' not in asked["statement"]:
             said = self.run(asked["statement"], values)

@@ -55,7 +55,7 @@ class Server(Target):
         with (folder / "log").open("wb") as log:
             self.server = subprocess.Popen(command, stdout=log, stderr=log)
         eventually("moto answers", self.answers)
-        # The response to every request, while it is set.
+        # If set, every request gets this response instead of being forwarded to the emulator.
         self.instead: Answer | None = None
         self.front = Front(("127.0.0.1", port), self.refuses)
         self.address = self.front.address
@@ -109,8 +109,8 @@ class Server(Target):
             return self.instead
         if request.headers.get("x-amz-target") != "AmazonSQS.SendMessageBatch":
             return None
-        # The check for leaks only counts connections, which end at this proxy. moto would need half a minute for its
-        # requests.
+        # Respond directly for the queue `unread`, which the leak check uses. That check only counts connections to this
+        # proxy, and moto would need half a minute for its requests.
         if json.loads(request.body)["QueueUrl"].endswith("/unread"):
             return Answer(200, b'{"Successful":[{"Id":"0"}]}')
         for entry in json.loads(request.body)["Entries"]:
@@ -137,7 +137,9 @@ class Server(Target):
         return self.found
 
     def drain(self, queue: str) -> None:
-        """Order: while a message of a group is read and not deleted, the others of that group are held back."""
+        """Order: delete each batch before reading the next. A FIFO queue holds back a group's other messages while one
+        has been read but not deleted.
+        """
         wanted = {"QueueUrl": queue, "MaxNumberOfMessages": 10, "MessageAttributeNames": ["All"]}
         while messages := self.sqs.receive_message(**wanted).get("Messages"):
             for message in messages:

@@ -55,7 +55,7 @@ impl<'a> Fuzzer<'a> {
         }
     }
 
-    /// Adds tokens that mean something to the parser and are in no sample.
+    /// Adds tokens that are meaningful to the parser but do not occur in any sample.
     #[must_use]
     pub fn tokens(mut self, tokens: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Self {
         let tokens = tokens.into_iter().map(|token| token.as_ref().to_vec());
@@ -105,7 +105,8 @@ impl<'a> Fuzzer<'a> {
 
     fn run_on<T: AsRef<[u8]> + Sync>(&self, convert: impl Fn(Vec<u8>) -> T, parse: impl Fn(&T) + Sync) {
         let first = std::env::var("FUZZ_SEED").map_or(0, |seed| seed.parse().expect("FUZZ_SEED is a number"));
-        // A failed allocation aborts the process without naming its thread.
+        // Print the seed in advance. A failed allocation aborts the process without printing the thread's name, which
+        // is how other failures report their seed.
         eprintln!("the cases start at FUZZ_SEED={first}");
         let samples = self.mutator.samples.iter();
         let samples = samples.map(|sample| ("a sample".to_owned(), sample.clone()));
@@ -117,7 +118,8 @@ impl<'a> Fuzzer<'a> {
             let shown = bytes[..bytes.len().min(SHOWN_BYTES_MAX)].escape_ascii();
             let name = format!("{origin}, {} bytes: {shown}", bytes.len());
             let excess = || self.excess(bytes.len(), measure(&name, || parse(&input)));
-            // The first run may have initialised statics, or have been charged for interrupts.
+            // Fail only if a second run also exceeds a limit. The first run may have initialised statics, or its CPU
+            // time may have included interrupts.
             if let Some(excess) = excess().and_then(|_| excess()) {
                 panic!("{excess}; {name}");
             }
@@ -164,13 +166,13 @@ impl Random {
     }
 }
 
-/// Runs an oracle within a case, without counting its memory.
+/// Runs code that checks the parser's result, without counting that code's memory towards the case's limit.
 pub fn oracle(check: impl FnOnce()) {
     allocation_counter::opt_out(check);
 }
 
-/// Returns JSON that `serde_json::Value` reads as 100 nested arrays for each of `rounds`. That type parses the string
-/// under a reserved key as another document, with a new depth limit.
+/// Returns JSON that `serde_json::Value` reads as `100 * rounds` nested arrays. `Value` parses the string under a
+/// reserved key as a separate document, which restarts its depth limit.
 pub fn json_within_strings(rounds: usize) -> String {
     (0..rounds).fold("0".to_owned(), |inner, _| {
         let inner = inner.replace('\\', r"\u005c").replace('"', r"\u0022");
@@ -179,8 +181,8 @@ pub fn json_within_strings(rounds: usize) -> String {
     })
 }
 
-/// Returns the CPU time and the peak memory of a case. It runs on a thread of the given name, which the message of
-/// a panic or a stack overflow includes.
+/// Runs a case, and returns its CPU time and peak memory. The case runs on a thread called `name`, so that the message
+/// of a panic or a stack overflow identifies the case.
 fn measure(name: &str, case: impl FnOnce() + Send) -> (Duration, u64) {
     let (sender, receiver) = mpsc::channel();
     let measured = move || {
@@ -201,7 +203,7 @@ fn measure(name: &str, case: impl FnOnce() + Send) -> (Duration, u64) {
                 Err(RecvTimeoutError::Disconnected) => panic!("panicked; {name}"),
                 Err(RecvTimeoutError::Timeout) if cpu_time(ClockId::ProcessCPUTime) < deadline => {}
                 Err(RecvTimeoutError::Timeout) => {
-                    // A panic would block, because it waits for the stuck thread.
+                    // Exit instead of panicking, because `thread::scope` would wait forever for the stuck thread.
                     eprintln!("did not end within {TIME_MAX:?} of CPU time; {name}");
                     std::process::exit(1);
                 }

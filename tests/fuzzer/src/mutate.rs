@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use crate::Random;
 
-/// Numbers at the ends of the integer types, and just beyond.
+/// Numbers at and just beyond the limits of the integer types.
 const DECIMALS: &str = "0 -1 255 65536 2147483647 -2147483648 4294967295 4294967296 9223372036854775807 \
                         -9223372036854775808 18446744073709551615 18446744073709551616 1e999 0.0000000001";
 /// Extreme length prefixes: big-endian, little-endian and varints.
@@ -54,7 +54,8 @@ impl Mutator {
         tokens.flat_map(|_| random.pick(&self.tokens).clone()).collect()
     }
 
-    /// Applies a few small changes. One input in eight also grows, since long inputs take most of the time.
+    /// Applies a few small changes to the input. Only one input in eight is also enlarged, because long inputs take
+    /// most of the test time.
     pub(crate) fn mutate(&self, mut input: Vec<u8>, random: &mut Random) -> Vec<u8> {
         let grows = random.one_in(8);
         for _ in 0..random.below(if grows { 2 } else { 4 }) {
@@ -116,7 +117,7 @@ impl Mutator {
         let unit = input[first.clone()].to_vec();
         let times = |bytes: usize| room / bytes.max(1);
         let repeated = match random.below(5) {
-            // Nesting: an opening part is repeated, and a closing part after it just as often.
+            // Create deep nesting: repeat an opening part, and repeat a later closing part equally often.
             0 => {
                 let second = part(&input[first.end..], random);
                 let at = first.end + second.start;
@@ -125,7 +126,7 @@ impl Mutator {
                 input.splice(at..at, closing.repeat(times));
                 unit.repeat(times)
             }
-            // A counter makes the copies differ, so that maps grow too.
+            // Number the copies so that they differ. A parser that stores them as keys then builds a large map.
             1 => {
                 let word = unit.iter().position(u8::is_ascii_alphabetic);
                 let (before, after) = unit.split_at(word.map_or(0, |word| word + 1));
