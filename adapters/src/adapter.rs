@@ -19,7 +19,8 @@ use crate::settings::{Credential, Invalid};
 use crate::spec::{Batch, Spec};
 use crate::webhooks::overrides::Overrides;
 
-/// The detail of a delivered attempt that found the event's id at the destination, and left that copy unchanged.
+/// The attempt log's message when the destination already had an event with this id. The attempt counts as delivered,
+/// and the existing copy is not changed.
 pub const EXISTED: &str = "existed, content not compared";
 
 /// A destination type. Each type has one static instance, which is listed in [`crate::registry`].
@@ -27,8 +28,8 @@ pub trait Adapter: Send + Sync {
     /// Returns the type's description: its fields, batch limits and rules.
     fn spec(&self) -> &'static Spec;
 
-    /// Creates a link for a destination, without any I/O. Each field has already been validated against its
-    /// declaration, so this only has to check combinations of fields.
+    /// Creates the `Link` that sends events to one destination, without any I/O. Each field has already been validated
+    /// on its own, so this method only has to check combinations of fields.
     fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>>;
 
     /// Generates the credential fields that the caller may omit, such as a signing secret. Existing values are kept.
@@ -36,22 +37,26 @@ pub trait Adapter: Send + Sync {
         credential
     }
 
-    /// The number of requests at a time for a destination whose concurrency is the general default.
+    /// Returns how many concurrent requests a destination of this type gets if its `concurrency` is left at the
+    /// default.
     fn default_concurrency(&self) -> u32 {
         limits::DESTINATION_CONCURRENCY_DEFAULT
     }
 
-    /// Returns the parts of a secret field that are sent on their own, so that replies mask them too.
+    /// Returns the parts of a secret field that are sent separately, such as the key in a connection string. They are
+    /// masked in replies, like the whole field.
     fn secret_parts(&self, _credential: &Values) -> Vec<String> {
         Vec::new()
     }
 
-    /// The fields that nodes of data format 2 do not know, such as `settings.mandatory`.
+    /// Returns the fields that older nodes, which support only data format 2, do not know, such as
+    /// `settings.mandatory`.
     fn format_3_fields(&self) -> &'static [&'static str] {
         &[]
     }
 
-    /// Returns a field that nodes of data format 2 know, if they reject or misread its value here.
+    /// Returns the name of a field whose value in this destination older nodes would reject or misread. Those nodes
+    /// support only data format 2: they know the field, but not all of its values.
     fn format_3_value(&self, _given: &Given) -> Option<&'static str> {
         None
     }
@@ -65,13 +70,14 @@ pub trait Link: Send + Sync {
         Batch::SINGLE
     }
 
-    /// How much longer than the time limits of [`Net`] a request may take, because it waits for a driver process.
+    /// Returns how long a request may exceed the time limits of [`Net`] because it has to wait for a driver process.
     fn extra_time(&self) -> Duration {
         Duration::ZERO
     }
 
-    /// Makes one attempt for these events, at most as many as [`Link::batch`] allows, within the time limits of
-    /// [`Net`]. It may take several requests, such as a lookup or a second upload, but the node schedules all retries.
+    /// Makes one attempt to send these events, within the time limits of [`Net`]. The caller passes at most as many
+    /// events as [`Link::batch`] allows. An attempt may need several requests, such as a lookup or a second upload, but
+    /// it is the node that schedules retries.
     async fn send(&self, batch: &[Dispatch<'_>]) -> Reply;
 
     /// Returns the request that [`Link::send`] would send, for display. Returns `None` if the type cannot show one.
@@ -100,7 +106,7 @@ pub struct Dispatch<'a> {
     pub content_type: &'a str,
     /// The payload, or the output of the transform.
     pub body: Bytes,
-    /// Whether the body is the result of a transform. Drivers in the child process do not get this.
+    /// Whether the body is the result of a transform. This flag is not passed to drivers that run in a child process.
     pub is_transformed: bool,
     /// The changes that a transform made to a webhook's request.
     pub overrides: Option<&'a Overrides>,
@@ -228,7 +234,8 @@ pub enum Fault {
     Panicked,
     /// The driver process crashed or hung while it served only this destination.
     Crashed,
-    /// The request was cut short for a reason that may not be this destination's. It does not count as an attempt.
+    /// The request was interrupted, for example because another destination crashed the driver process that they share.
+    /// The request does not count as an attempt.
     Interrupted,
 }
 

@@ -32,7 +32,8 @@ const DEVICE: Field = Field {
     example: "payload.visitor",
 };
 
-/// The properties of an event, in the order in which they are sent. The values are the payload's own text.
+/// The properties of an event, in the order in which they are sent. Values from the payload keep their original JSON
+/// text.
 struct Properties(Vec<(String, Box<RawValue>)>);
 
 impl Properties {

@@ -24,7 +24,7 @@ fn reply(began: Instant, remote: String, outcome: Result<(), Failed>) -> Reply {
             fault: Fault::Code(code),
             detail,
         }) => {
-            // Some servers repeat the whole statement.
+            // Truncate the error message, because some servers repeat the whole statement in it.
             let kept = detail.len().min(limits::EXCERPT_FAILED_BYTES_MAX);
             Reply {
                 observed: Observed {
@@ -49,9 +49,10 @@ fn reply(began: Instant, remote: String, outcome: Result<(), Failed>) -> Reply {
     }
 }
 
-/// Runs the cancellation of a statement that exceeded `limit`, and returns the attempt's failure.
+/// Cancels a statement that exceeded `limit` by running `cancellation`, and returns the attempt's failure.
 ///
-/// The attempt waits briefly, because the relay may close when it ends. A slower cancellation continues on its own.
+/// This waits briefly for the cancellation, because the relay that carries its connection may close when the attempt
+/// ends. A cancellation that takes longer continues in the background.
 async fn cancelled(
     server: &str,
     limit: Duration,

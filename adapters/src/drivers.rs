@@ -1,7 +1,6 @@
 //! Runs the third-party database and broker drivers in confined child processes, because they trust their servers.
-//!
-//! In the node, a `link` sends batches to a `child`, and `placement` chooses that child. In the child, `worker` runs
-//! the same adapter that the node would run, and reaches the network only through the node's relay.
+//! In the node, the module `link` sends batches to a child process, `child` supervises that process, and `placement`
+//! chooses it. In the child, `worker` runs the destination's adapter, which connects only through the node's relay.
 //!
 //! Invariant: nothing that a destination's server sends can stop the node or use up another destination's attempts.
 
@@ -23,12 +22,13 @@ pub use worker::work;
 pub struct DriverConfig {
     /// The program, which must call [`work`] when it gets [`WORKER_ARGUMENT`].
     pub program: PathBuf,
-    /// The node's attempts in flight, which determine a child's memory limit.
+    /// The maximum number of attempts that the node has in flight. A child's memory limit is derived from this number.
     pub attempts_max: usize,
 }
 
 /// The destination types whose drivers run in a child process.
 pub const KINDS: [&str; 4] = ["mongodb", "mysql", "postgres", "rabbitmq"];
-/// The code of a reply whose server blocks publishers. The node then keeps the destination's session until the retry,
-/// because the driver learns from its open connections when it may publish again.
+/// The error code for a server that temporarily blocks publishers, as RabbitMQ does during a resource alarm. The node
+/// then keeps the destination's connections open until the retry, because the driver learns through them when it may
+/// publish again.
 pub(crate) const BLOCKED: &str = "blocked";

@@ -28,8 +28,8 @@ struct Line<'a> {
     payload: Payload<'a>,
 }
 
-/// A payload in a line. JSON is embedded with all digits of its numbers, other text is a string, and the rest is
-/// base64.
+/// An event's payload within its line of JSON. A JSON payload is embedded with all digits of its numbers, other text
+/// becomes a string, and binary data is encoded in base64.
 #[derive(Serialize)]
 pub(crate) enum Payload<'a> {
     #[serde(rename = "payload")]
@@ -46,12 +46,13 @@ pub(crate) fn json(dispatch: &Dispatch<'_>) -> Result<Vec<u8>, Fault> {
 }
 
 impl<'a> Payload<'a> {
-    /// Chooses the form by the bytes alone.
+    /// Chooses the representation from the payload's bytes alone, without considering its content type.
     pub(crate) fn of(body: &'a [u8]) -> Self {
         let Ok(text) = std::str::from_utf8(body) else {
             return Self::Bytes(STANDARD.encode(body));
         };
-        // Order: only valid JSON is known to have no line break inside a string.
+        // Order: validate the JSON before replacing its line breaks with spaces. Only in valid JSON are all line breaks
+        // outside strings.
         let json = serde_json::from_str::<&RawValue>(text)
             .and_then(|json| RawValue::from_string(json.get().replace(['\n', '\r'], " ")));
         json.map_or(Self::Text(text), Self::Json)

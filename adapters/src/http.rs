@@ -58,7 +58,8 @@ pub(crate) trait HttpKind: Send + Sync {
         0
     }
 
-    /// Whether the receiver is the tenant's own program, which may respond with anything.
+    /// Returns whether any response body is acceptable, because the receiver is the tenant's own program. For other
+    /// receivers, a 2xx response with an HTML page is a failure.
     fn accepts_any_body(&self) -> bool {
         false
     }
@@ -112,7 +113,8 @@ impl<K: HttpKind> HttpLink<K> {
         self.fetch(request, began, events).await.0
     }
 
-    /// Also returns the response's body, up to [`HttpKind::answer_bytes`]. It is not masked, so it must not be shown.
+    /// Like `exchange`, but also returns the response's body, up to [`HttpKind::answer_bytes`]. Secrets in that body
+    /// are not masked, so it must not be shown.
     pub(crate) async fn fetch(
         &self,
         request: Request,
@@ -164,7 +166,7 @@ impl<K: HttpKind> HttpLink<K> {
     }
 }
 
-/// Whether a success has an HTML body, as a proxy's maintenance or sign-in page does.
+/// Returns whether a 2xx response has an HTML body, as a proxy's maintenance or sign-in page does.
 fn is_web_page(answer: &Answer) -> bool {
     let body = answer.excerpt.trim_ascii_start();
     let starts_with = |tag: &[u8]| {

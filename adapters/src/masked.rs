@@ -15,7 +15,8 @@ use crate::settings::form::Form;
 use crate::settings::values::Values;
 use crate::spec::{Batch, Spec};
 
-/// A message of this length may have been cut within a secret: error codes are cut here, and details later.
+/// A message of at least this length may have been truncated in the middle of a secret. Error codes are truncated at
+/// this length, and error details at a greater length.
 const CUT_FROM_BYTES: usize = 64;
 
 /// A link whose replies contain no secret.
@@ -25,11 +26,11 @@ pub(crate) struct Masked {
     echo: Echo,
 }
 
-/// Returns the secrets in a credential. Secret headers are masked with the request that has them.
+/// Returns the secrets in a credential, except for secret headers. Those are masked by the HTTP code that sends them.
 pub(crate) fn secrets(adapter: &dyn Adapter, credential: &Values) -> Vec<String> {
     let fields = adapter.spec().credential.iter();
     let fields = fields.filter(|field| matches!(field.form, Form::Secret(_)));
-    // The lines of a key file are sent separately, if at all.
+    // Treat each line of a key file as a secret of its own, because the file is never sent as a whole.
     let lines = fields.flat_map(|field| credential.text(field.name).lines());
     let lines = lines.filter(|line| !line.starts_with("-----"));
     lines
@@ -60,7 +61,7 @@ impl Masked {
     fn mask_failure(&self, fault: &mut Option<Fault>, detail: &mut String) {
         self.mask(detail);
         if let Some(Fault::Code(code) | Fault::EventCode(code)) = fault {
-            // A code that a rule names must still match it.
+            // Do not mask a code that a rule lists, because the rule would then no longer match it.
             let mut rules = self.spec.rules();
             if !rules.any(|rule| matches!(rule.on, On::Code(known) if known == code.as_str())) {
                 self.mask(code);

@@ -75,7 +75,8 @@ pub struct NetConfig {
     pub extra_roots: Vec<Vec<u8>>,
     /// The proxy for all connections, or `None` to connect directly.
     pub proxy: Option<Proxy>,
-    /// The processes for [third-party drivers](crate::drivers). Without them, drivers run in this process, unconfined.
+    /// The configuration of the child processes for [third-party drivers](crate::drivers). If it is `None`, the drivers
+    /// run unconfined in this process.
     pub drivers: Option<DriverConfig>,
 }
 
@@ -112,7 +113,7 @@ pub struct Net {
     streams: Streams,
     total_timeout: Duration,
     drivers: Option<Arc<Drivers>>,
-    /// Set in a driver process.
+    /// The parent node's relay, through which drivers connect. It is set only in a driver process.
     parent: Option<RelayClient>,
 }
 
@@ -156,7 +157,8 @@ impl Net {
         Self::keeping(open_files::idle_http_max(), config)
     }
 
-    /// Like `new`, but stops pooling connections once `kept_max` are open. Tests use this to set a low limit.
+    /// Like `new`, but stops pooling HTTP connections once `kept_max` of them are open. Tests use this to set a low
+    /// limit.
     pub fn keeping(kept_max: usize, config: NetConfig) -> Result<Self, NetError> {
         let guard = Guard::new(config.allowed_networks)?.refusing(config.refused_networks)?;
         let dialler = Dialler {
@@ -203,7 +205,8 @@ impl Net {
         }
     }
 
-    /// Returns the relay for one link with a third-party driver.
+    /// Returns the relay through which one link's third-party driver connects, so that the address guard and proxy
+    /// apply.
     pub(crate) fn relay(&self) -> RelayClient {
         let own = || RelayClient(Arc::new(Relay::new(self.streams(), "", || {})));
         self.parent.clone().unwrap_or_else(own)

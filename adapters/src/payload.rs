@@ -1,4 +1,4 @@
-//! Compresses payloads for storage, and restores the publisher's bytes from those that are not sealed.
+//! Compresses payloads for storage, and restores the publisher's original bytes from payloads that are not encrypted.
 
 use bytes::Bytes;
 use pushrail_model::limits;
@@ -9,8 +9,8 @@ use crate::adapter::Fault;
 /// Smaller payloads are not compressed.
 const COMPRESS_BYTES_MIN: usize = 256;
 
-/// Returns the payload as the publisher sent it. Fails if the payload is sealed or does not decode to its recorded
-/// size, so that a corrupt payload is never sent.
+/// Returns the payload as the publisher sent it. Fails if the payload is encrypted. Also fails if it does not decode to
+/// its recorded size, so that a corrupt payload is never sent.
 pub fn open(payload: &Payload) -> Result<Bytes, Fault> {
     let promised = usize::try_from(payload.plain_bytes).map_err(|_| Fault::Unsendable)?;
     let plain = match payload.encoding {

@@ -12,7 +12,8 @@ pub mod rabbitmq;
 mod servers;
 pub mod sqs;
 
-/// Precedes an attribute's name if a header of that name is reserved. No attribute's own name contains `~`.
+/// The prefix for an attribute's message header if the attribute's name is a reserved header name. The result cannot
+/// collide with another attribute, because attribute names never contain `~`.
 const RESERVED_PREFIX: &str = "attribute~";
 
 /// The setting that selects a message's body.

@@ -1,7 +1,8 @@
-//! Detects changes to a destination that send its secrets elsewhere or weaken their protection in transit. The
-//! functions are pure.
+//! Detects *redirects*: changes to a destination that send its secrets elsewhere or weaken their protection in transit.
+//! The functions are pure.
 //!
-//! Invariant: a changed setting is a redirect unless its type declares it neutral, or it is known to be harmless here.
+//! Invariant: every changed setting counts as a redirect, unless the destination type lists the setting as `neutral` or
+//! this module knows that the change is harmless.
 
 use pushrail_model::destination::DestinationSpec;
 use serde_json::{Map, Value};
@@ -22,7 +23,8 @@ const TLS_MODES: [(&str, &str); 2] = [("sslmode", "verify-full"), ("ssl-mode", "
 #[derive(Debug)]
 pub struct Redirect {
     spec: &'static Spec,
-    /// The names of the settings that cause it, and `transform`.
+    /// The names of the changed settings that affect where secrets are sent. The list includes `transform` if a changed
+    /// transform can do so.
     pub causes: Vec<&'static str>,
 }
 
@@ -31,11 +33,13 @@ impl Redirect {
     pub fn between(before: &DestinationSpec, after: &DestinationSpec) -> Option<Self> {
         let spec = registry::adapter(&before.kind)?.spec();
         let [old, new] = [before, after].map(|one| Settings::parse(&one.settings).unwrap_or_default());
-        // Only a transform's handler can set the request's URL, and a transform without the word `handler` is not run.
+        // A transform can set the request's URL only through its `handler` function. A transform whose source lacks the
+        // word `handler` is never run, so it cannot redirect anything.
         let has_handler = spec.kind == "webhook" && after.transform.contains("handler");
         let redirects = |field: &&Field| {
             let (old, new) = (text(field, old.object()), text(field, new.object()));
-            // A handler can compute a host from any part of the URL.
+            // With a transform, every change to the URL counts, because the transform can compute a host from any part
+            // of it.
             let is_input = has_handler && field.name == "url";
             old != new && (is_input || !is_harmless(spec, field, &old, &new))
         };

@@ -128,7 +128,8 @@ pub fn open_with(
     }
 }
 
-/// Returns a field of a valid destination that only nodes of data format 3 accept.
+/// Returns the name of a field that makes this valid destination require data format 3, because older nodes would
+/// reject or misread the field.
 pub fn format_3_field(spec: &DestinationSpec) -> Option<&'static str> {
     let adapter = adapter(&spec.kind)?;
     let settings = Settings::parse(&spec.settings).ok()?;
@@ -202,7 +203,8 @@ pub fn separate(kind: &str, settings: &str, credential: &str) -> Option<(String,
     Some((settings.to_json(), credential.to_json()))
 }
 
-/// Rejects a password that [`separate`] left among the options of a URL, where everybody could read it.
+/// Rejects a password that [`separate`] left among the options of a URL, where anyone who can view the destination
+/// could read it.
 pub fn check_separated(kind: &str, settings: &str) -> Result<(), Vec<Invalid>> {
     let fields = adapter(kind).map_or(&[][..], |adapter| adapter.spec().credential);
     let settings = Settings::parse(settings.as_bytes()).unwrap_or_default();
@@ -217,7 +219,8 @@ pub fn check_separated(kind: &str, settings: &str) -> Result<(), Vec<Invalid>> {
             .any(|word| name.to_lowercase().ends_with(word))
     };
     let mut options = url::form_urlencoded::parse(query.as_bytes());
-    // A `?` in a password ends the host, so that the rest of the password becomes the query.
+    // An unescaped `?` in a password ends the URL's host part, so the rest of the password and its `@` end up in the
+    // query. Detect that by an `@` in the query of a URL that has no path.
     let has_path = before
         .split_once("://")
         .is_some_and(|(_, rest)| rest.contains('/'));
@@ -231,7 +234,8 @@ pub fn check_separated(kind: &str, settings: &str) -> Result<(), Vec<Invalid>> {
     Err(vec![Invalid::new("settings.url", why)])
 }
 
-/// Returns the credential fields that Pushrail can generate for this type. The caller already knows the other fields.
+/// Returns only those fields of a credential that Pushrail can generate, such as a signing secret. The other fields are
+/// omitted, because the caller supplied them and already knows them.
 pub fn made_fields(kind: &str, credential: &[u8]) -> Option<Bytes> {
     let fields = adapter(kind)?.spec().credential.iter();
     let made = fields.filter(|field| field.presence == Presence::Made);
@@ -288,9 +292,9 @@ pub fn kept_fields(kind: &str, given: &[u8]) -> Result<Vec<(&'static str, &'stat
     Ok(kept.collect())
 }
 
-/// Returns the fields of the stored credential `kept` that the caller gave or that Pushrail generates. The other fields
-/// are omitted, because they may be secrets that someone else set. Returns `None` if `kept` differs from what the
-/// caller gave.
+/// Returns those fields of the stored credential `kept` that are in the caller's credential `given` or that Pushrail
+/// generates. The other fields are omitted, because they may be secrets that someone else set. Returns `None` if a
+/// field in `given` has a different value in `kept`.
 pub fn brought_credential(kind: &str, given: &[u8], kept: &[u8]) -> Result<Option<Bytes>, Vec<Invalid>> {
     let adapter = known(kind)?;
     let given = Credential::parse(given).map_err(|invalid| vec![invalid])?;

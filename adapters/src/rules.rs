@@ -92,26 +92,26 @@ pub enum Effects {
     None,
     /// The destination is disabled until a user resumes it.
     Disables,
-    /// The retry waits at least the policy's minimum delay, unless the receiver specifies a delay.
+    /// The retry waits at least the retry policy's minimum delay, unless the receiver specifies a delay.
     Floors,
 }
 
-/// The rule of the types whose drivers run in a child process.
+/// The rule for a driver crash, which all destination types with a driver process share.
 pub const DRIVER: &[Rule] = &[rule(
     On::Crashed,
     Class::Transient(Cause::Server),
     "the server's response made the driver crash, hang or exceed its memory limit",
 )];
 
-/// The last rule for the codes of a wire protocol or SQL API, which has no 5xx status to fall back on. If such a code
-/// repeats, the node splits the batch.
+/// The fallback rule for an unknown error code from a wire protocol or SQL API, where no 5xx status shows whether the
+/// error is transient. The error is retried, and the node splits the batch if the error repeats.
 pub const OTHER_CODE: &[Rule] = &[rule(
     On::OtherCode,
     Class::Transient(Cause::Unknown),
     "the server returned an error code that is not known to be permanent",
 )];
 
-/// The base rules, which follow the rules of every destination type.
+/// The base rules, which all destination types share. They are tried after a type's own rules.
 pub const BASE: &[Rule] = &[
     rule(
         On::Status(200, 299),

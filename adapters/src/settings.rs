@@ -111,7 +111,7 @@ impl Credential {
         self
     }
 
-    /// Adds every field of `before` that this credential does not contain.
+    /// Adds every field of the previous credential `before` that this credential does not contain.
     #[must_use]
     pub fn over(mut self, before: Self) -> Self {
         for (name, value) in before.0 {
@@ -120,8 +120,8 @@ impl Credential {
         self
     }
 
-    /// Returns whether every field of `given` has the same value here. A field that is `null` in `given` must be unset
-    /// here.
+    /// Returns whether every field of `given` has the same value in this credential. A field that is `null` in `given`
+    /// must be unset in this credential.
     pub fn holds(&self, given: &Self) -> bool {
         let mut fields = given.0.iter();
         fields.all(|(name, value)| match value.is_null() {
@@ -130,7 +130,7 @@ impl Credential {
         })
     }
 
-    /// Removes the fields that are `null` here and have a value in `made`.
+    /// Removes the fields that are `null` in this credential and have a generated value in `made`.
     #[must_use]
     pub fn unless_made(mut self, made: &Self) -> Self {
         self.0.retain(|name, value| !value.is_null() || !made.has(name));

@@ -1,11 +1,12 @@
 //! Divides a limited resource, such as connections or bytes, among the tenants that compete for it.
 //!
-//! Invariant: a holder gets at most half of what the others leave, so no holder can take everything.
+//! Invariant: a holder gets at most half of the capacity that other holders are not using, so it cannot take
+//! everything.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// A limited resource. Clones refer to the same one.
+/// A limited resource that tenants share. Clones refer to the same resource.
 #[derive(Clone, Debug)]
 pub struct Shares(Arc<Mutex<State>>);
 
@@ -32,7 +33,8 @@ impl Shares {
         })))
     }
 
-    /// Takes an amount for a holder. Returns `None` if the holder has used up its part, or if too little is free.
+    /// Takes `amount` of the resource for a holder. Returns `None` if too little is free, or if the holder already has
+    /// a share and would then hold more than remains free.
     pub fn take(&self, holder: &str, amount: usize) -> Option<Share> {
         let mut share = Share {
             shares: self.clone(),
@@ -48,7 +50,7 @@ impl Shares {
 }
 
 impl Share {
-    /// Takes more, under the rule of [`Shares::take`]. Returns whether it did.
+    /// Adds `amount` to this share, within the same limits as [`Shares::take`]. Returns whether the share grew.
     #[must_use]
     pub fn grow(&mut self, amount: usize) -> bool {
         let mut state = self.shares.lock();
@@ -56,7 +58,8 @@ impl Share {
             return false;
         };
         let held = state.held.get(&self.holder).copied().unwrap_or(0);
-        // A holder that has nothing yet may take the last of it.
+        // A holder may not hold more than remains free. A holder without a share is exempt, so it may take all that is
+        // left.
         if held > 0 && amount > 0 && held + amount > left {
             return false;
         }

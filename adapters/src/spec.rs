@@ -19,8 +19,8 @@ pub struct Spec {
     pub summary: &'static str,
     /// The fields of the settings.
     pub settings: &'static [Field],
-    /// The settings that affect neither where a secret is sent nor how it is protected. A change of any other setting
-    /// can be a [redirect](crate::redirect).
+    /// The settings that affect neither where a secret is sent nor how it is protected. Changing any other setting may
+    /// expose the destination's secrets, and is checked as a possible [redirect](crate::redirect).
     pub neutral: &'static [&'static str],
     /// The fields of the credential, which is stored separately and never shown.
     pub credential: &'static [Field],
@@ -116,8 +116,8 @@ pub struct Batch {
     pub wait: Duration,
     /// Whether all events in a batch must have the same type, because the name of their table or object includes it.
     pub by_type: bool,
-    /// Whether the destination stores a batch in order, and either whole or up to its first failure. Only then may
-    /// consecutive events of one ordering key share a batch.
+    /// Whether the destination stores a batch's events in order, and stores no event after the first one that fails.
+    /// Only then may consecutive events with the same ordering key share a batch.
     pub keeps_order: bool,
 }
 

@@ -36,7 +36,8 @@ fn code_of(reply: &Reply) -> Option<&str> {
     }
 }
 
-/// Returns the code, unless it is unknown and the status is more informative: a client error or an overloaded server.
+/// Returns the error code by which to classify a response. Returns `None` if no rule lists the code and the HTTP status
+/// is more informative, which is the case for 3xx, 4xx and 502 to 504.
 fn unless_status_decides(spec: &Spec, code: &str, status: StatusCode) -> Option<String> {
     let status_decides = matches!(status.as_u16(), 300..=499 | 502..=504);
     let is_known = spec.rules().any(|rule| {

@@ -11,7 +11,7 @@ pub mod webhook;
 mod headers;
 mod signatures;
 
-/// A receiver unsubscribes by responding with 410.
+/// The rule that lets a receiver unsubscribe: a 410 response disables the destination.
 const GONE: &[Rule] = &[Rule {
     on: On::Status(410, 410),
     class: Class::Permanent(Cause::Missing),

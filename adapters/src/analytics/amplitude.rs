@@ -28,10 +28,10 @@ use crate::settings::place::{self, PLACE};
 use crate::settings::values::Given;
 use crate::spec::{Batch, Family, Field, Presence, Spec};
 
-/// The most that is read of a response, which lists rejected events by index.
+/// The maximum number of bytes to read from a response. A response lists the rejected events by index.
 const RESPONSE_BYTES_MAX: usize = 1024 * 1024;
-/// Amplitude accepts 2,000 events and 1 MB, including the fields around the payloads. If it rejects an event, it
-/// ingests nothing of that request.
+/// The default batch limits. Amplitude accepts 2,000 events and 1 MB per request, including the fields around the
+/// payloads. If it rejects one event, it ingests none of the request's events.
 const BATCH: Batch = Batch {
     events_max: 1_000,
     bytes_max: 640 * 1024,
@@ -45,8 +45,8 @@ const THROTTLED: &str = "throttled";
 const QUOTA: &str = "daily quota";
 const WITH_OTHERS: &str = "rejected with others";
 const NO_KEY: &str = "invalid key";
-/// A second copy of the API key. Amplitude repeats an unknown key in its response, and the values of sensitive headers
-/// are masked there.
+/// A header that carries a second copy of the API key, only so that the key is masked. Amplitude repeats an unknown key
+/// in its response, and Pushrail masks the values of a request's sensitive headers in every response.
 const KEY: HeaderName = HeaderName::from_static("x-api-key");
 /// The most group types that Amplitude accepts in an event.
 const GROUPS_MAX: usize = 5;
@@ -109,7 +109,8 @@ static SPEC: Spec = Spec {
     own_rules: &[RULES],
 };
 
-/// Checked against the reference of the HTTP V2 API and the response handling of Amplitude's Python SDK 1.3.
+/// The rules that classify Amplitude's responses. They were checked against the reference of the HTTP V2 API and the
+/// response handling of Amplitude's Python SDK 1.3.
 const RULES: &[Rule] = &[
     rule(
         On::Code(WITH_OTHERS),
@@ -143,7 +144,8 @@ const RULES: &[Rule] = &[
         Class::Permanent(Cause::Auth),
         "the API key is invalid",
     ),
-    // An invalid key gets 400, so this status is about the request's content, and the batch must be split.
+    // Amplitude rejects an invalid key with 400, not 403. A 403 is therefore about the request's content, and the batch
+    // must be split to find the event that caused it.
     rule(
         On::Status(403, 403),
         Class::Permanent(Cause::Rejected),
@@ -288,7 +290,7 @@ impl HttpKind for Configured {
         Ok(self.post(body.into()))
     }
 
-    /// Adds the API key to the body only now, so that a request that is shown does not contain it.
+    /// Adds the API key to the body just before sending, so that the request shown to users does not contain the key.
     fn authorize(&self, mut request: Request, _: Timestamp) -> BoxFuture<'_, Result<Request, Failed>> {
         let key = Value::from(self.key.to_str().unwrap_or_default());
         let mut body = format!("{{\"api_key\":{key},").into_bytes();
@@ -313,7 +315,8 @@ impl HttpKind for Configured {
         is_key.then(|| NO_KEY.to_owned())
     }
 
-    /// The response lists rejected events by index. The others failed only because of them.
+    /// Returns the result of each event. The response lists the rejected events by index, and the remaining events
+    /// failed only because they were in the same request.
     fn events(&self, answer: &Answer, events: usize) -> Vec<EventReply> {
         if answer.status != StatusCode::BAD_REQUEST && answer.status != StatusCode::TOO_MANY_REQUESTS {
             return Vec::new();
@@ -341,7 +344,8 @@ impl HttpKind for Configured {
             let mut lists = names.iter().filter_map(|name| body.get(name)?.as_object());
             lists.any(|list| !list.is_empty())
         };
-        // The response does not say which limit an event hit. If it names both, the one that resets sooner is reported.
+        // The response does not say whether an event hit the rate limit or the daily quota. If the response names both
+        // limits, report the rate limit, which resets sooner.
         let over_quota = any(["exceeded_daily_quota_users", "exceeded_daily_quota_devices"])
             && !any(["throttled_users", "throttled_devices"]);
         let reply = |index: u64| {

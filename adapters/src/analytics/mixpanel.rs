@@ -27,15 +27,16 @@ use crate::settings::values::Given;
 use crate::settings::{batch, place};
 use crate::spec::{Batch, Family, Field, Presence, Spec};
 
-/// The most that is read of a response, which has a message for each rejected event.
+/// The maximum number of bytes to read from a response. A response has a message for each rejected event.
 const RESPONSE_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// Mixpanel accepts 2,000 events. Its documentation allows 10 MB, but its API specification only 2 MiB.
+/// The default batch limits. Mixpanel accepts 2,000 events per request. Its documentation allows 10 MB, but its API
+/// specification allows only 2 MiB.
 const BATCH: Batch = Batch {
     events_max: 2_000,
     bytes_max: 1536 * 1024,
     wait: Duration::from_secs(1),
     by_type: false,
-    // An import continues after an invalid event.
+    // An import continues after an invalid event, so a batch does not keep its order.
     keeps_order: false,
 };
 /// The code of an event that Mixpanel imported although it rejected others in the request.
@@ -43,7 +44,7 @@ const IMPORTED: &str = "imported";
 const INVALID: &str = "invalid event";
 /// The most characters in `$insert_id`.
 const ID_MAX: usize = 36;
-/// Project ids have about seven digits.
+/// The largest project id that is accepted. Real ids have about seven digits.
 const PROJECT_MAX: u64 = 999_999_999_999;
 
 /// The `mixpanel` destination type.
@@ -105,7 +106,8 @@ static SPEC: Spec = Spec {
     own_rules: &[RULES],
 };
 
-/// Checked against Mixpanel's reference for `/import`, whose other statuses mean what the base rules say.
+/// The rules that classify Mixpanel's responses, checked against its reference for `/import`. All other responses are
+/// classified by the base rules that every destination type shares.
 const RULES: &[Rule] = &[
     rule(
         On::Code(IMPORTED),
@@ -202,9 +204,11 @@ impl Configured {
     fn event<'a>(&self, dispatch: &'a Dispatch<'_>) -> Result<Event<'a>, Fault> {
         let user = place::found(dispatch, &self.user);
         let device = place::found(dispatch, &self.device);
-        // The id may have letters, digits and hyphens. Only the id of a test event is longer than the limit.
+        // `$insert_id` may contain only letters, digits and hyphens. Truncation affects only the ids of test events,
+        // because all other ids are short enough.
         let id = dispatch.event_id.replace('_', "-").chars().take(ID_MAX).collect();
-        // Without a user or a device it must be empty, because Mixpanel would treat a placeholder as one user.
+        // If the event has neither a user nor a device, `distinct_id` must be empty. Mixpanel would attribute all
+        // events with a placeholder id to one user.
         let distinct_id = match (&user, &device) {
             (Some(user), _) => user.clone(),
             (None, Some(device)) => format!("$device:{device}"),
@@ -219,7 +223,7 @@ impl Configured {
             ("$device_id", device.map(Value::from)),
         ];
         let mut properties = Properties::of(dispatch);
-        // Mixpanel would read this property as the project's token.
+        // Rename the event's own `token` property, which Mixpanel would otherwise read as the project's token.
         rename(&mut properties, "token");
         for (name, value) in reserved {
             if let Some(value) = value {
@@ -279,7 +283,8 @@ impl HttpKind for Configured {
             .iter()
             .filter(|record| record.index < events);
         let records: BTreeMap<usize, &Record> = records.map(|record| (record.index, record)).collect();
-        // If the list is incomplete, the status applies to all events, and the node splits the batch.
+        // If Mixpanel's list of failed events is incomplete, return no results for single events. The HTTP status then
+        // applies to all events, and the node splits the batch.
         let unlisted = events - records.len();
         if records.is_empty()
             || import
@@ -308,7 +313,7 @@ impl HttpKind for Configured {
     }
 }
 
-/// Frees a reserved name: the property that has it gets the prefix `payload_` until its name is unique.
+/// Renames the property whose name is `reserved`, if there is one, by prepending `payload_` until the name is unique.
 fn rename(properties: &mut Properties, reserved: &str) {
     let Some(index) = properties.0.iter().position(|(name, _)| name == reserved) else {
         return;

@@ -85,8 +85,8 @@ static SPEC: Spec = Spec {
     own_rules: &[RULES],
 };
 
-/// Segment has no error codes. Its Python SDK 2.4 retries 408, 429 and 5xx as the base rules do. It also retries 410
-/// and 460, which stay permanent here like the other 4xx.
+/// The rules that classify failures. Segment has no error codes. Its Python SDK 2.4 retries 408, 429 and 5xx, as
+/// Pushrail's base rules do. The SDK also retries 410 and 460, which Pushrail treats as permanent, like other 4xx.
 const RULES: &[Rule] = &[rule(
     On::Code(TOO_LARGE),
     Class::Permanent(Cause::TooLarge),

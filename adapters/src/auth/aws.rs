@@ -23,12 +23,12 @@ use crate::spec::{Field, Presence};
 
 pub(crate) mod hosts;
 
-/// The code that [`error_code`] returns for every error about a signature's time. It is the one that S3 uses.
+/// The code that [`error_code`] returns if a signature has expired or is not yet valid. S3 uses the same code.
 pub(crate) const CLOCK_SKEW: &str = "RequestTimeTooSkewed";
 
-/// The requested lifetime of a role's keys. Every role allows this much.
+/// The lifetime to request for the temporary keys of an IAM role. Every role allows at least one hour.
 const ROLE_TIME: Duration = Duration::from_secs(3600);
-/// The most that is read of a response from STS.
+/// The maximum number of bytes to read from a response of STS, Amazon's Security Token Service.
 const ANSWER_BYTES: usize = 16 * 1024;
 /// The maximum size of a session token. Amazon says that it is typically below 4,096 bytes, but sets no limit.
 const SESSION_TOKEN_BYTES_MAX: usize = 8192;
@@ -107,7 +107,8 @@ pub(crate) const fn access_key_id(docs: &'static str) -> Field {
     }
 }
 
-/// Returns the domain of Amazon's services in a region. The region must be a single label of that name.
+/// Returns the domain of Amazon's services in a region, such as `eu-central-1.amazonaws.com`. Fails unless the region
+/// is a single DNS label.
 pub(crate) fn domain(region: &str) -> Result<String, Vec<Invalid>> {
     let known = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
     if region.is_empty() || !region.bytes().all(known) {
@@ -122,11 +123,12 @@ pub(crate) fn is_amazons(url: &Url) -> bool {
     url.host_str().and_then(hosts::service_labels).is_some()
 }
 
-/// Returns a field that nodes of data format 2 reject or misread, for a type with the settings `endpoint` and `region`.
+/// Returns the name of a field whose value older nodes, which support only data format 2, would reject or misread. This
+/// is for destination types that have the settings `endpoint` and `region`.
 pub(crate) fn format_3_value(given: &Given) -> Option<&'static str> {
     let settings = &given.settings;
     let setting = match settings.url("endpoint") {
-        // Those nodes would send `AssumeRole` to this endpoint instead of STS.
+        // Nodes of data format 2 would send `AssumeRole` to this endpoint instead of to STS.
         Some(endpoint) => {
             (is_amazons(endpoint) && !settings.text("role").is_empty()).then_some("settings.role")
         }

@@ -23,7 +23,7 @@ use crate::settings::form::{Form, Text};
 use crate::settings::values::Given;
 use crate::spec::{Field, Presence};
 
-/// Google's token endpoint. The address in a key file is ignored, because the tenant controls it.
+/// Google's token endpoint. The `token_uri` in a key file is ignored, because a tenant could set it to any address.
 const TOKENS: &str = "https://oauth2.googleapis.com/token";
 /// The longest validity of a signed token request or a self-signed token.
 const SIGNED_TIME: Duration = Duration::from_secs(3600);
@@ -94,7 +94,8 @@ pub(crate) struct Account {
     key: Key,
     key_id: String,
     scope: &'static str,
-    /// Set for an endpoint outside Google, which receives a self-signed token instead of one of Google's.
+    /// The audience of a self-signed token. It is set only for an endpoint outside Google, which receives a self-signed
+    /// token instead of a token issued by Google.
     audience: Option<String>,
     connections: Connections,
     tokens: Tokens<HeaderValue>,
@@ -130,7 +131,7 @@ impl Account {
         Ok(request)
     }
 
-    /// Returns whether a request whose token was rejected can get another one.
+    /// Discards the token of a rejected request, and returns whether the request can be resent with a new token.
     pub(crate) fn replaces(&self, refused: &Request) -> bool {
         self.audience.is_none() && self.tokens.replaces(refused.headers.get(AUTHORIZATION))
     }
@@ -169,7 +170,8 @@ impl Account {
     }
 }
 
-/// Private Service Connect endpoints belong to Google too, and require its tokens.
+/// Returns whether an endpoint belongs to Google and therefore requires Google's tokens. This includes Private Service
+/// Connect endpoints.
 fn is_googles(endpoint: &Url) -> bool {
     let host = endpoint.host_str().unwrap_or_default();
     endpoint.scheme() == "https" && host.ends_with(".googleapis.com")
@@ -182,7 +184,7 @@ fn unsendable(detail: String) -> Failed {
     }
 }
 
-/// The reason of an error: `{"error":{"code":404,"errors":[{"reason":"notFound"…}]…}}`.
+/// Returns the first `reason` in an error response such as `{"error":{"code":404,"errors":[{"reason":"notFound"…}]…}}`.
 pub(crate) fn error_reason(answer: &Answer) -> Option<String> {
     #[derive(Deserialize)]
     struct Body {

@@ -23,7 +23,7 @@ use crate::settings::form::Form;
 use crate::settings::values::Given;
 use crate::spec::{Field, Presence};
 
-/// The most that is read of a token response.
+/// The maximum number of bytes to read from a token response.
 const RESPONSE_BYTES_MAX: usize = 16 * 1024;
 /// The lifetime of a token whose response has no valid `expires_in`.
 const LIFE_DEFAULT: Duration = Duration::from_secs(3600);
@@ -190,7 +190,7 @@ impl Client {
         }))
     }
 
-    /// Adds a token to the request if there is a client.
+    /// Adds a bearer token to the request if the destination has an OAuth client.
     pub(crate) async fn authorized(this: Option<&Self>, mut request: Request) -> Result<Request, Failed> {
         if let Some(client) = this {
             let token = client.tokens.get(client.fetch()).await?;
@@ -199,7 +199,7 @@ impl Client {
         Ok(request)
     }
 
-    /// Whether a request whose token was rejected can get a new token.
+    /// Discards the token of a rejected request, and returns whether the request can be resent with a new token.
     pub(crate) fn replaces(&self, refused: &Request) -> bool {
         self.tokens.replaces(refused.headers.get(AUTHORIZATION))
     }
@@ -216,7 +216,8 @@ impl Client {
                 Ok(token)
             }
             Err(failed) if tokens::is_refusal(&failed) => Err(refused),
-            // This may be the only method that the provider accepts, so the credential could still be valid.
+            // The second login method failed for another reason, such as a timeout. It may be the only method that the
+            // provider accepts, so report this failure instead of rejecting the credential.
             Err(failed) => Err(failed),
         }
     }
@@ -237,7 +238,7 @@ impl Client {
             }
         };
         let result = token(&self.connections, &self.url, proof, form).await;
-        // Some providers repeat the request in their error.
+        // Mask the client secret, because some providers repeat the request in their error message.
         result.map_err(|failed| Failed {
             detail: failed.detail.replace(&self.secret, "***"),
             ..failed

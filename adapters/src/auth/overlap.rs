@@ -1,6 +1,6 @@
 //! Falls back to previous credentials after a rotation. If a destination rejects the new credential, the request is
-//! retried with the previous ones that are still valid, so the destination can be updated later than Pushrail. Webhooks
-//! do not need this, because they are signed with both the new and the previous secret.
+//! resent with each previous credential that is still valid. A user can therefore change the credential in Pushrail
+//! first and on the receiver later. Webhooks need no fallback, because they are signed with both secrets.
 
 use std::sync::Arc;
 use std::time::Duration;

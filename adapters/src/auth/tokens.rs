@@ -23,8 +23,8 @@ const PATIENCE: Duration = Duration::from_secs(5);
 const REFUSED: &str = "token denied";
 const UNAVAILABLE: &str = "token unavailable";
 
-/// The OAuth errors that are transient under any status. Google's `google-auth` library retries them, whether they are
-/// the error or its description.
+/// The OAuth errors that are transient regardless of the HTTP status. Google's `google-auth` library retries them
+/// whether they appear as the error code or in its description.
 const TRANSIENT_ERRORS: [&str; 3] = ["internal_failure", "server_error", "temporarily_unavailable"];
 
 /// The rules for a failed token request.
@@ -41,7 +41,8 @@ pub(crate) const RULES: &[Rule] = &[
     ),
 ];
 
-/// Classifies a provider's response without a token. `error` is its error code, followed by any description.
+/// Classifies a provider's response that contains no token. `error` is the response's error code, followed by its
+/// description, if any.
 pub(crate) fn refused(status: StatusCode, error: &str) -> Failed {
     let is_transient = status.is_server_error()
         || matches!(status.as_u16(), 408 | 425 | 429)
@@ -60,7 +61,7 @@ pub(crate) fn is_refusal(failed: &Failed) -> bool {
 /// The cached token.
 pub(crate) struct Tokens<T> {
     present: Mutex<Present<T>>,
-    /// Held during a renewal. It stores the time and the error of the last failed one.
+    /// The lock that is held during a renewal. It stores the time and the error of the last failed renewal.
     turn: AsyncMutex<Option<(Instant, Failed)>>,
 }
 
@@ -91,8 +92,11 @@ impl<T> Default for Tokens<T> {
 }
 
 impl<T: Clone> Tokens<T> {
-    /// Returns the current token. `renew` fetches the next one and its lifetime, and the current one is used meanwhile.
-    /// Without a valid token, all waiting callers share one failure, because separate retries would delay the last.
+    /// Returns a valid token. If a renewal is due, `renew` fetches a new token and its lifetime, while other callers
+    /// continue to use the current token.
+    ///
+    /// If there is no valid token and the renewal fails, all waiting callers get that error. If each of them tried
+    /// again in turn, the last caller would wait too long.
     pub(crate) async fn get(
         &self,
         renew: impl Future<Output = Result<(T, Duration), Failed>>,
@@ -151,8 +155,8 @@ impl<T: Clone> Tokens<T> {
 }
 
 impl<T: PartialEq> Tokens<T> {
-    /// Discards a rejected token, and returns whether another can be requested. If every token is rejected, a new one
-    /// is requested only at intervals.
+    /// Discards a token that a server rejected, and returns whether the caller can get a different token. If the server
+    /// rejects every token, a new token is requested at most once per `TRIED_AGAIN_AFTER`.
     pub(crate) fn replaces(&self, refused: Option<&T>) -> bool {
         let mut present = self.present.lock().unwrap_or_else(PoisonError::into_inner);
         let now = Instant::now();
@@ -167,7 +171,7 @@ impl<T: PartialEq> Tokens<T> {
                 present.given_up = Some(now);
                 true
             }
-            // Another caller has already discarded it.
+            // Another caller has already discarded the rejected token.
             (Some(_), _) => true,
         }
     }

@@ -40,10 +40,11 @@ const BATCH: Batch = Batch {
     bytes_max: 4 * 1024 * 1024,
     wait: Duration::ZERO,
     by_type: false,
-    // An unordered insert continues after a document fails.
+    // An unordered insert continues after a document fails, so a batch does not keep its order.
     keeps_order: false,
 };
-/// The most connections in the pool of one server, and to all servers together including their monitors.
+/// The maximum size of the connection pool for one server, and the maximum number of connections to all servers
+/// together, including the driver's monitoring connections.
 const POOL_SIZE_MAX: u32 = 16;
 const CONNECTIONS_MAX: u32 = 200;
 /// How often the SRV records are read again, as in MongoDB's specification.
@@ -148,7 +149,7 @@ struct Collection {
     client: Mutex<Option<Cached>>,
 }
 
-/// A driver, and for `mongodb+srv` the records that it was created from.
+/// A cached MongoDB client. For a `mongodb+srv` URL, it includes the DNS records from which the client was created.
 struct Cached {
     client: Client,
     records: Records,
@@ -168,7 +169,7 @@ impl Collection {
                 (Ok(found), None) => found,
                 (Ok(found), Some(cached)) if found.0 != cached.records => found,
                 (Err(failed), None) => return Err(failed),
-                // The known servers stay in use while the DNS fails.
+                // The DNS records are unchanged or the lookup failed, so keep using the known servers.
                 (Ok(_) | Err(_), Some(cached)) => {
                     cached.fresh_until = Instant::now() + RECORDS_FRESH_FOR;
                     return Ok(cached.client.clone());
@@ -201,11 +202,11 @@ impl Collection {
         options.app_name = Some("pushrail".to_owned());
         options.retry_writes = Some(false);
         options.max_pool_size = Some(pool_size(options.hosts.len()));
-        // Streaming would need a second connection to each server.
+        // Monitor the servers by polling, because the streaming mode would need a second connection to each server.
         options.server_monitoring_mode = Some(ServerMonitoringMode::Poll);
         options.server_selection_timeout = Some(self.streams.total_timeout / 2);
         options.connect_timeout = Some(self.streams.dialler.limit);
-        // The relay adds TLS.
+        // The driver connects through the node's relay, a local SOCKS proxy, which also adds TLS.
         let proxy = self.relay.socks(server.tls).await?;
         options.socks5_proxy = Some(
             Socks5Proxy::builder()
@@ -232,7 +233,8 @@ impl Collection {
         })
     }
 
-    /// Encodes one event at a time, because a parsed payload can be fifty times the size of its text.
+    /// Builds the `insert` command for a batch. Events are encoded one at a time, because a parsed payload can be fifty
+    /// times the size of its text.
     fn command(&self, batch: &[Dispatch<'_>]) -> Result<RawDocumentBuf, Fault> {
         let mut documents = RawArrayBuf::new();
         for dispatch in batch {
@@ -245,13 +247,15 @@ impl Collection {
             "documents": documents,
             "ordered": false,
             "writeConcern": { "w": "majority", "wtimeout": timeout_ms / 2 },
-            // Closing the connection does not stop an insert, so blocked inserts would pile up on the server.
+            // Give the server a time limit too. Closing the connection does not stop an insert, so blocked inserts
+            // would otherwise pile up on the server.
             "maxTimeMS": timeout_ms - timeout_ms / 10,
         })
     }
 }
 
-/// A sharded cluster has a pool for each host of the connection string. A replica set uses only its primary's.
+/// Returns the size of each server's connection pool, so that all pools together stay within `CONNECTIONS_MAX`. A
+/// sharded cluster uses a pool for every host, whereas a replica set uses only the primary's pool.
 fn pool_size(hosts: usize) -> u32 {
     let hosts = u32::try_from(hosts).unwrap_or(u32::MAX).max(1);
     (CONNECTIONS_MAX / hosts)

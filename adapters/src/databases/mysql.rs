@@ -36,9 +36,9 @@ const BATCH: Batch = Batch {
     by_type: false,
     keeps_order: true,
 };
-/// The largest integer. Adding to it is an error in every `sql_mode`.
+/// MySQL's largest integer. Adding to it fails in every `sql_mode`, so an insert uses it to raise an error on purpose.
 const OVERFLOW: &str = "18446744073709551615";
-/// The number of that error.
+/// The number of the error that MySQL returns for an addition to `OVERFLOW`.
 const OUT_OF_RANGE: u16 = 1690;
 
 /// The destination type `mysql`.
@@ -142,8 +142,9 @@ impl Table {
         name.split('.').map(quoted).collect::<Vec<_>>().join(".")
     }
 
-    /// Builds the insert. `ON DUPLICATE KEY` applies to all unique keys, but a conflict with another event's row is not
-    /// a duplicate, so the statement then fails on purpose.
+    /// Builds the `INSERT` statement, which skips rows whose event id already exists. `ON DUPLICATE KEY` also applies
+    /// if a row conflicts with another event's row in any other unique key. That row is not a duplicate and must not be
+    /// skipped, so the statement then fails on purpose with an integer overflow.
     fn statement(&self, batch: &[Dispatch<'_>]) -> String {
         let columns: Vec<String> = self.columns.keys().map(|column| quoted(column)).collect();
         let row = format!("({})", vec!["?"; columns.len()].join(", "));
@@ -171,7 +172,7 @@ impl Table {
         Ok(values)
     }
 
-    /// Inserts a batch. If it is empty, checks that the table exists.
+    /// Inserts a batch. If the batch is empty, this only checks that the table exists.
     async fn reply(&self, batch: &[Dispatch<'_>], values: &[Option<String>]) -> Reply {
         let began = std::time::Instant::now();
         let (remote, result) = self.exchange(batch, values).await;
@@ -222,7 +223,7 @@ impl Table {
         }
     }
 
-    /// Returns how many of the rows already existed.
+    /// Runs the statement for a batch, and returns how many of its rows already existed.
     async fn run(
         &self,
         client: &mut Conn,
@@ -250,15 +251,17 @@ impl Table {
         let statement = client.prep(self.statement(batch)).await?;
         let result = client.exec_drop(&statement, parameters).await;
         let existed = existed(batch.len() as u64, client.affected_rows(), &client.info());
-        // The server keeps a statement until it is closed, and limits their number for all of its clients together.
+        // Close the prepared statement. The server would otherwise keep it, and the server's limit on prepared
+        // statements is shared by all of its clients.
         if !result.as_ref().is_err_and(Error::is_fatal) {
-            // If this fails, the connection is broken, and the server drops the statement with it.
+            // Closing fails only if the connection is broken, in which case the server drops the statement itself.
             client.close(statement).await.ok();
         }
         result.map(|()| existed)
     }
 
-    /// Returns the lower-case names of the columns that store bytes. Only a payload that is not text needs them.
+    /// Returns the lower-case names of the table's binary columns. They matter only for a payload that is not UTF-8, so
+    /// the query is skipped if the batch has no such payload.
     async fn binary_columns(&self, client: &mut Conn, batch: &[Dispatch<'_>]) -> Result<Vec<String>, Error> {
         if batch
             .iter()
@@ -297,12 +300,13 @@ impl Table {
     }
 }
 
-/// Returns how many of an insert's rows existed. A new row counts as one affected row, and an existing one as none.
-/// If a trigger changed an existing row, it counts as two, and `info` lists it among the duplicates.
+/// Returns how many of an insert's rows already existed. In `affected`, the server counts 1 for a new row and 0 for an
+/// existing row. It counts 2 for an existing row that a trigger changed, and reports the number of such rows as
+/// `Duplicates` in `info`.
 fn existed(rows: u64, affected: u64, info: &str) -> u64 {
     let mut words = info.split_whitespace().skip_while(|word| *word != "Duplicates:");
     let changed = words.nth(1).and_then(|count| count.parse().ok());
-    // A statement with one row has no `info`.
+    // The server sends no `info` for a single-row insert, so use the number of affected rows instead.
     let changed: u64 = changed.unwrap_or(u64::from(rows == 1 && affected == 2));
     rows.saturating_sub(affected.saturating_sub(changed.saturating_mul(2)))
 }

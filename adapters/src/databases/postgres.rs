@@ -125,7 +125,7 @@ impl Adapter for Postgres {
 
 /// A configured destination.
 struct Table {
-    /// The URL with its first host.
+    /// The destination's URL, with only the first of its hosts.
     url: Url,
     hosts: Arc<Hosts>,
     /// The time limit of an attempt.
@@ -137,7 +137,7 @@ struct Table {
 }
 
 impl Table {
-    /// Runs an insert, or without one checks that the table exists.
+    /// Runs an insert. If `insert` is `None`, this only checks that the table exists.
     async fn reply(&self, insert: Option<&Insert<'_>>) -> Reply {
         let began = std::time::Instant::now();
         let (remote, result) = self.exchange(insert).await;

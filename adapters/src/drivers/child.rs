@@ -1,6 +1,6 @@
-//! The node's handle to a driver process, and the sessions that destinations have in it.
+//! The node's handle to a child process that runs drivers. Each destination that is open in the child has a session.
 //!
-//! Invariant: the node limits the size of every message from a child, and the time that it waits for one.
+//! Invariant: the node limits the size of every message from a child, and how long it waits for a message.
 
 use std::collections::HashMap;
 use std::io;
@@ -28,7 +28,7 @@ use crate::net::relay::calls::{Call, Gateway as _, loopback_failed};
 use crate::net::relay::{Relay, SOCKS_CONNECTIONS_MAX};
 use crate::net::stream::Streams;
 
-/// This first argument makes the binary a child that runs drivers.
+/// The first command-line argument that makes the binary run as a driver process instead of a node.
 pub const WORKER_ARGUMENT: &str = "run-drivers";
 /// How long the node waits for the exit status of a child that has closed its pipe.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -39,11 +39,11 @@ const INVALID_MESSAGE: &str = "it sent an invalid message";
 /// Why a child no longer runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Exit {
-    /// It crashed, hung or exceeded a limit, which a server can cause.
+    /// The child crashed, hung or exceeded a limit. A destination's server can cause this.
     Crashed(String),
-    /// It failed before it read the first message.
+    /// The child failed before it read the first message.
     NotStarted(String),
-    /// A service manager or an operator terminated it.
+    /// A service manager or an operator terminated the child.
     Terminated,
 }
 
@@ -55,7 +55,7 @@ pub(super) struct Child {
 
 struct Shared {
     outbox: mpsc::UnboundedSender<(Vec<u8>, Option<OwnedSemaphorePermit>)>,
-    /// Makes the node kill the child, for this reason.
+    /// Sending a reason on this channel makes the node kill the child.
     kill: mpsc::Sender<String>,
     exit: watch::Sender<Option<Exit>>,
     state: Mutex<State>,
@@ -68,7 +68,7 @@ struct State {
     calls: HashMap<u64, oneshot::Sender<Bytes>>,
 }
 
-/// A destination in a child. Dropping it closes the destination's connections.
+/// A destination that is open in a child process. Dropping the session closes the destination's connections.
 pub(super) struct Session {
     child: Arc<Child>,
     id: u64,
@@ -76,7 +76,8 @@ pub(super) struct Session {
 }
 
 impl Child {
-    /// Starts a child. `on_exit` gets the destinations that had a session, before their callers learn of the exit.
+    /// Starts a child process. When the child exits, `on_exit` is called with the destinations that were open in it.
+    /// This happens before their pending requests learn of the exit.
     pub(super) fn start(
         program: &Path,
         memory_bytes_max: u64,
@@ -86,7 +87,8 @@ impl Child {
             .arg0("pushrail")
             .args([WORKER_ARGUMENT, &memory_bytes_max.to_string()])
             .env_clear()
-            // Ctrl-C must not reach the child while the node still finishes its attempts.
+            // Give the child its own process group, so that Ctrl-C does not stop it while the node is still finishing
+            // its attempts.
             .process_group(0)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -124,7 +126,7 @@ impl Child {
         let relay = Arc::new(Relay::new(streams, &key.tenant, move || {
             let reason =
                 format!("it opened more than {SOCKS_CONNECTIONS_MAX} connections for one destination");
-            // A full channel holds an earlier reason.
+            // If the channel is full, the child is already being killed for an earlier reason.
             drop(kill.try_send(reason));
         }));
         let id = {
@@ -191,7 +193,8 @@ impl Shared {
             order: Some(order),
             relay_response: None,
         };
-        // After the child exits, the outbox has no reader, and the caller is told of the exit instead.
+        // Sending fails only after the child has exited. Ignore that error, because the caller learns of the exit
+        // separately.
         drop(self.outbox.send((frame(&message), None)));
     }
 
@@ -219,7 +222,8 @@ impl Shared {
                 )));
             }
         }
-        // The slot is held until the child has read the response, so the outbox cannot grow without limit.
+        // Hold the semaphore permit until the response is written to the child, so that the outbox cannot grow without
+        // limit.
         drop(self.outbox.send((frame(&message), Some(slot))));
     }
 
@@ -271,7 +275,8 @@ async fn write(
 ) {
     while let Some((frame, _slot)) = frames.recv().await {
         if stdin.write_all(&frame).await.is_err() {
-            // The child has exited, and its last replies are still to be read.
+            // The child has exited. Do not return, because that would stop the node from reading the child's last
+            // replies.
             std::future::pending::<()>().await;
         }
     }
@@ -296,7 +301,7 @@ async fn read(
         if let Some(report) = message.report
             && let Some(caller) = shared.state().calls.remove(&message.call)
         {
-            // The attempt may have been abandoned.
+            // Sending fails if the caller has abandoned the attempt, which is harmless.
             drop(caller.send(report));
         }
         if let Some(request) = message.relay_call {
@@ -329,12 +334,14 @@ async fn tail(mut stderr: ChildStderr) -> String {
     String::from_utf8_lossy(&tail).into_owned()
 }
 
-/// SIGKILL is not among these signals, because the kernel sends it when memory runs out.
+/// Returns whether a service manager or an operator terminated the child. SIGKILL does not count, because the kernel
+/// also sends it when memory runs out.
 fn is_termination(status: ExitStatus) -> bool {
     matches!(status.signal(), Some(libc::SIGTERM | libc::SIGINT | libc::SIGHUP))
 }
 
-/// Explains an exit. What a running child printed is never quoted, because it may contain other tenants' data.
+/// Describes why a child exited. Its standard error is quoted only if it failed to start, because later output may
+/// contain other tenants' data.
 fn describe(status: ExitStatus, stderr: &str, has_started: bool) -> String {
     if !has_started {
         format!("{status}: {}", stderr.trim())

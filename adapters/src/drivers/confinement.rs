@@ -120,7 +120,7 @@ fn allow_list() -> Result<BpfProgram, seccompiler::BackendError> {
         SeccompCondition::new(index, SeccompCmpArgLen::Dword, operator, bits(value))
     };
     let not_executable = argument(2, MaskedEq(bits(libc::PROT_EXEC)), 0)?;
-    // A shared or growing mapping would evade the memory limit.
+    // Allow only private anonymous mappings, because a shared or growing mapping would evade the memory limit.
     let mappings = libc::MAP_ANONYMOUS | libc::MAP_SHARED | libc::MAP_GROWSDOWN;
     let private_memory = argument(3, MaskedEq(bits(mappings)), libc::MAP_ANONYMOUS)?;
     let socket_type = !(libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC);
@@ -142,7 +142,7 @@ fn allow_list() -> Result<BpfProgram, seccompiler::BackendError> {
         (libc::SYS_socket, tcp(libc::IPPROTO_TCP)?),
         (libc::SYS_clone, vec![thread]),
         (libc::SYS_prlimit64, vec![argument(0, Eq, 0)?, no_new_limit]),
-        // `abort` signals its own thread.
+        // Allow signals to this process's own threads, which `abort` needs.
         (libc::SYS_tgkill, vec![own_process]),
         (libc::SYS_fcntl, vec![argument(1, Eq, libc::F_GETFD)?]),
         (libc::SYS_fcntl, vec![argument(1, Eq, libc::F_GETFL)?]),
@@ -150,7 +150,8 @@ fn allow_list() -> Result<BpfProgram, seccompiler::BackendError> {
     ] {
         rules.entry(call).or_default().push(SeccompRule::new(conditions)?);
     }
-    // A filter cannot read the arguments of `clone3`. With this error the C library falls back to `clone`.
+    // Reject all other system calls with `ENOSYS`. This includes `clone3`, whose arguments a seccomp filter cannot
+    // read. The error makes the C library fall back to `clone`.
     let refuse = SeccompAction::Errno(libc::ENOSYS.cast_unsigned());
     let architecture = std::env::consts::ARCH.try_into()?;
     SeccompFilter::new(rules, refuse, SeccompAction::Allow, architecture)?.try_into()

@@ -23,28 +23,32 @@ use crate::net::stream::Streams;
 use crate::send::GRACE;
 use crate::spec::Batch;
 
-/// How much longer than the attempt's own time limit the node waits. A hanging child is noticed sooner.
+/// How long the node waits for a driver process beyond the attempt's own time limit. A process that hangs is detected
+/// sooner, because its heartbeats stop.
 const CHILD_TIME: Duration = START_TIMEOUT.saturating_add(GRACE);
 
-/// The session in the shared child, and the time from which it counts as idle.
+/// The destination's session in the shared driver process, and the time from which that session counts as idle.
 type CachedSession = Mutex<Option<(Arc<Session>, Instant)>>;
 
 pub(crate) struct DriverLink {
-    /// The same destination in this process. It describes requests and never connects.
+    /// A link to the same destination in the node's own process. It provides the batch limits and displays requests,
+    /// but never connects.
     local: Arc<dyn Link>,
     drivers: Arc<Drivers>,
     streams: Streams,
     open: Open,
     settings_digest: [u8; 32],
     session: Arc<CachedSession>,
-    /// Concurrent requests in a spare child share a session, and so their connections.
+    /// The session in the spare driver process, which serves only this destination. Concurrent requests share the
+    /// session, and therefore its connections.
     spare_session: Mutex<Weak<Session>>,
     /// Whether the last request that completed delivered an event.
     has_delivered: AtomicBool,
 }
 
 impl DriverLink {
-    /// Moves the requests of `local` into a child, if the destination's type and `net` call for that.
+    /// Returns a link that runs the requests of `local` in a driver process. Returns `local` itself if the destination
+    /// type has no third-party driver, or if `net` has no driver processes.
     pub(crate) fn wrap(
         local: Arc<dyn Link>,
         spec: &DestinationSpec,

@@ -1,7 +1,7 @@
-//! The messages between a node and a driver process: protobuf, each after its length in four bytes. Both sides are
-//! the same binary, so the format can change freely.
+//! The messages between a node and a driver process. Each is a protobuf message preceded by its length in four bytes.
+//! Both sides run the same binary, so the format can change freely.
 //!
-//! Invariant: the node limits the size of everything in a child's report before it uses it.
+//! Invariant: the node limits the size of every field in a child's report before it uses that field.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,8 @@ use crate::net::relay::calls::{Call, Response};
 
 /// The longest error code that is kept.
 const CODE_CHARACTERS_MAX: usize = 64;
-/// The faults that a driver can report besides a server's code. A report identifies one by its index.
+/// The faults that a driver can report, apart from a server's error code. A report encodes a fault as its index in this
+/// list.
 const FAULTS: [Fault; 10] = [
     Fault::Unsendable,
     Fault::AddressRefused,
@@ -69,7 +70,7 @@ pub(super) enum Order {
     RelayFailed(Failure),
 }
 
-/// A message from the child. An empty one is a heartbeat.
+/// A message from the driver process to the node. An empty message is a heartbeat.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct FromChild {
     #[prost(uint64, tag = "1")]
@@ -108,14 +109,14 @@ impl std::fmt::Debug for Open {
     }
 }
 
-/// A batch. An empty one requests a probe.
+/// A batch of events to send. An empty batch tells the driver to probe the destination instead.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct Events {
     #[prost(message, repeated, tag = "1")]
     pub(super) events: Vec<Event>,
 }
 
-/// A [`Dispatch`].
+/// The protobuf form of a [`Dispatch`]: one event to send.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct Event {
     #[prost(string, tag = "1")]
@@ -203,7 +204,7 @@ impl Event {
     }
 }
 
-/// A [`Reply`].
+/// The protobuf form of a [`Reply`]: the result of a request.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct Report {
     #[prost(message, required, tag = "1")]
@@ -214,7 +215,7 @@ pub(super) struct Report {
     excerpt_cut: bool,
     #[prost(string, tag = "4")]
     remote: String,
-    /// Length-delimited [`Failure`]s, which the node decodes only up to the size of the batch.
+    /// One length-delimited [`Failure`] for each event. The node decodes no more of them than the batch has events.
     #[prost(bytes = "bytes", tag = "5")]
     events: Bytes,
 }

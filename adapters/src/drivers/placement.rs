@@ -1,6 +1,6 @@
-//! Chooses the child process for a destination. All destinations share one child until it crashes. Each one that was
-//! connected is then *suspected*, and gets a spare child of its own until a request completes there. One that crashes
-//! its spare child is *isolated*, and uses spare children until it delivers an event.
+//! Chooses the child process that runs a destination's driver. All destinations share one child until it crashes. Each
+//! destination that was open in it is then *suspected*, and runs alone in a *spare* child until a request completes
+//! there. A destination that crashes its spare child is *isolated*, and uses spare children until it delivers an event.
 
 use std::collections::HashMap;
 use std::io;
@@ -20,10 +20,11 @@ use super::limits::{
 };
 use crate::shares::{Share, Shares};
 
-/// How often a waiting request checks for a free spare child.
+/// How often a request that needs a child process of its own checks whether one can be started.
 const SPARE_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Identifies a destination across its links: those of deliveries, of tests and of each credential.
+/// Identifies a destination. The key is the same for all of the destination's links, whether they are for deliveries,
+/// tests or previous credentials.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct DestinationKey {
     pub(super) tenant: String,
@@ -31,7 +32,8 @@ pub(super) struct DestinationKey {
     pub(super) settings: [u8; 32],
 }
 
-/// Why a destination is kept out of the shared child.
+/// Why a destination may not use the shared driver process. It is `Suspected` if it was open in that process during a
+/// crash, and `Isolated` if it crashed a process that served no other destination.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Standing {
     Suspected,
@@ -55,7 +57,7 @@ struct State {
     standings: HashMap<DestinationKey, (Standing, Instant)>,
 }
 
-/// A child for one destination.
+/// A driver process that serves only one destination, which is suspected of a crash or known to have caused one.
 pub(super) struct Spare {
     pub(super) child: Arc<Child>,
     started: Instant,
@@ -80,7 +82,8 @@ impl Drivers {
         })
     }
 
-    /// Returns the child for a request, or `None` if it needs a spare child and none became free in time.
+    /// Returns the driver process for a request. Returns `None` if the destination must run alone in a spare process,
+    /// and none became available in time.
     pub(super) async fn place(
         self: &Arc<Self>,
         key: &DestinationKey,
@@ -96,7 +99,8 @@ impl Drivers {
         }
     }
 
-    /// Keeps a destination out of the shared child. A suspicion does not lift an isolation.
+    /// Keeps these destinations out of the shared driver process. A destination that is already `Isolated` is not
+    /// downgraded to `Suspected`.
     pub(super) fn mark(&self, keys: impl IntoIterator<Item = DestinationKey>, standing: Standing) {
         let standings = &mut self.state().standings;
         standings.retain(|_, (_, used)| used.elapsed() < STANDING_KEPT);
@@ -108,7 +112,8 @@ impl Drivers {
         }
     }
 
-    /// Notes that a request completed in a spare child.
+    /// Records that a request completed in the destination's own driver process. A suspected destination may then use
+    /// the shared process again. An isolated destination may do so only if the request delivered an event.
     pub(super) fn completed(&self, key: &DestinationKey, has_delivered: bool) {
         let standings = &mut self.state().standings;
         if has_delivered || matches!(standings.get(key), Some((Standing::Suspected, _))) {

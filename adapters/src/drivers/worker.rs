@@ -1,7 +1,7 @@
-//! The main loop of a driver process. It exits when its standard input closes, however the node exits.
+//! The main loop of a driver process. The process exits when its standard input closes, so it never outlives the node.
 //!
 //! Order: the child confines itself before it reads the first message.
-//! Invariant: the drivers and the heartbeat share one thread, so the node notices a driver that blocks it.
+//! Invariant: the drivers and the heartbeat share one thread, so the node notices if a driver blocks that thread.
 
 use std::collections::HashMap;
 use std::error::Error;
@@ -28,10 +28,10 @@ use crate::net::{Failed, Net, NetConfig};
 use crate::registry;
 use crate::send::{GRACE, send};
 
-/// Runs drivers for the parent process until it exits. The second argument is the memory limit in bytes.
+/// Runs drivers until the parent process exits. The second command-line argument is the memory limit in bytes.
 pub fn work() -> ExitCode {
     if let Err(error) = start() {
-        // The node reports this as the reason of the failed attempt.
+        // The node reads standard error, and reports this message as the reason for the failed attempt.
         drop(writeln!(io::stderr(), "{error}"));
         return ExitCode::FAILURE;
     }
@@ -41,7 +41,8 @@ pub fn work() -> ExitCode {
 
 fn start() -> Result<(), Box<dyn Error>> {
     let memory_bytes_max = std::env::args().nth(2).unwrap_or_default().parse()?;
-    // Rust's standard output is line-buffered, and would split a message at its last line feed.
+    // Write to the file descriptor directly. Rust's standard output is line-buffered, and would split a message at its
+    // last line feed.
     let parent = Arc::new(Parent {
         pipe: Mutex::new(io::stdout().as_fd().try_clone_to_owned()?.into()),
         calls: Mutex::default(),
@@ -69,7 +70,7 @@ fn read(input: &mut impl Read) -> io::Result<ToChild> {
     ToChild::decode(Bytes::from(bytes)).map_err(io::Error::other)
 }
 
-/// An open destination with its time limit, or the reply that says why it could not be opened.
+/// An open destination's link and time limit, or the reply that says why the destination could not be opened.
 type Session = Result<(Arc<dyn Link>, Duration), Box<Reply>>;
 
 async fn serve(parent: Arc<Parent>, mut messages: mpsc::UnboundedReceiver<ToChild>) {
@@ -163,13 +164,13 @@ struct Parent {
 impl Parent {
     fn send(&self, message: &FromChild) {
         let mut pipe = self.pipe.lock().unwrap_or_else(PoisonError::into_inner);
-        // If the node has gone, standard input closes too.
+        // Ignore a write error. It means that the node has exited, so standard input closes and this process exits too.
         drop(pipe.write_all(&frame(message)));
     }
 
     fn finish(&self, call: u64, result: RelayResult) {
         if let Some(caller) = self.calls().remove(&call) {
-            // The driver may have timed out.
+            // Sending fails if the driver has stopped waiting after a timeout, which is harmless.
             drop(caller.send(result));
         }
     }

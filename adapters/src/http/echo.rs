@@ -15,7 +15,7 @@ use memchr::{memchr3, memmem};
 
 use crate::net::Answer;
 
-/// Replaces a secret. It is no longer than any secret, so a response never grows.
+/// The text that replaces a secret. It is no longer than any masked secret, so masking never makes a response larger.
 const HIDDEN: &[u8] = b"***";
 /// Shorter secrets are not masked, because they would match too much unrelated text.
 const LENGTH_MIN: usize = 6;
@@ -30,9 +30,9 @@ pub(crate) struct Echo {
 }
 
 impl Echo {
-    /// Masks the headers that are marked as sensitive.
+    /// Collects the secrets to mask from the request headers that are marked as sensitive.
     pub(crate) fn of(headers: &HeaderMap) -> Self {
-        // The accepted content type appears in many responses.
+        // Never mask the value of `Accept`, because that content type appears in many responses.
         let sensitive = headers
             .iter()
             .filter(|(name, value)| value.is_sensitive() && *name != ACCEPT);
@@ -49,7 +49,7 @@ impl Echo {
         let mut hidden = BTreeSet::new();
         for secret in secrets.filter(|secret| secret.len() >= LENGTH_MIN) {
             hidden.extend(in_base64(secret.as_bytes()));
-            // A secret may be encoded itself, such as the signature in a URL.
+            // The secret may itself contain escapes, like the signature in a URL, so also search for its decoded forms.
             for text in Text::layers(secret.as_bytes(), false) {
                 // Forms and queries write a space as a plus sign.
                 for (from, to) in [(b' ', b'+'), (b'+', b' ')] {
@@ -78,7 +78,8 @@ impl Echo {
         }
     }
 
-    /// Masks the secrets in a text. If it was `cut`, the beginning of a secret at its end is masked too.
+    /// Masks the secrets in a body. If the body was truncated (`cut`) in the middle of a secret, the remaining part of
+    /// that secret is masked too.
     pub(crate) fn without(&self, body: &Bytes, cut: bool) -> Bytes {
         let found = self.found(body, cut);
         if found.is_empty() {
@@ -125,7 +126,8 @@ impl Echo {
     }
 }
 
-/// Returns the base64 characters that depend only on the secret, for each of its three alignments in a longer text.
+/// Returns the strings to search for to find a secret inside longer base64 text. The secret can start at three offsets
+/// within a base64 group, so there are three strings. Each omits the characters that also depend on neighbouring bytes.
 fn in_base64(secret: &[u8]) -> impl Iterator<Item = Vec<u8>> {
     (0..3_usize).map(move |offset| {
         let padded = [&vec![0; offset], secret].concat();
@@ -138,7 +140,8 @@ fn in_base64(secret: &[u8]) -> impl Iterator<Item = Vec<u8>> {
 /// A decoded text, with the position of each of its bytes in the original.
 struct Text<'a> {
     bytes: Cow<'a, [u8]>,
-    /// The positions, with an extra entry for the end. The list is empty for the original text.
+    /// The position of each decoded byte in the original text, with an extra entry for the end. The list is empty if
+    /// this is the original text.
     starts: Vec<usize>,
 }
 
@@ -194,7 +197,7 @@ impl<'a> Text<'a> {
     }
 }
 
-/// If `text` begins with an escape, appends what it stands for and returns its length.
+/// If `text` begins with an escape sequence, appends the decoded bytes to `decoded` and returns the sequence's length.
 fn unescape(text: &[u8], decoded: &mut Vec<u8>) -> Option<usize> {
     let number = |digits: &[u8], radix| u32::from_str_radix(str::from_utf8(digits).ok()?, radix).ok();
     let (code, length) = match text {

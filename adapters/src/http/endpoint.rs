@@ -111,7 +111,8 @@ pub(crate) fn servers(text: &str, schemes: &[&str], port: u16) -> Result<Vec<Url
     urls.map(|url| server(&url, schemes, port)).collect()
 }
 
-/// Rejects URL options that name files. The servers' own clients accept them, but the files are not on this machine.
+/// Rejects URL options that name files, such as `sslrootcert`. Clients such as `psql` accept these options, but the
+/// files are not on the node's machine.
 pub(crate) fn check_options(query: &str) -> Result<(), String> {
     const AUTHORITIES: [&str; 5] = ["sslrootcert", "tlscafile", "ssl-ca", "ssl_ca", "cacertfile"];
     const OWN: [&str; 8] = [
@@ -169,7 +170,8 @@ pub(crate) fn check_name(name: &str) -> Result<(), String> {
 }
 
 /// Detects a URL whose host is missing. If `HOST` is unset, `http://$HOST/hook` becomes `http:///hook`, and the parser
-/// treats `hook` as the host, as browsers and curl do. A name with a dot is still accepted there, because it works.
+/// treats `hook` as the host, as browsers and curl do. `http:///example.com` is still accepted, because a name with a
+/// dot works as a host.
 fn is_path_for_host(text: &str, url: &Url) -> bool {
     let (_, rest) = text.split_once("://").unwrap_or_default();
     rest.starts_with('/') && matches!(url.host(), Some(Host::Domain(name)) if !name.contains('.'))

@@ -147,7 +147,8 @@ enum Flaw {
 
 /// Sends a request once. An error includes the connection problem that caused it, if any.
 async fn ask_once(client: &Pooling, request: Wanted) -> Result<Answered, (ClientError, Flaw)> {
-    // This is dropped when the function returns or is cancelled. After that, the request's body is not sent.
+    // The request's body holds a weak reference to `exchange`, which is dropped when this function returns or is
+    // cancelled. After that, the body is no longer sent.
     let exchange = Arc::new(());
     let mut request = request.map(|bytes| Body::of(&exchange, bytes));
     let captured = capture_connection(&mut request);
@@ -180,7 +181,8 @@ async fn ask_once(client: &Pooling, request: Wanted) -> Result<Answered, (Client
     if http2_failed(&error) {
         return Err((error, Flaw::Http2));
     }
-    // If the client failed to open a replacement connection, `turn` still describes the old one. Ignore it then.
+    // Ignore `turn`, which tracks the request's connection, if the client failed to open a replacement connection. In
+    // that case `turn` still describes the previous connection.
     let Some(turn) = turn.filter(|_| !error.is_connect()) else {
         return Err((error, Flaw::None));
     };
@@ -224,7 +226,8 @@ fn cut_off(error: &ClientError) -> bool {
                 | io::ErrorKind::UnexpectedEof
         )
     });
-    // A stream reset for any other reason means that the receiver saw the request, so it is not retried.
+    // Over HTTP/2, retry only after GOAWAY or REFUSED_STREAM. Any other stream reset means that the receiver saw the
+    // request.
     let gone_away = find::<h2::Error>(error)
         .is_some_and(|error| error.is_go_away() || error.reason() == Some(h2::Reason::REFUSED_STREAM));
     unfinished || broken || gone_away

@@ -15,7 +15,8 @@ const LONGEST: Span = Span(366 * Span::DAY.0);
 /// ignored. Values that are invalid, negative or in the past are ignored too.
 pub(crate) fn read(headers: &HeaderMap, now: Option<Timestamp>) -> Option<Span> {
     let date = |value: &http::HeaderValue| httpdate::parse_http_date(value.to_str().ok()?.trim()).ok();
-    // The date comes from the receiver's clock, so compare it with that clock.
+    // A date in `Retry-After` comes from the receiver's clock, so prefer to compare it with the receiver's `Date`
+    // header.
     let now = now.map(|now| SystemTime::UNIX_EPOCH + Duration::from_micros(now.0));
     let sent = headers.get(DATE).and_then(date).or(now);
     let waits = headers.get_all(RETRY_AFTER).into_iter().filter_map(|value| {

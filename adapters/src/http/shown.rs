@@ -7,9 +7,9 @@ use url::Url;
 
 use crate::net::Request;
 
-/// Largest size of a response's shown headers.
+/// The maximum total size of the response headers that a destination test shows.
 const HEADER_BYTES_MAX: usize = 16 * 1024;
-/// Replaces a value from the credential.
+/// The placeholder that is shown instead of a value from the credential.
 const HIDDEN: &str = "(hidden)";
 
 /// A request as it is sent.

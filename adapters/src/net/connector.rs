@@ -43,9 +43,9 @@ struct Shared {
     any: TlsConnector,
     http1: TlsConnector,
     dialler: Dialler,
-    /// Once this many connections are open, new ones are not pooled.
+    /// The limit for pooling: once this many connections are open, new connections are not pooled.
     kept_max: usize,
-    /// Counts the open connections, each of which holds a clone.
+    /// Counts the open connections through its reference count. Each connection holds a clone of this `Arc`.
     open: Arc<()>,
 }
 
@@ -53,7 +53,7 @@ struct Shared {
 #[derive(Default)]
 struct Known {
     speaks_http1: AtomicBool,
-    /// Counts the link's open connections that may be pooled, each of which holds a clone.
+    /// Counts the link's open connections that may be pooled. Each of them holds a clone of this `Arc`.
     open: Arc<()>,
 }
 

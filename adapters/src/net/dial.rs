@@ -152,7 +152,8 @@ fn end_when_stuck(stream: &TcpStream, after: Duration) {
     let _ = (stream, millis);
 }
 
-/// Starts one connection after another, each with a head start, and returns the first that succeeds.
+/// Tries the addresses in order, and returns the first connection that succeeds. If an address has not responded within
+/// `HEAD_START`, the next address is tried concurrently.
 async fn first_to_connect(addresses: &[SocketAddr]) -> Result<(TcpStream, SocketAddr), DialError> {
     let mut waiting = addresses.iter().copied();
     let mut under_way = FuturesUnordered::new();

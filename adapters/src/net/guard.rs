@@ -366,7 +366,7 @@ mod tests {
 
     #[test]
     fn a_prefix_that_leaves_the_ipv4_addresses_inside_ipv6_is_not_taken() {
-        // Read as IPv6 this is ::/8, with loopback in it and without 10.0.0.1.
+        // As an IPv6 network, this is `::/8`. It would include the loopback address, but not 10.0.0.1.
         let network: IpNet = "::ffff:10.0.0.0/8".parse().unwrap();
 
         assert_eq!(Guard::new(vec![network]).unwrap_err(), Unclear(network));

@@ -11,8 +11,8 @@ use crate::net::open_files;
 
 /// How long an unused connection is kept.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(30);
-/// The maximum number of idle connections for one destination: one for each request at the highest concurrency. Without
-/// this limit, a Kafka cluster could add more by announcing new brokers.
+/// The maximum number of idle connections for one destination, which equals the highest allowed concurrency. Without
+/// this limit, a Kafka cluster could cause more and more idle connections by announcing new brokers.
 const KEPT_MAX: usize = limits::DESTINATION_CONCURRENCY_MAX as usize;
 
 /// Limits the idle connections of all destinations together.

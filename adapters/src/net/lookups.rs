@@ -11,21 +11,22 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::{AcquireError, OwnedSemaphorePermit, Semaphore, watch};
 
-/// Limits for concurrent lookups, 64 together: the runtime has some hundreds of blocking threads, and reads of the
-/// state use them, too. Names that were slow last time use the small limit, all others the large one.
+/// The limits for concurrent DNS lookups. Names whose last lookup was slow use the smaller limit, and all other names
+/// use the larger one. The total is only 64, because each lookup occupies one of the runtime's few hundred blocking
+/// threads, which reads of the state need too.
 const PROMPT_LOOKUPS_MAX: usize = 48;
 const SLOW_LOOKUPS_MAX: usize = 16;
-/// The limit for fast lookups in one zone, because a zone's owner can create any number of new names. A zone is the
-/// last two labels. Unrelated domains under a suffix such as `co.uk` share this limit, but slow names stop using it
-/// after their first lookup.
+/// The maximum number of concurrent lookups in one zone, meaning the last two labels of a name. A zone's owner can
+/// create any number of names that are not yet known to be slow. Unrelated domains under a suffix such as `co.uk` share
+/// this limit, but a slow name no longer counts against it after its first lookup.
 const ZONE_LOOKUPS_MAX: usize = 12;
 /// A lookup that takes longer than this is slow. A working resolver responds faster, even for names that do not exist.
 const SLOW_AFTER: Duration = Duration::from_secs(1);
 /// How long a slow name is remembered. This is short, because name servers recover and one slow lookup may be an
 /// outlier.
 const SLOW_FOR: Duration = Duration::from_secs(120);
-/// Largest number of remembered slow names: a megabyte at most, because names have up to 255 bytes. A forgotten
-/// name counts as unknown again.
+/// The maximum number of slow names that are remembered. They use at most a megabyte, because a name has up to 255
+/// bytes. A name that is forgotten no longer counts as slow.
 const SLOW_NAMES_MAX: usize = 4096;
 
 /// The addresses of a name, or the error.
@@ -46,13 +47,14 @@ struct Inner {
 #[derive(Default)]
 struct State {
     under_way: HashMap<String, watch::Sender<Option<LookupResult>>>,
-    /// Only zones with a lookup in progress.
+    /// The semaphore that limits the lookups in each DNS zone. It exists only while the zone has a lookup in progress.
     zones: HashMap<String, Weak<Semaphore>>,
     /// Until when each name counts as slow.
     slow_names: HashMap<String, Instant>,
 }
 
-/// Permits that are held while the lookup's thread works, even if no caller waits any more.
+/// The global permit and the zone's permit of one lookup. They are held until the lookup's thread finishes, even if no
+/// caller is waiting any more.
 type Permits = (
     Result<OwnedSemaphorePermit, AcquireError>,
     Option<Result<OwnedSemaphorePermit, AcquireError>>,
@@ -89,7 +91,7 @@ impl Lookups {
         }
         let (sender, waiting) = watch::channel(None);
         state.under_way.insert(host.to_owned(), sender.clone());
-        // A separate task: it completes and clears its entry even if all callers have given up.
+        // Run the lookup in its own task, so that it completes and removes its entry even if all callers have given up.
         tokio::spawn(Arc::clone(&self.0).look_up(host.to_owned(), sender));
         waiting
     }
@@ -103,7 +105,7 @@ impl Inner {
     async fn look_up(self: Arc<Self>, host: String, sender: watch::Sender<Option<LookupResult>>) {
         let permits = tokio::select! {
             permits = self.permits(&host) => permits,
-            // Frees its permits for other lookups.
+            // No caller is waiting any more. Stop here, so that other lookups can have the permits.
             () = self.abandoned(&host, &sender) => return,
         };
         let (this, name) = (Arc::clone(&self), host.clone());
@@ -126,7 +128,8 @@ impl Inner {
             return (Arc::clone(&self.slow).acquire_owned().await, None);
         }
         let zone = self.state().zone(host);
-        // Order: a lookup that waits for its zone's permit holds no global one.
+        // Order: acquire the zone's permit first, so that a lookup does not hold a global permit while it waits for its
+        // zone.
         let in_zone = zone.acquire_owned().await;
         (Arc::clone(&self.prompt).acquire_owned().await, Some(in_zone))
     }
@@ -135,7 +138,7 @@ impl Inner {
     async fn abandoned(&self, host: &str, sender: &watch::Sender<Option<LookupResult>>) {
         loop {
             sender.closed().await;
-            // Another caller may have joined meanwhile, under this lock.
+            // Check again while holding the lock, because another caller may have joined this lookup in the meantime.
             let mut state = self.state();
             if sender.receiver_count() == 0 {
                 state.under_way.remove(host);

@@ -20,7 +20,7 @@ pub enum Names {
     Asked(Answers),
 }
 
-/// A function from a name to its addresses; none means that it does not resolve.
+/// A function that returns the addresses of a host name. An empty list means that the name does not resolve.
 #[derive(Clone)]
 pub struct Answers(Arc<Answering>);
 
@@ -100,7 +100,7 @@ impl Resolver {
     }
 }
 
-/// Returns the allowed addresses; without one, the guard's error for the first.
+/// Returns the addresses that the guard allows. If it allows none, returns its error for the first address.
 fn admitted(guard: &Guard, found: &[IpAddr]) -> Result<Vec<IpAddr>, NoAddress> {
     let mut refused: Option<Refused> = None;
     let mut addresses = Vec::new();

@@ -3,17 +3,18 @@
 
 use rustix::process::{Resource, getrlimit};
 
-/// Idle HTTP connections that are kept for reuse.
+/// Returns the maximum number of idle HTTP connections to keep for reuse.
 pub(super) fn idle_http_max() -> usize {
     (limit() / 8).min(4096)
 }
 
-/// Idle connections of other protocols that are kept for reuse.
+/// Returns the maximum number of idle non-HTTP connections to keep for reuse.
 pub(super) fn idle_streams_max() -> usize {
     (limit() / 32).min(4096)
 }
 
-/// Connections through the relay. Each uses two files.
+/// Returns the maximum number of connections that drivers may open through the node's relay. Each connection uses two
+/// file descriptors.
 pub(super) fn relayed_max() -> usize {
     (limit() / 8).min(16_384)
 }

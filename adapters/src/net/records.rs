@@ -19,7 +19,7 @@ pub(crate) struct Service {
     /// The service's name, such as `mongodb`.
     #[prost(string, tag = "1")]
     pub(crate) name: String,
-    /// The name that has the TXT records, and the SRV records below it.
+    /// The service's domain. The TXT records are at this name, and the SRV records are at `_name._tcp.domain`.
     #[prost(string, tag = "2")]
     pub(crate) domain: String,
 }
@@ -35,7 +35,7 @@ pub(crate) struct Records {
     pub(crate) texts: Vec<String>,
 }
 
-/// Looks up both types. The TXT records are optional.
+/// Looks up a service's SRV and TXT records. It is not an error if there are no TXT records.
 pub(crate) async fn look_up(service: &Service, within: Duration) -> Result<Records, Failed> {
     let name = format!("_{}._tcp.{}", service.name, service.domain);
     let found = timeout(within, query(&name, &service.domain)).await;
@@ -67,7 +67,7 @@ async fn query(service: &str, domain: &str) -> Result<Records, Box<dyn std::erro
         };
         Some(String::from_utf8_lossy(&text.txt_data.concat()).into_owned())
     });
-    // Name servers rotate their records.
+    // Sort the servers so that results can be compared, because name servers rotate the order of their records.
     let servers: BTreeSet<String> = servers.collect();
     Ok(Records {
         servers: servers.into_iter().take(RECORDS_MAX).collect(),

@@ -24,10 +24,11 @@ use crate::net::stream::{Io, Streams, Tls};
 use crate::net::{Failed, records};
 use crate::shares::Share;
 
-/// How long a driver has to take up a connection, or to name its server.
+/// How long a driver has to connect to the loopback port that it was given, or to name its server in the SOCKS
+/// handshake.
 const DRIVER_TIMEOUT: Duration = Duration::from_secs(5);
-/// Connections of a driver that discovers servers by itself: its pools, one to monitor each server, and some that
-/// are closing.
+/// The maximum number of connections for a driver that discovers its servers itself, such as MongoDB's. This covers its
+/// pools, one monitoring connection for each server, and some connections that are closing.
 pub(crate) const SOCKS_CONNECTIONS_MAX: usize = 256;
 /// The pause after a failed `accept`, which usually means that the process has no file descriptors left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -47,7 +48,8 @@ struct Inner {
     last: Mutex<Last>,
 }
 
-/// What happened to the most recent connection. The driver sees only that it was closed.
+/// The peer and the failure of the relay's most recent connection to a server. They are added to the driver's reply,
+/// because the driver sees only that its connection was closed.
 #[derive(Default)]
 struct Last {
     remote: String,
@@ -78,7 +80,8 @@ impl Relay {
         }
     }
 
-    /// Connects to a server, and offers that connection once on a loopback port.
+    /// Connects to a server, and returns a loopback port that accepts one connection from the driver and forwards it to
+    /// that server.
     async fn connect(&self, connect: Connect) -> Result<Endpoint, Failed> {
         let within = Duration::from_micros(connect.within_micros).min(self.inner.streams.total_timeout);
         let port = u16::try_from(connect.port).unwrap_or_default();

@@ -1,5 +1,6 @@
-//! Remembers addresses that accepted a connection and never sent a byte, so that a host's other addresses go first.
-//! This works for every protocol, also where only the response to a request shows that a server is alive.
+//! Remembers *silent* addresses, which accepted a connection but never sent a byte, so that a host's other addresses
+//! are tried first. This works for every protocol, including those in which the server sends nothing before the first
+//! request.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -12,12 +13,15 @@ use std::time::{Duration, Instant};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 
-/// How long a silent address is tried last. It spans the first retries of the default policy.
+/// How long an address that accepted a connection but sent nothing is tried last. This covers the first retries of the
+/// default retry policy.
 const MEMORY_TIME: Duration = Duration::from_secs(600);
-/// Addresses that a node remembers. Forgetting one costs at most a failed attempt.
+/// The maximum number of silent addresses that a node remembers. Forgetting an address costs at most one failed
+/// attempt.
 const ADDRESSES_MAX: usize = 1024;
 
-/// When each address was last silent. Clones share the list.
+/// The addresses that accepted a connection but sent nothing, each with the time when that last happened. Clones share
+/// the list.
 #[derive(Clone, Default)]
 pub(crate) struct SilentAddresses(Arc<Mutex<BTreeMap<SocketAddr, Instant>>>);
 
@@ -50,7 +54,7 @@ impl SilentAddresses {
 }
 
 impl Tcp {
-    /// Wraps a connection to `address`. Without a list, nothing is recorded.
+    /// Wraps a connection to `address`. If `list` is `None`, the address is never recorded as silent.
     pub(crate) fn new(stream: TcpStream, address: SocketAddr, list: Option<&SilentAddresses>) -> Self {
         let awaited = list.map(|list| (list.clone(), address));
         Self { stream, awaited }

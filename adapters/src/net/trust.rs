@@ -46,8 +46,8 @@ pub(crate) fn tls(extra: Vec<Vec<u8>>) -> Result<ClientConfig, Error> {
     with_names(extra, Names::Checked)
 }
 
-/// Like [`tls`], but a certificate that is trusted because of `extra` can have any name. One from a public authority
-/// still needs the server's name, because anyone can get one for another name.
+/// Like [`tls`], but skips the host name check for a certificate that is trusted because of `extra`. A certificate from
+/// a public authority must still match the server's name, because anyone can get one for their own domain.
 #[cfg_attr(
     not(feature = "databases"),
     allow(dead_code, reason = "only `postgres` uses it")
@@ -124,7 +124,7 @@ impl ServerCertVerifier for Anybody {
 struct Verifier {
     by_authority: Arc<WebPkiServerVerifier>,
     listed: Vec<CertificateDer<'static>>,
-    /// The listed certificates as authorities.
+    /// The certificates in `listed`, as a store of certificate authorities.
     private: RootCertStore,
     names: Names,
     algorithms: WebPkiSupportedAlgorithms,
@@ -218,7 +218,8 @@ impl ServerCertVerifier for Verifier {
     }
 }
 
-/// Without `subjectAltName` the common name applies, as with curl, because `openssl req -x509` sets only that.
+/// Checks that a certificate is for this server. If the certificate has no `subjectAltName`, its common name is used,
+/// as in curl, because `openssl req -x509` sets only the common name.
 fn check_name(certificate: &CertificateDer<'_>, server: &ServerName<'_>) -> Result<(), Error> {
     match verify_server_name(&ParsedCertificate::try_from(certificate)?, server) {
         Err(Error::InvalidCertificate(CertificateError::NotValidForNameContext { presented, .. }))

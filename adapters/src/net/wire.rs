@@ -18,7 +18,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 /// How much of a response is buffered until the client has parsed its headers.
 const ANSWER_BYTES_MAX: usize = 4 * 1024;
 
-/// The observed state of one open connection. Clones share that state, and the pool attaches one to every response.
+/// The observed state of one open connection. Clones share this state, and the pool attaches a clone to every response.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Wire(Arc<Known>);
 
@@ -110,7 +110,7 @@ impl Turn {
         self.wire.answer().clone().unwrap_or_default()
     }
 
-    /// Returns the number of bytes received since this turn began.
+    /// Returns the number of bytes received since this exchange got the connection.
     pub(crate) fn bytes_read(&self) -> u64 {
         self.wire.0.bytes_read.load(Ordering::Relaxed) - self.bytes_read_before
     }
@@ -213,7 +213,8 @@ impl<S: Write + Unpin> AsyncWrite for Watched<S> {
     }
 }
 
-/// Returns the result of a write, or `all` if the peer has closed the connection. The next read detects the closure.
+/// Returns the result of a write. If the peer has closed the connection, this reports success with the value `all`
+/// instead, so that the client still reads the response. The next read detects the closure.
 fn sent<T>(written: Poll<io::Result<T>>, all: T) -> Poll<io::Result<T>> {
     let closed = |error: &io::Error| {
         matches!(

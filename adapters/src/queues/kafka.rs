@@ -201,7 +201,8 @@ impl Adapter for Kafka {
             key: key.to_owned(),
             is_enveloped: settings.text("content") == "envelope",
             batch: Batch {
-                // Otherwise one ordering key can span partitions, which fail independently.
+                // Order is kept only with the default key and one topic for all event types. Otherwise, events with the
+                // same ordering key can go to different partitions, which fail independently.
                 keeps_order: key.is_empty() && !topic.contains("{type}"),
                 ..batch::of(settings, BATCH)
             },

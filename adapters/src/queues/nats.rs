@@ -31,7 +31,7 @@ const BATCH: Batch = Batch {
     bytes_max: 2 * 1024 * 1024,
     wait: Duration::ZERO,
     by_type: false,
-    // A stream stores the messages that follow one that it rejects.
+    // A stream continues to store later messages after it rejects one, so a batch does not keep its order.
     keeps_order: false,
 };
 

@@ -42,10 +42,11 @@ const BATCH: Batch = Batch {
     bytes_max: 2 * 1024 * 1024,
     wait: Duration::ZERO,
     by_type: false,
-    // The server stores the messages that follow one that it returns or rejects.
+    // The server continues to store later messages after it returns or rejects one, so a batch does not keep its order.
     keeps_order: false,
 };
-/// RabbitMQ reads `CC` and `BCC` as lists of routing keys, and Pushrail sets `tenant`.
+/// The header names that an event's attribute cannot use unchanged. RabbitMQ reads `CC` and `BCC` as lists of routing
+/// keys, and Pushrail sets `tenant` itself.
 const RESERVED_HEADERS: [&str; 3] = ["CC", "BCC", "tenant"];
 
 /// The destination type.
@@ -126,7 +127,7 @@ impl Adapter for RabbitMq {
 
     fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {
         let settings = &given.settings;
-        // The URLs differ only in host and port.
+        // Take the virtual host from the first URL, because the URLs differ only in host and port.
         let servers = settings.servers("url");
         let url = servers.first();
         let url = url.ok_or_else(|| vec![Invalid::new("settings.url", "required")])?;
@@ -166,7 +167,7 @@ struct Exchange {
     is_mandatory: bool,
     is_enveloped: bool,
     batch: Batch,
-    /// Each connection with the index of its server.
+    /// The idle connections, each with the index of its server.
     idle: Arc<Idle<(usize, Connection)>>,
     alarm: Alarm,
 }
@@ -209,7 +210,7 @@ impl Exchange {
             .with_timestamp(dispatch.time().0 / 1_000_000)
             .with_app_id("pushrail".into())
             .with_headers(headers)
-            // Persistent, so the message survives a restart of the server.
+            // Delivery mode 2 is persistent, so the message survives a restart of the server.
             .with_delivery_mode(2);
         Ok(Message {
             id,
@@ -226,7 +227,8 @@ impl Exchange {
             fault: Fault::Code(BLOCKED.to_owned()),
             detail: "the server blocks publishers because of a memory or disk alarm".to_owned(),
         };
-        // Leave half of the time for publishing, so that the attempt does not time out while a message is in flight.
+        // Wait at most half of the time limit for a resource alarm to clear. The other half is for publishing, so that
+        // the attempt does not time out while a message is in flight.
         let idle = timeout(limit / 2, self.idle_connection()).await;
         let (server, connection) = match idle.map_err(|_| blocked())? {
             Some(idle) => idle,
@@ -265,7 +267,8 @@ impl Exchange {
         })
     }
 
-    /// Waits until there is no alarm, and returns a usable idle connection if there is one.
+    /// Waits until no memory or disk alarm of RabbitMQ blocks publishers, and then returns a usable idle connection, if
+    /// any.
     async fn idle_connection(&self) -> Option<(usize, Connection)> {
         loop {
             self.alarm.cleared().await;

@@ -1,6 +1,6 @@
 //! A list of equivalent servers, and the one that a destination currently uses.
 //!
-//! Invariant: one bad server does not keep a destination from the others.
+//! Invariant: one failing server does not prevent a destination from using the other servers.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -31,8 +31,8 @@ impl Servers {
         self.urls.first().map(Url::to_string).unwrap_or_default()
     }
 
-    /// Tries each server, starting with the current one. Returns the index of the first that accepts, and the
-    /// connection.
+    /// Tries each server, starting with the current one. Returns the first connection that succeeds, with the index of
+    /// its server.
     pub(super) async fn connect<T, F: Future<Output = Result<T, Failed>>>(
         &self,
         until: Instant,
@@ -68,20 +68,22 @@ impl Servers {
         self.current.load(Ordering::Relaxed) == index
     }
 
-    /// Moves on from a server that accepted the login and then failed, which `connect` alone would choose again.
+    /// Switches to the next server after the server at `index` accepted the login and then failed. Otherwise, `connect`
+    /// would choose the same server again.
     pub(super) fn avoid(&self, index: usize) {
         self.switch(index, (index + 1) % self.urls.len());
     }
 
-    /// Does nothing if a concurrent request has already switched.
+    /// Changes the current server from `from` to `to`. Does nothing if a concurrent request has already changed it.
     fn switch(&self, from: usize, to: usize) {
         let order = Ordering::Relaxed;
         self.current.compare_exchange(from, to, order, order).ok();
     }
 }
 
-/// Ranks the failures of several servers. A server's own error is the most informative. A blocked address is permanent,
-/// so it must not hide another server's transient failure.
+/// Ranks a server's failure, so that the highest ranking failure is reported. An error code from a server is the most
+/// informative. A blocked address ranks last, because that failure is permanent and must not hide another server's
+/// transient failure.
 fn weight(fault: &Fault) -> u8 {
     if matches!(fault, Fault::Code(_)) {
         2

@@ -35,9 +35,10 @@ mod tests;
 const MESSAGES_MAX: usize = 10;
 /// The limit of SQS on attributes of a message.
 const ATTRIBUTES_MAX: usize = 10;
-/// The most that is read of a response.
+/// The maximum number of bytes to read from a response.
 const ANSWER_BYTES: usize = 64 * 1024;
-/// A request can hold 1 MiB of messages, or 256 KiB with older queues. SQS can reject one message and accept the next.
+/// The default batch limits. A request can hold 1 MiB of messages, or 256 KiB with older queues. A batch does not keep
+/// its order, because SQS can reject one message and accept the next.
 const BATCH: Batch = Batch {
     events_max: MESSAGES_MAX,
     bytes_max: 192 * 1024,
@@ -119,8 +120,8 @@ impl Adapter for Sqs {
     fn format_3_value(&self, given: &Given) -> Option<&'static str> {
         let settings = &given.settings;
         let (host, region) = (settings.url("url")?.host_str()?, settings.text("region"));
-        // Older nodes cannot find the region in a domain that they do not know, and would send `AssumeRole` to the
-        // queue.
+        // Nodes of data format 2 do not know the newer AWS domains. They could not read the region from such a URL, and
+        // would send `AssumeRole` to the queue instead of to STS.
         let is_new = hosts::service_labels(host).is_some() && !hosts::is_in_format_2(host);
         let is_misread = is_new && (region.is_empty() || !settings.text("role").is_empty());
         aws::format_3_credential(given).or(is_misread.then_some("settings.url"))
@@ -242,7 +243,8 @@ fn is_text(text: &str) -> bool {
         .all(|character| matches!(character, '\t' | '\n' | '\r' | ' '..='\u{fffd}' | '\u{10000}'..))
 }
 
-/// Returns the message group of a key. SQS accepts only ASCII without spaces, so other keys use their digest.
+/// Returns the FIFO message group id for an ordering key. SQS accepts only ASCII without spaces, so any other key is
+/// replaced with its digest.
 fn group(key: &str) -> String {
     match key.bytes().all(|byte| byte.is_ascii_graphic()) {
         true => key.to_owned(),
@@ -308,7 +310,8 @@ impl HttpKind for Configured {
         if !answer.status.is_success() {
             return Vec::new();
         }
-        // Only a message that the response lists has arrived, because the server may not be SQS at all.
+        // A message counts as delivered only if the response lists it as successful. A 2xx status is not enough,
+        // because the server may not be SQS at all.
         let sent = serde_json::from_slice::<Sent>(&answer.excerpt).unwrap_or_default();
         let reply = |index: usize| {
             let is_this = |entry: &&Entry| entry.id == index.to_string();
@@ -323,7 +326,8 @@ impl HttpKind for Configured {
                     })),
                     detail: format!("SQS rejected the message: {}: {}", entry.code, entry.message),
                 },
-                // The response to a discarded duplicate has no flag, and its MD5 digests are those of the request.
+                // A FIFO queue may have discarded the message as a duplicate. The response does not reveal that: it has
+                // no flag for duplicates, and its MD5 digests are those of the request.
                 (None, Some(_)) if self.is_fifo => EventReply {
                     fault: None,
                     detail: format!(

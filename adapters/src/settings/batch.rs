@@ -77,8 +77,8 @@ pub(crate) fn of(settings: &Values, usual: Batch) -> Batch {
     }
 }
 
-/// Returns a hexadecimal digest of the batch's event ids. It identifies the batch, since a retry may contain other
-/// events.
+/// Returns a hexadecimal digest of the batch's event ids, for use as the batch's id. No single event's id can identify
+/// a batch, because a retry may combine that event with different events.
 pub(crate) fn digest(batch: &[Dispatch<'_>]) -> String {
     let mut hash = Sha256::new();
     for dispatch in batch {

@@ -109,7 +109,8 @@ pub(crate) fn id_column(columns: &Columns) -> Option<&str> {
     found.map(|(column, _)| column.as_str())
 }
 
-/// Returns a part of an event as text, or `None` if the event lacks it. `moment` formats times for the table's server.
+/// Returns a part of an event as text, or `None` if the event lacks that part. `moment` formats a timestamp as the
+/// destination's server expects it.
 pub(crate) fn value(
     part: &Part,
     dispatch: &Dispatch<'_>,
@@ -124,7 +125,7 @@ pub(crate) fn value(
         Part::Time => at(dispatch.time()),
         Part::Accepted => at(dispatch.created),
         Part::Tenant => text(dispatch.tenant),
-        // A text column accepts only UTF-8.
+        // A text column accepts only UTF-8, so any other payload is encoded in base64.
         Part::Payload => Ok(Some(
             std::str::from_utf8(&dispatch.body)
                 .map_or_else(|_| STANDARD.encode(&dispatch.body), str::to_owned),

@@ -83,17 +83,17 @@ pub struct Members {
 pub type MembersCheck = fn(&Map<String, Value>) -> Result<(), Vec<Invalid>>;
 
 impl Form {
-    /// Names, tokens and the like: visible ASCII without spaces.
+    /// The format of identifiers and tokens: visible ASCII without spaces.
     pub const WORD: Text = Text {
         words: "1 to 256 visible ASCII characters, without spaces",
         check: word,
     };
-    /// User names and passwords.
+    /// The format of user names, passwords and other free text: up to 1,024 bytes without control characters.
     pub const PHRASE: Text = Text {
         words: "a string of up to 1,024 bytes, without control characters",
         check: phrase,
     };
-    /// Names of databases, tables and the like.
+    /// The format of the name of a database, table or similar object.
     pub const NAME: Text = Text {
         words: "a name of at most 200 bytes",
         check: name,

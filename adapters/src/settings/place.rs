@@ -8,7 +8,8 @@ use serde_json::value::RawValue;
 use crate::adapter::Dispatch;
 use crate::settings::form::Text;
 
-/// The most steps of a path that are followed. Each one reads a part of the payload again.
+/// The maximum number of steps in a field path. Each step parses a part of the payload again, so the limit bounds the
+/// cost of a lookup.
 const STEPS_MAX: usize = 127;
 
 /// The format of a setting that refers to an event's attribute or payload field.
@@ -51,7 +52,8 @@ fn field<'a>(payload: &'a [u8], path: &str) -> Option<&'a RawValue> {
     steps.next().is_none().then_some(field)
 }
 
-/// Returns a string, an integer with all its digits, or the shortest form of a double.
+/// Converts a JSON string or number to text. An integer keeps all its digits, and any other number gets the shortest
+/// form of its double. Returns `None` for other JSON values.
 fn id(field: &RawValue) -> Option<String> {
     let json = field.get();
     if json.starts_with('"') {

@@ -21,7 +21,8 @@ pub struct Given {
     pub(crate) settings: Values,
     /// The current credential.
     pub(crate) credential: Values,
-    /// The previous credentials that are still valid, newest first. A type that can send only one uses the current one.
+    /// The previous credentials that are still valid, newest first. A destination type that can send only one
+    /// credential per request uses the current credential.
     pub(crate) previous: Vec<Values>,
 }
 

@@ -82,8 +82,9 @@ static SPEC: Spec = Spec {
     own_rules: &[upload::RULES, RULES, upload::OTHER_412],
 };
 
-/// The codes are those of <https://learn.microsoft.com/rest/api/storageservices/blob-service-error-codes>. Microsoft's
-/// Python client retries only 408 and 5xx, which the base rules cover.
+/// The rules for Azure's error codes, from
+/// <https://learn.microsoft.com/rest/api/storageservices/blob-service-error-codes>. Microsoft's Python client retries
+/// only 408 and 5xx, which the base rules cover.
 const RULES: &[Rule] = &[
     Rule {
         on: On::Code("ServerBusy"),
@@ -167,7 +168,7 @@ fn is_url(text: &str) -> bool {
     (text.starts_with("https://") || text.starts_with("http://")) && !text.contains(';')
 }
 
-/// Returns the container's URL from a SAS URL, which is that of the container or of the account.
+/// Returns the container's URL, given a shared access signature (SAS) URL for either the container or its account.
 fn container_of_url(url: &Url, container: &str) -> Result<Url, String> {
     let path = url.path().trim_end_matches('/');
     if path.is_empty() {
@@ -309,7 +310,8 @@ fn to_sign(account: &str, request: &Request) -> String {
         .iter()
         .map(|(name, value)| format!("\n{name}:{value}"))
         .collect();
-    // Encoding, language, length, digest, type, date, and five conditions, of which one is used.
+    // After the method, the string has one line for each standard header: encoding, language, length, MD5 digest,
+    // content type, date, and five conditional headers. Of the conditional headers, only `If-None-Match` is used.
     format!(
         "{}\n\n\n{length}\n\n{}\n\n\n\n{}\n\n\n{own}/{account}{}{query}",
         request.method,
@@ -333,8 +335,8 @@ impl Store for Configured {
 
     fn rejection(&self, _status: u16, code: &str, _body: &str) -> Option<Rejection> {
         match code {
-            // `ConditionNotMet` refers only to the request's own conditions. Microsoft's client reads it in the same
-            // way.
+            // `ConditionNotMet` also means that the blob exists, because it can refer only to the request's own
+            // `If-None-Match` condition. Microsoft's client interprets the code in the same way.
             "BlobAlreadyExists" | "ConditionNotMet" => Some(Rejection::Exists),
             "UnauthorizedBlobOverwrite"
             | "BlobImmutableDueToPolicy"

@@ -82,7 +82,8 @@ static SPEC: Spec = Spec {
     ],
 };
 
-/// Google's Python client retries only the statuses 408, 429 and 5xx, which the base rules cover.
+/// The rules for Cloud Storage's error reasons. Google's Python client retries only the statuses 408, 429 and 5xx,
+/// which the base rules cover.
 const RULES: &[Rule] = &[rule(
     On::Code("notFound"),
     Class::Permanent(Cause::Missing),
@@ -128,7 +129,7 @@ impl HttpKind for Configured {
         self.objects.batch
     }
 
-    /// A multipart upload has two parts: the object's metadata, and its content.
+    /// Builds a multipart upload with two parts: the object's metadata, and its content.
     fn request(&self, batch: &[Dispatch<'_>]) -> Result<Request, Fault> {
         let object = self.objects.object(batch)?;
         let metadata = object.metadata.iter();
@@ -139,7 +140,8 @@ impl HttpKind for Configured {
         if let Some(about) = about.as_object_mut().filter(|_| !metadata.is_empty()) {
             about.insert("metadata".to_owned(), metadata.into());
         }
-        // A payload cannot contain its own digest, so it cannot end the part early.
+        // Derive the multipart boundary from the payload's digest. A payload cannot contain its own digest, so it
+        // cannot end its part early.
         let boundary = format!(
             "pushrail-{}",
             names::digest(Sha256::new_with_prefix(&object.body))
@@ -191,10 +193,12 @@ impl Store for Configured {
         &self.objects
     }
 
-    /// The reasons are those of <https://cloud.google.com/storage/docs/json_api/v1/status-codes>.
+    /// Determines why an upload was rejected, from the error reasons in
+    /// <https://cloud.google.com/storage/docs/json_api/v1/status-codes>.
     fn rejection(&self, status: u16, code: &str, body: &str) -> Option<Rejection> {
         match (status, code) {
-            // Policies use the same status, reason and location. Only the message differs.
+            // Check the message too. A policy violation has the same status, reason and location as a failed upload
+            // condition, and differs only in its message.
             (412, "conditionNotMet") if body.contains(CONDITION_FAILED) => Some(Rejection::Exists),
             (403, "retentionPolicyNotMet" | "objectUnderActiveHold") => Some(Rejection::Locked),
             (403, _) if forbids_only_replacing(body) => Some(Rejection::Locked),
@@ -207,8 +211,9 @@ impl Store for Configured {
     }
 }
 
-/// Returns whether a 403 from Google's JSON or XML API names a hold, or the permission that only an overwrite needs.
-/// The phrases have spaces, so the name of an object, which an error may repeat, cannot contain them.
+/// Returns whether a 403 from Google's JSON or XML API forbids only overwriting an existing object. Such an error
+/// mentions a hold on the object, or the delete permission that only an overwrite needs. An object name that the error
+/// quotes cannot match by accident, because the phrases contain spaces and object names do not.
 pub(super) fn forbids_only_replacing(body: &str) -> bool {
     body.contains("cannot be deleted, overwritten")
         || (body.contains(" storage.objects.delete access") && !body.contains(" storage.objects.create "))

@@ -1,5 +1,6 @@
-//! Builds object names from a template. A retry may contain other events, and a replay other content. A batch's name
-//! therefore has a digest of its content, so an existing object of that name has exactly this content.
+//! Builds object names from a template. The name of a batch's object includes a digest of its content, because a retry
+//! may contain different events, and a replay different content. If an object with that name already exists, it
+//! therefore has exactly the same content.
 
 use sha2::{Digest as _, Sha256};
 
@@ -41,7 +42,7 @@ impl Names {
                 known.join(", ")
             ));
         }
-        // A URL resolves these segments, which could lead to another bucket.
+        // Reject `.` and `..`, because resolving these segments in a URL could lead to another bucket.
         if text.split('/').any(|part| part == "." || part == "..") {
             return Err("must not have . or .. as a path segment".to_owned());
         }
@@ -53,7 +54,8 @@ impl Names {
         Ok(Self(text.to_owned()))
     }
 
-    /// Returns an object's name. The date is that of its first event's acceptance, so a retry has the same one.
+    /// Returns an object's name. The date and hour are when its first event was accepted, so a retry gets the same
+    /// name.
     pub(super) fn name(&self, first: &Dispatch<'_>, digest: &str) -> Result<String, Fault> {
         let time = moment(first.created)?;
         let name = self.0.replace("{date}", &time.strftime("%Y-%m-%d").to_string());

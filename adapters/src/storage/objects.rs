@@ -17,7 +17,7 @@ use crate::settings::values::Values;
 use crate::spec::{Batch, Field, Presence};
 use crate::storage::names::{self, Names, Of};
 
-/// The default limits of a batch. It keeps the order, because an object is stored whole or not at all.
+/// The default batch limits. A batch keeps its order, because an object is stored either completely or not at all.
 pub(super) const BATCH: Batch = Batch {
     events_max: 2_000,
     bytes_max: 8 * 1024 * 1024,
@@ -43,7 +43,8 @@ pub(super) const KEY: Field = Field {
     form: Form::Text(Text {
         words: "a template with `{digest}` for batches or `{id}` for single events, and optionally `{type}`, `{date}` \
                 and `{hour}`",
-        // `Objects::of` validates it, because that depends on `objects`.
+        // The template is validated later, in `Objects::of`, because its required placeholders depend on the `objects`
+        // setting.
         check: |_| Ok(()),
     }),
     presence: Presence::Default(""),
@@ -57,18 +58,18 @@ pub(super) const BATCHES: Field = batch::field(r#"{"events":"2000","bytes":"8MiB
 pub(super) const REPEAT: &str = "a batch's name has a digest of its content, so a repeat finds the same object; a single \
                                  event's object is replaced where that is allowed";
 
-/// How events become objects.
+/// The settings that determine how events become objects: their names, and whether each holds a batch or one event.
 pub(super) struct Objects {
     names: Names,
     of: Of,
     pub(super) batch: Batch,
 }
 
-/// An object.
+/// An object to upload.
 pub(super) struct Object<'a> {
     pub(super) name: String,
     pub(super) content_type: &'a str,
-    /// The custom metadata that is stored with it.
+    /// The custom metadata that is stored with the object.
     pub(super) metadata: Vec<(&'static str, &'a str)>,
     pub(super) body: Bytes,
 }
@@ -107,7 +108,8 @@ impl Objects {
                 let (body, digest) = compressed(batch)?;
                 Ok(Object {
                     name: self.names.name(first, &digest)?,
-                    // With `Content-Encoding: gzip` instead, clients would save plain text under a `.gz` name.
+                    // Declare gzip as the content type. If it were declared as `Content-Encoding`, clients would
+                    // decompress the object and save plain text under a `.gz` name.
                     content_type: "application/gzip",
                     metadata: Vec::new(),
                     body,
@@ -118,8 +120,8 @@ impl Objects {
     }
 }
 
-/// Returns the compressed lines and their digest. The digest covers the plain lines, so it does not depend on the
-/// version of the compressor.
+/// Returns the batch as gzip-compressed lines of JSON, and a digest of the uncompressed lines. The digest therefore
+/// does not depend on the version of the compressor.
 fn compressed(batch: &[Dispatch<'_>]) -> Result<(Bytes, String), Fault> {
     let mut object = GzEncoder::new(Vec::new(), Compression::default());
     let mut hash = Sha256::new();

@@ -158,7 +158,8 @@ const CLASS: Text = Text {
     },
 };
 
-/// The bucket's own URL. Amazon has a host for each bucket; compatible stores all have the bucket in the path.
+/// Returns the bucket's URL. For Amazon, the bucket is normally in the host name. For a custom endpoint, it is in the
+/// path.
 fn base(bucket: &str, region: &str, endpoint: Option<&Url>) -> Result<Url, Vec<Invalid>> {
     let url = match endpoint {
         Some(endpoint) => endpoint::below(endpoint.as_str(), &format!("{bucket}/")),
@@ -185,7 +186,8 @@ fn is_alibabas(endpoint: &Url) -> bool {
     domain.trim_start_matches("s3.").starts_with("oss-") && domain.ends_with(".aliyuncs.com")
 }
 
-/// Encodes a name as its signature requires. `=` is the only allowed character that needs it.
+/// Percent-encodes an object name, as the request signature requires. Of the characters that a name may contain, only
+/// `=` needs encoding.
 fn encoded(name: &str) -> String {
     name.replace('=', "%3D")
 }
@@ -279,7 +281,7 @@ impl HttpKind for Configured {
             let digest = STANDARD.encode(Sha256::digest(&object.body));
             headers.insert("x-amz-checksum-sha256", text(&digest)?);
         } else {
-            // Locked buckets require a checksum, and every compatible store knows this one.
+            // Buckets with Object Lock require a checksum. Use MD5, which every S3-compatible store supports.
             headers.insert("content-md5", text(&STANDARD.encode(Md5::digest(&object.body)))?);
         }
         for (name, value) in [

@@ -1,7 +1,7 @@
-//! Uploads an object, and decides what an existing object of the same name means.
+//! Uploads an object, and handles an existing object of the same name.
 //!
-//! An upload is conditional, so a repeat changes nothing and the store reports whether the object exists. If the name
-//! has a digest of the content, that report is evidence. Otherwise a second, unconditional upload replaces the object.
+//! An upload is conditional, so it never overwrites an object and the store reports if one exists. If the name includes
+//! a digest of the content, that object is identical. Otherwise, a second, unconditional upload replaces the object.
 //! Invariant: a failed upload counts as delivered only after a response that unambiguously means "the object exists".
 
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -21,7 +21,7 @@ use crate::rules::{Class, On, Rule, classify, rule};
 use crate::spec::{Batch, Spec};
 use crate::storage::objects::Objects;
 
-/// The prefix of a test event's id. The rest is random, so the object of a test cannot exist yet.
+/// The prefix of a test event's id. The rest of the id is random, so a test event's object cannot already exist.
 const TEST_ID_PREFIX: &str = "test_";
 
 /// Part of the message with which Amazon, Google, MinIO and Cloudflare report that a request's own condition failed.
@@ -44,18 +44,18 @@ pub(super) const RULES: &[Rule] = &[
     ),
 ];
 
-/// The rule for a 412 that does not prove that the object exists. Its cause applies to the whole destination, so
-/// batches are not split.
+/// The rule for a 412 response that does not prove that the object exists. The cause `Auth` marks it as a problem of
+/// the whole destination, so the node does not split the batch.
 pub(super) const OTHER_412: &[Rule] = &[rule(
     On::Status(412, 412),
     Class::Permanent(Cause::Auth),
     "a policy of the bucket or organization rejected the upload, for example its encryption",
 )];
 
-/// Why a store rejected an upload, if the reason decides the next step.
+/// The reasons for a rejected upload that need special handling.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Rejection {
-    /// The object exists, and the upload's condition protected it.
+    /// The object exists, and the upload's condition prevented overwriting it.
     Exists,
     /// The object exists, and this credential or bucket does not allow replacing it.
     Locked,
@@ -68,15 +68,15 @@ pub(super) trait Store: HttpKind {
     /// Returns how events become objects.
     fn objects(&self) -> &Objects;
 
-    /// Reads the reason from a response with this status, error code and body.
+    /// Determines from a response's status, error code and body why the store rejected an upload.
     fn rejection(&self, status: u16, code: &str, body: &str) -> Option<Rejection>;
 
-    /// Removes an upload's condition.
+    /// Makes an upload unconditional, so that it overwrites an existing object.
     fn remove_condition(&self, request: &mut Request) {
         request.headers.remove(IF_NONE_MATCH);
     }
 
-    /// Returns the upload with another address, if the store responded with a code that requires one.
+    /// Returns a copy of the upload with a different URL, if the store's error code says that it requires that URL.
     fn readdress(&self, _request: &Request, _code: &str) -> Option<Request> {
         None
     }
@@ -88,11 +88,12 @@ pub(super) struct Uploader<S> {
     http: HttpLink<S>,
     /// The time limit for all requests of one attempt.
     within: Duration,
-    /// Whether the store has rejected the condition and then accepted the upload without it.
+    /// Whether the store is known not to support conditional uploads: it rejected an upload's condition, and then
+    /// accepted the same upload without the condition.
     unconditional: AtomicBool,
 }
 
-/// The times of one attempt.
+/// The start time and the deadline of one attempt.
 #[derive(Clone, Copy)]
 struct Times {
     now: Option<Timestamp>,
@@ -162,7 +163,8 @@ impl<S: Store> Uploader<S> {
             _ if is_test => false,
             Some(Rejection::Exists) => !store.objects().name_covers_content(),
             Some(Rejection::Locked) => false,
-            // Policies respond with 412 too. Without the condition, the upload either succeeds or shows its real error.
+            // A bucket policy can also cause a 412. Repeat the upload without its condition, so that it either succeeds
+            // or fails with its real error.
             None => is_conditional && first.observed.status == Some(412),
         };
         if !needs_second {
@@ -176,7 +178,8 @@ impl<S: Store> Uploader<S> {
                 self.unconditional.store(true, Ordering::Relaxed);
                 second
             }
-            // A bucket policy that forbids overwrites has no error code of its own.
+            // The object exists, but overwriting it failed permanently, so report the first response. Any permanent
+            // failure counts here, because a bucket policy that forbids overwrites has no error code of its own.
             (Some(Rejection::Exists), Outcome::Failed(failure))
                 if failure.class == FailureClass::Permanent =>
             {
@@ -197,7 +200,8 @@ impl<S: Store> Uploader<S> {
         })
     }
 
-    /// Returns the attempt's reply. A response that says that the object exists gets one of this module's codes.
+    /// Returns the attempt's reply. If the response means that the object exists, its error code is replaced with
+    /// `OBJECT_EXISTS` or `TEST_OBJECT_EXISTS`.
     fn conclude(&self, mut reply: Reply, rejection: Option<Rejection>, is_test: bool) -> Reply {
         if !matches!(rejection, Some(Rejection::Exists | Rejection::Locked)) {
             return reply;
@@ -212,7 +216,8 @@ impl<S: Store> Uploader<S> {
         reply
     }
 
-    /// Reads why an upload was rejected. A failed condition means nothing if the upload had none.
+    /// Determines why an upload was rejected. For an unconditional upload, only `Locked` is reported, because the other
+    /// reasons refer to the upload's condition.
     fn rejection(&self, reply: &Reply, is_conditional: bool) -> Option<Rejection> {
         let status = reply.observed.status.filter(|status| *status >= 400)?;
         let body = String::from_utf8_lossy(&reply.observed.excerpt);

@@ -36,7 +36,8 @@ mod link;
 mod tests;
 
 const HOST: &str = "https://bigquery.googleapis.com";
-/// The narrower `bigquery.insertdata` does not allow `tables.get`. The account's roles still limit what a token can do.
+/// The OAuth scope of the access tokens. The narrower `bigquery.insertdata` does not allow `tables.get`. The account's
+/// roles still limit what a token can do.
 const SCOPE: &str = "https://www.googleapis.com/auth/bigquery";
 /// The size limit of a response, which can have an error for every row.
 const RESPONSE_BYTES_MAX: usize = 4 * 1024 * 1024;
@@ -48,11 +49,13 @@ const BATCH: Batch = Batch {
     by_type: false,
     keeps_order: false,
 };
-/// A response that cannot be parsed.
+/// The code for a response that cannot be parsed.
 const UNREADABLE: &str = "unreadable";
-/// The streaming API reports a table or column as missing, and `tables.get` does not confirm that.
+/// The code for a table or column that the streaming API reports as missing, although `tables.get` does not confirm
+/// that it is missing.
 const NOT_READY: &str = "not ready";
-/// The start of the message about a missing column. Its reason is `invalid`, as for a bad value.
+/// The start of BigQuery's error message for a missing column. Only the message identifies this error, because its
+/// reason is `invalid`, as for a bad value.
 const NO_COLUMN: &str = "no such field";
 
 /// The destination type.
@@ -68,7 +71,7 @@ const NAME: Text = Text {
     },
 };
 
-/// Older projects have their domain in front: `example.com:shop`.
+/// The format of a project id. The ids of older projects start with a domain, as in `example.com:shop`.
 const PROJECT: Text = Text {
     words: "a project ID of up to 256 letters, digits, `-`, `_`, `.` and `:`",
     check: |text| {
@@ -130,8 +133,9 @@ static SPEC: Spec = Spec {
     own_rules: &[RULES, google::RULES, tokens::RULES, OTHER_CODE],
 };
 
-/// Google's Python client retries `rateLimitExceeded`, `backendError`, `internalError` and `badGateway`. The shared
-/// rules for Google and status 502 cover those.
+/// The rules for BigQuery's error reasons. Google's Python client retries `rateLimitExceeded`, `backendError`,
+/// `internalError` and `badGateway`. Those are not listed here, because `google::RULES` and the base rule for status
+/// 502 cover them.
 const RULES: &[Rule] = &[
     transient(
         "stopped",
@@ -272,7 +276,8 @@ impl Configured {
             row.insert(column.clone(), value.map_or(Value::Null, Value::String));
         }
         let mut id = dispatch.event_id.clone();
-        // BigQuery silently drops a row whose `insertId` it has seen, so other content needs another id.
+        // BigQuery silently drops a row whose `insertId` it has already seen. Append a digest to the id of a
+        // transformed event, because a replay of that event can have different content.
         if dispatch.is_transformed {
             let digest = Sha256::digest(&dispatch.body);
             id.push('-');

@@ -31,7 +31,7 @@ mod tests;
 const USER: HeaderName = HeaderName::from_static("x-clickhouse-user");
 const KEY: HeaderName = HeaderName::from_static("x-clickhouse-key");
 const EXCEPTION: &str = "x-clickhouse-exception-code";
-/// The size limit of a response. It holds the description of several thousand columns.
+/// The size limit of a response, which is enough for a `DESCRIBE TABLE` with several thousand columns.
 const RESPONSE_BYTES_MAX: usize = 1024 * 1024;
 
 const BATCH: Batch = Batch {
@@ -122,7 +122,8 @@ impl Adapter for ClickHouse {
                 )]
             };
             let mut value = value.map_err(|_| wrong())?;
-            // The user is not masked, because it often has the name of a database that errors mention.
+            // Mask only the password. The user name often equals the name of a database, which must stay readable in
+            // error messages.
             value.set_sensitive(field == "password");
             headers.insert(name, value);
         }
@@ -147,7 +148,7 @@ impl Adapter for ClickHouse {
     }
 }
 
-/// A value that is sent in an HTTP header.
+/// The format of a credential field whose value is sent in an HTTP header.
 const HEADER: Text = Text {
     words: "printable ASCII without leading or trailing spaces",
     check: |text| {
@@ -233,7 +234,8 @@ impl HttpKind for Configured {
         RESPONSE_BYTES_MAX
     }
 
-    /// The code is in a header. It is only in the body if the server is old, or had already sent its headers.
+    /// Returns ClickHouse's error code, which is normally in a header. The code appears only in the body if the server
+    /// is old, or had already sent its headers when the error occurred.
     fn code(&self, response: &Answer) -> Option<String> {
         let text = String::from_utf8_lossy(&response.excerpt);
         if response.status.is_success() && text.trim_start().starts_with('<') {

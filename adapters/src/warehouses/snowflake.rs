@@ -31,15 +31,18 @@ mod rules;
 #[cfg(test)]
 mod tests;
 
-/// The maximum margin between a statement's timeout and the attempt's, which also covers the upload and the response.
+/// The maximum time by which a statement's timeout is shorter than the attempt's. The attempt needs this margin to
+/// upload the statement and receive the response.
 const TIMEOUT_MARGIN_MAX: Duration = Duration::from_secs(5);
-/// Snowflake runs the `MERGE` statements of a table one after another, so a second request only hides the latency.
+/// The default number of concurrent requests. Snowflake runs a table's `MERGE` statements one after another, so a
+/// second request only hides the network latency, and more requests would not help.
 const CONCURRENCY: u32 = 2;
 /// How long a signed token is valid.
 const TOKEN_TIME: Duration = Duration::from_secs(3600);
 /// The size limit of a response. An error can repeat the value that it rejects.
 const RESPONSE_BYTES_MAX: usize = 512 * 1024;
-/// Each statement costs warehouse time, so events wait for a batch. A statement is atomic.
+/// The default batch limits. Each statement costs warehouse time, so events wait long for a batch to fill. A batch
+/// keeps its order, because a statement is atomic.
 const BATCH: Batch = Batch {
     events_max: 500,
     bytes_max: 4 * 1024 * 1024,
@@ -231,10 +234,11 @@ fn quoted(name: &str) -> String {
     format!("\"{}\"", stored_name(name).replace('"', "\"\""))
 }
 
-/// Returns a UUID for one attempt. [`Net`] may send a request twice, and with `retry=true` Snowflake does not run a
-/// statement again whose id it knows.
+/// Returns the `requestId`, a UUID, for one attempt. [`Net`] may send the same request twice. With `retry=true`,
+/// Snowflake recognizes the repeated id and does not run the statement again.
 ///
-/// Invariant: no two attempts have the same id, because a replay must restore rows that were deleted in between.
+/// Invariant: no two attempts have the same id, because a replay must restore rows that were deleted since the last
+/// attempt.
 fn request_id(body: &[u8], now: Timestamp) -> String {
     let mut hash = Sha256::new();
     hash.update(now.0.to_be_bytes());
@@ -369,7 +373,8 @@ impl HttpKind for Configured {
         RESPONSE_BYTES_MAX
     }
 
-    /// Returns the `code` if it has a rule, and otherwise the `sqlState` of a failed statement.
+    /// Returns the error code by which to classify a response. For a failed statement, this is Snowflake's `code` if a
+    /// rule lists that code, and otherwise the `sqlState`.
     fn code(&self, response: &Answer) -> Option<String> {
         let status = response.status;
         if status == StatusCode::ACCEPTED {
@@ -380,7 +385,7 @@ impl HttpKind for Configured {
         };
         let text = |name| body.get(name).and_then(Value::as_str).unwrap_or_default();
         let (code, state) = (text("code"), text("sqlState"));
-        // The classes 00 and 01 are success and warning.
+        // The SQLSTATE classes 00 (success) and 01 (warning) are not errors.
         let state_is_error = !matches!(state.get(..2), None | Some("00" | "01"));
         let is_error = state_is_error || body.get("success") == Some(&Value::Bool(false));
         let statement_failed =
@@ -400,7 +405,8 @@ impl HttpKind for Configured {
         }
     }
 
-    /// The result of a `MERGE` is the number of rows that it inserted. It does not say which ones.
+    /// Adds the number of rows that already existed to each event's result. A `MERGE` returns only how many rows it
+    /// inserted, and not which rows.
     fn events(&self, response: &Answer, events: usize) -> Vec<EventReply> {
         let existed = || {
             let body = pushrail_model::json::parse(&response.excerpt).ok()?;

@@ -44,7 +44,7 @@ const BATCH: Batch = Batch {
     bytes_max: 1024 * 1024,
     wait: Duration::from_secs(1),
     by_type: false,
-    // The array is in order, and one status applies to all of it.
+    // A batch keeps its order, because it is sent as one ordered array and one status applies to all of its events.
     keeps_order: true,
 };
 /// The most characters that the specification recommends for an extension's name.
@@ -239,7 +239,8 @@ impl Configured {
     /// Builds the context attributes. The event's own attributes become extensions.
     fn context(&self, dispatch: &Dispatch<'_>) -> Result<BTreeMap<String, String>, Fault> {
         let attributes = &dispatch.details.attributes;
-        // Order: `userid` comes after `user_id`, which maps to the same name, so that the exact name wins.
+        // Order: attributes whose names are already valid come last, so that they win a collision. For example,
+        // `userid` overrides `user_id`, which is converted to the same name.
         let (exact, others): (Vec<_>, Vec<_>) =
             attributes.iter().partition(|(name, _)| **name == extension(name));
         let extensions = others.into_iter().chain(exact);
@@ -282,7 +283,8 @@ impl Configured {
         let data = match (std::str::from_utf8(&dispatch.body), is_json) {
             (Ok(text), true) => match serde_json::from_str(text) {
                 Ok(json) => Data::Json(json),
-                // In `data`, invalid JSON would be mistaken for a JSON string.
+                // Send invalid JSON as `data_base64`. As a string in `data`, it would be mistaken for a payload that is
+                // a JSON string.
                 Err(_) => Data::Bytes(STANDARD.encode(text)),
             },
             (Ok(text), false) => Data::Text(text),

@@ -8,11 +8,12 @@ use crate::settings::Invalid;
 
 /// The most headers in one list.
 pub(crate) const HEADERS_MAX: usize = 32;
-/// The longest name.
+/// The maximum length of a header's name.
 pub(crate) const NAME_BYTES_MAX: usize = 128;
-/// The longest value. Tokens from identity providers are long.
+/// The maximum length of a header's value. It is large, because tokens from identity providers are long.
 pub(crate) const VALUE_BYTES_MAX: usize = 4096;
-/// All names and values together. With Pushrail's own headers, this fits the common server limit of 8 KiB.
+/// The maximum total size of all custom header names and values. Together with Pushrail's own headers, this fits the
+/// common server limit of 8 KiB.
 pub(crate) const TOTAL_BYTES_MAX: usize = 6 * 1024;
 
 /// The names that Pushrail or the HTTP client sets.
@@ -48,7 +49,7 @@ pub(crate) enum Visibility {
     Secret,
 }
 
-/// Parses a list. Each error names its header.
+/// Parses and validates a map of header names to values. An error about a single header includes that header's name.
 pub(crate) fn read(members: &Map<String, Value>, visibility: Visibility) -> Result<HeaderMap, Vec<Invalid>> {
     let mut headers = HeaderMap::new();
     let mut wrong = Vec::new();

@@ -10,7 +10,8 @@ use url::Url;
 use crate::http::endpoint;
 use crate::webhooks::headers::{self, Visibility};
 
-/// The URL, method and headers of one request. The destination's settings apply to those that are absent.
+/// The URL, method and headers that a transform set for one request. For anything that the transform did not set, the
+/// destination's settings apply.
 #[derive(Clone, Debug)]
 pub struct Overrides {
     pub(super) url: Option<Url>,

@@ -1,5 +1,5 @@
-//! Adds the signature headers to a request: the three of Standard Webhooks, and optional ones that imitate senders
-//! which sign only the payload.
+//! Adds the signature headers to a request. These are the `id`, `timestamp` and `signature` headers of Standard
+//! Webhooks, and optional headers that imitate other webhook senders, which sign only the payload.
 
 use std::fmt::Write as _;
 
@@ -16,12 +16,12 @@ use crate::settings::values::Given;
 use crate::spec::{Field, Presence};
 use crate::webhooks::headers::{self, Visibility};
 
-/// The default prefix of the three headers.
+/// The default prefix of the `id`, `timestamp` and `signature` headers.
 const PREFIX: &str = "webhook-";
 /// The most characters in a custom prefix.
 const PREFIX_MAX: usize = 64;
 
-/// The setting that renames the three headers.
+/// The setting that changes the prefix of the `id`, `timestamp` and `signature` headers.
 pub(super) const HEADER_PREFIX: Field = Field {
     name: "header_prefix",
     form: Form::Text(Text {
@@ -54,14 +54,16 @@ pub(super) const SIGNATURE_HEADERS: Field = Field {
 
 /// Signs the requests of one destination.
 pub(super) struct Signatures {
-    /// Each secret signs, the current one first. A receiver accepts a request if any signature is valid.
+    /// The signing secrets, with the current secret first. A request has one signature for each secret, and a receiver
+    /// accepts it if any signature is valid.
     secrets: Vec<Secret>,
     names: [HeaderName; 3],
     others: HeaderMap,
 }
 
 impl Signatures {
-    /// Reads the settings and credentials. A type without these settings signs as the specification describes.
+    /// Reads the signing secrets and the signature settings. A destination type without `header_prefix` and
+    /// `signature_headers` signs exactly as Standard Webhooks specifies.
     pub(super) fn of(given: &Given) -> Result<Self, Vec<Invalid>> {
         let credentials = std::iter::once(&given.credential).chain(&given.previous);
         let texts = credentials.map(|credential| credential.text("secret"));
@@ -172,7 +174,7 @@ mod tests {
 
     #[test]
     fn a_receiver_of_another_sender_finds_the_signature_that_it_verifies() {
-        // echo -n hello | openssl dgst -sha256 -hmac key
+        // The expected value is the output of `echo -n hello | openssl dgst -sha256 -hmac key`.
         let hex = "9307b3b915efb5171ff14d8cb55fbcc798c6c0ef1456d66ded1a6aa723a58b7b";
         let settings = r#"{"header_prefix":"svix-",
             "signature_headers":{"X-Outpost-Signature":"v0={hex}","x-hookdeck-signature":"{base64}"}}"#;

@@ -145,7 +145,8 @@ async fn a_connection_whose_request_went_out_on_another_is_not_kept() {
         tokio::spawn(async move { outcome(&send(&*link).await) })
     };
 
-    // The second request waits for its own connection, but is sent on the first request's as soon as that is free.
+    // The second request starts to open its own connection. Before that is ready, the first request's connection
+    // becomes free, and the client sends the second request on it.
     let first = sending();
     eventually(|| seen.requests.load(Ordering::Relaxed) == 1).await;
     let second = sending();

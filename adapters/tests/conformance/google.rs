@@ -20,7 +20,8 @@ use tokio::net::TcpStream;
 use crate::support::{Seen, destination, listen, net_with, request, response, send};
 use crate::tls::acceptor_with;
 
-/// A certificate for both host names, with the same key as the other test certificates.
+/// A certificate for `oauth2.googleapis.com` and `storage.googleapis.com`, with the same key as the other test
+/// certificates.
 const CERTIFICATE: &[u8] = include_bytes!("data/googleapis.crt.der");
 const KEY: &str = include_str!("../keys/rsa.pem");
 const EMAIL: &str = "pushrail@acme-prod.iam.gserviceaccount.com";

@@ -122,7 +122,8 @@ async fn as_many_headers_are_taken_over_http2_as_over_http1_and_no_flood() {
     }
 }
 
-/// An unusual response on a request's stream. The frames are built manually, because no HTTP/2 library sends the first.
+/// An HTTP/2 response that makes the client fall back to HTTP/1.1. The frames are built manually, because no HTTP/2
+/// library would send the `Upgrade` variant.
 #[derive(Clone, Copy, Debug)]
 enum Strange {
     /// `:status: 200` with `upgrade: h2`, which is a connection-specific header.

@@ -184,7 +184,7 @@ async fn one_request(adapter: &dyn Adapter) {
     for status in [200, 301, 401, 408, 429, 500, 503] {
         let receiver = Receiver::answering(status, "retry-after: 0\r\nlocation: /again\r\n").await;
         send(&*configured(adapter, &receiver, net())).await;
-        // ClickHouse first reads the table's column types.
+        // The ClickHouse adapter sends one extra request, to read the table's column types before it inserts.
         let lookups = usize::from(adapter.spec().kind == "clickhouse" && status == 200);
         assert_eq!(receiver.seen().len(), 1 + lookups, "{status}");
     }

@@ -1,4 +1,4 @@
-//! Object stores on the wire: the requests that follow a rejected upload, and the framing of a payload.
+//! Tests uploads to object stores: the requests that follow a rejected upload, and the framing of a payload.
 
 use std::net::Ipv4Addr;
 use std::time::Duration;

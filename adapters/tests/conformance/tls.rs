@@ -56,11 +56,11 @@ pub(crate) async fn http2_receiver(
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum End {
     Never,
-    /// It closes the connection.
+    /// The receiver closes the connection.
     Closed,
-    /// It sends a GOAWAY frame that excludes this request.
+    /// The receiver sends a GOAWAY frame that excludes the second request.
     GoneAway,
-    /// It resets the request's stream and keeps the connection open.
+    /// The receiver resets the request's stream and keeps the connection open.
     Reset(h2::Reason),
 }
 

@@ -33,7 +33,7 @@ fn no_text_changes_the_shape_of_a_url() {
     for adapter in registry::all().iter().filter(|adapter| speaks_http(**adapter)) {
         let spec = adapter.spec();
         let mut given = examples(spec);
-        // Without these, the URL is built from the region and from the key file's project.
+        // Remove these settings, so that the URL is built from the region and from the key file's project instead.
         for name in ["endpoint", "project"] {
             given[0].as_object_mut().unwrap().remove(name);
         }

@@ -17,9 +17,10 @@ pub(super) fn partition_domain(region: &str) -> &'static str {
     partition.map_or("", |(_, domain, _)| domain)
 }
 
-/// Returns the labels before the domain if the host is Amazon's S3 or SQS, such as `sqs.eu-central-1`.
+/// Returns the labels before the domain, such as `sqs.eu-central-1`, if the host is Amazon's S3 or SQS.
 ///
-/// Customers' own servers, such as MinIO on EC2 or behind a load balancer, have names in the same domains.
+/// Checking the domain is not enough, because customers' own servers, such as MinIO on EC2 or behind a load balancer,
+/// have names in the same domains.
 pub(crate) fn service_labels(host: &str) -> Option<&str> {
     let host = host.trim_end_matches('.');
     let mut domains = PARTITIONS

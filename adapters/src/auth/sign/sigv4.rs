@@ -52,7 +52,8 @@ pub(crate) fn signed(
     let (instructions, _) = sign(signable, &params).ok()?.into_parts();
     for (name, value) in instructions.headers() {
         let mut value = HeaderValue::from_str(value).ok()?;
-        // S3 repeats an expired session token in its error response.
+        // Mark the secret headers so that they are masked in responses: S3 repeats an expired session token in its
+        // error.
         value.set_sensitive(matches!(name, "authorization" | "x-amz-security-token"));
         let name = HeaderName::from_bytes(name.as_bytes()).ok()?;
         request.headers.insert(name, value);

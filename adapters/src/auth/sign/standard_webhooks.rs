@@ -14,8 +14,8 @@ use crate::settings::form::Text;
 
 /// The prefix of a secret in base64.
 const PREFIX: &str = "whsec_";
-/// The prefix of a secret whose characters are used directly as the key. It is unambiguous, because base64 has no
-/// colon.
+/// The prefix of a secret whose characters are used directly as the key. A base64 secret cannot start with this prefix,
+/// because base64 has no colon.
 const PLAIN: &str = "plain:";
 /// The allowed size of a secret. The specification says 24 to 64 bytes, and Svix accepts up to 100 base64 characters.
 const BYTES: std::ops::RangeInclusive<usize> = 24..=75;

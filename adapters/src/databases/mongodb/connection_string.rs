@@ -1,4 +1,5 @@
-//! Parses a MongoDB connection string, and writes the one that the driver gets. The functions are pure.
+//! Parses a tenant's MongoDB connection string, and builds the connection string that is passed to the driver. The
+//! functions are pure.
 //!
 //! Invariant: the driver sees only TCP hosts and the options in [`DRIVER_OPTIONS`], whether they come from the tenant
 //! or from the DNS. Other options could make it read files, use the node's identity or open many connections.
@@ -15,7 +16,7 @@ use crate::net::stream::Tls;
 
 /// The most hosts in a connection string.
 const HOSTS_MAX: usize = 100;
-/// The mechanisms that need nothing but the destination's user and password.
+/// The allowed authentication mechanisms. They need only the destination's user name and password.
 const MECHANISMS: [&str; 3] = ["SCRAM-SHA-256", "SCRAM-SHA-1", "PLAIN"];
 /// The options that are passed to the driver.
 const DRIVER_OPTIONS: &[&str] = &[
@@ -30,8 +31,8 @@ const TXT_OPTIONS: &[&str] = &["authsource", "loadbalanced", "replicaset"];
 /// The options that Pushrail applies itself, with `true` or `false` as their value.
 const TLS_OPTIONS: &[&str] = &["ssl", "tls", "tlsallowinvalidcertificates", "tlsinsecure"];
 const SRV_OPTIONS: &[&str] = &["srvmaxhosts", "srvservicename"];
-/// The options that are common in copied strings and have no effect: Pushrail sets the pool, the timeouts, the write
-/// concern and the retries itself.
+/// The options that are accepted but ignored, because users often copy connection strings that contain them. Pushrail
+/// itself sets the pool size, the timeouts, the write concern and the retries.
 const IGNORED_OPTIONS: &[&str] = &[
     "appname",
     "compressors",
@@ -55,7 +56,7 @@ const IGNORED_OPTIONS: &[&str] = &[
     "serverselectiontimeoutms",
     "sockettimeoutms",
     "timeoutms",
-    // Only with the value `system`, which is the default.
+    // `tlsCAFile` is accepted only with the value `system`, which is the default.
     "tlscafile",
     "uuidrepresentation",
     "w",
@@ -70,16 +71,16 @@ pub(super) struct Server {
     pub(super) text: String,
     pub(super) database: String,
     pub(super) tls: Tls,
-    /// Set for `mongodb+srv`.
+    /// The DNS service to look up. It is set only for a `mongodb+srv` URL.
     pub(super) service: Option<Service>,
     hosts: Vec<String>,
     hosts_max: usize,
-    /// Decoded values by lower-case name.
+    /// The percent-decoded value of each option, keyed by the option's lower-case name.
     options: BTreeMap<String, String>,
 }
 
 impl Server {
-    /// Errors never repeat a value, because it could be a secret.
+    /// Parses a connection string. An error never quotes an option's value, because the value could be a secret.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         let (rest, is_srv) = match text.split_once("://") {
             Some(("mongodb", rest)) => (rest, false),

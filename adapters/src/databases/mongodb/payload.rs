@@ -4,12 +4,14 @@
 use mongodb::bson::{Bson, Document};
 use serde::de::IgnoredAny;
 
-/// The most levels of nesting. With the command around it, a payload stays below the server's limit of 180.
+/// The maximum nesting depth of a payload. Together with the enclosing command, it stays below the server's limit of
+/// 180 levels.
 const DEPTH_MAX: usize = 127;
 /// The significant digits that are enough to identify any double.
 const DOUBLE_DIGITS: usize = 17;
 
-/// Returns `None` if the text is not JSON, or if BSON cannot hold it. Extended JSON is not interpreted.
+/// Converts JSON to BSON. Returns `None` if the text is not JSON, or if BSON cannot represent it. MongoDB's Extended
+/// JSON is not interpreted.
 pub(super) fn to_bson(mut json: &str) -> Option<Bson> {
     serde_json::from_str::<IgnoredAny>(json).ok()?;
     value(&mut json, DEPTH_MAX)
@@ -20,7 +22,7 @@ fn value(rest: &mut &str, levels_left: usize) -> Option<Bson> {
     if consume(rest, '{') {
         let (levels_left, mut document) = (levels_left.checked_sub(1)?, Document::new());
         while !consume(rest, '}') {
-            // A NUL ends a key in BSON.
+            // BSON keys are NUL-terminated, so a key cannot contain NUL.
             let key = string(rest).filter(|key| !key.contains('\0'))?;
             document.insert(key, value(rest, levels_left)?);
         }
@@ -54,7 +56,8 @@ fn consume(rest: &mut &str, bracket: char) -> bool {
     rest.strip_prefix(bracket).map(|after| *rest = after).is_some()
 }
 
-/// The syntax is already checked, so commas and colons carry no information.
+/// Returns whether the parser can skip a character. The syntax has already been checked, so commas and colons are
+/// skipped like whitespace.
 fn is_separator(next: char) -> bool {
     next.is_ascii_whitespace() || next == ',' || next == ':'
 }
@@ -68,7 +71,7 @@ fn string(rest: &mut &str) -> Option<String> {
 
 /// Chooses the first type that holds the number: an integer, a double, a Decimal128, or a string.
 fn number(literal: &str) -> Bson {
-    // Only a double has a negative zero.
+    // Parse `-0` as a double, because integers have no negative zero.
     let usual = match literal.contains(['.', 'e', 'E']) || literal == "-0" {
         true => double(literal).map(Bson::Double),
         false => (literal.parse().map(Bson::Int32))
@@ -85,7 +88,8 @@ fn double(literal: &str) -> Option<f64> {
     let significant = mantissa.trim_matches(['-', '0', '.']);
     let digits = significant.bytes().filter(u8::is_ascii_digit).count();
     let double: f64 = literal.parse().ok()?;
-    // The literal must be a way to print this double: the shortest one, or one rounded to its own length.
+    // Use a double only if it prints as the literal's digits, either in its shortest form or rounded to as many digits
+    // as the literal has.
     let same_digits = |printed: String| {
         let printed = printed.split('e').next().unwrap_or_default();
         let printed = printed.trim_matches(['-', '0', '.']).replace('.', "");

@@ -13,8 +13,8 @@ const DUPLICATE_KEY: i64 = 11_000;
 
 /// Describes an error of the driver.
 pub(super) fn failed(error: &Error) -> Failed {
-    // The driver reports every failed login in the same way, even during a shutdown. The server's code is in the
-    // source.
+    // The driver reports every failed login as an authentication error, even if the server is only shutting down. Use
+    // the error's source, which has the server's own code.
     let source = error
         .source()
         .and_then(|source| source.downcast_ref::<Box<Error>>());
@@ -60,7 +60,7 @@ fn fault_of(kind: &ErrorKind) -> Fault {
     }
 }
 
-/// Returns a reply for each of the `sent` events, or none if the server inserted them all.
+/// Returns a reply for each of the `sent` events, or an empty list if the server inserted all of them.
 pub(super) fn events(response: &Document, sent: usize) -> Result<Vec<EventReply>, Failed> {
     if let Ok(concern) = response.get_document("writeConcernError") {
         return Err(Failed {
@@ -90,7 +90,7 @@ pub(super) fn events(response: &Document, sent: usize) -> Result<Vec<EventReply>
 
 fn write_error(error: &Document) -> EventReply {
     let code = integer(error, "code").unwrap_or_default();
-    // From the first brace on, the message repeats values of the event.
+    // Cut the message at its first brace, because the rest quotes values from the event.
     let message = error.get_str("errmsg").unwrap_or_default();
     let message = message.split(" {").next().unwrap_or_default();
     // Some compatible servers name the index only in the message.

@@ -9,9 +9,10 @@ use pushrail_model::outcome::Cause;
 use crate::rules::{Class, On, Rule, permanent, rule, throttled};
 
 pub(super) const NOT_AUTHENTICATED: &str = "18";
-/// The primary has the documents, but a majority may not have them.
+/// The code for an insert that the primary has stored, but that a majority of the replica set may not have.
 pub(super) const NOT_REPLICATED: &str = "64";
-/// The labels that make an error transient whatever its code. The first one that it has becomes the fault's code.
+/// The labels that make an error transient regardless of its code. The first of these labels that an error has is
+/// reported in place of its code.
 pub(super) const LABELS: [&str; 4] = [
     SYSTEM_OVERLOADED_ERROR,
     RETRYABLE_ERROR,

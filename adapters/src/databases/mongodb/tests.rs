@@ -170,7 +170,7 @@ fn only_the_listed_codes_are_permanent() {
 fn fuzz_no_connection_string_or_dns_record_gives_the_driver_more_than_is_allowed() {
     use mongodb::options::{AuthMechanism, ConnectionString, HostInfo, ServerAddress};
 
-    // The connection string, an SRV target and a TXT record.
+    // Each sample has a connection string, an SRV target and a TXT record, separated by spaces.
     let samples = [
         "mongodb://a.example.com:1,[::1]/shop?authSource=admin&authMechanism=PLAIN&tls=true&minPoolSize=9  ",
         "mongodb+srv://db.example.com/shop?srvMaxHosts=1 a.example.com:1 authSource=admin&replicaSet=rs0",

@@ -12,12 +12,14 @@ pub(super) const UNKNOWN_LOGIN: &str = "1251";
 /// Errors after which a connection is useless: it is closing, or its session or server is read-only.
 pub(super) const ENDS_CONNECTION: [u16; 9] = [1047, 1053, 1153, 1290, 1792, 1836, 1927, 3032, 4031];
 
-/// Returns the code that the rules match: the error's number, with its SQLSTATE in front if only that has a rule.
+/// Returns the code by which the rules classify an error. This is the error's number, preceded by its SQLSTATE if there
+/// is a rule for the SQLSTATE but none for the number.
 pub(super) fn code(error: &ServerError) -> String {
     let number = match error.code {
-        // This error has no number of its own if the parameter was sent in several packets.
+        // If an oversized parameter was sent in several packets, the server returns only the generic error 1105.
         1105 if error.message.contains("max_allowed_packet") => PACKET_TOO_LARGE.to_owned(),
-        // MariaDB's locked account. In MySQL the number has another meaning.
+        // MariaDB reports a locked account as 4151, so convert it to MySQL's 3118. Check the message too, because 4151
+        // has another meaning in MySQL.
         4151 if error.message.contains("locked") => "3118".to_owned(),
         number => number.to_string(),
     };
@@ -64,7 +66,8 @@ const CHARACTERS: &str =
     "a value is not valid for its column; text in all languages needs `CHARACTER SET utf8mb4`";
 const GENERATED: &str = "`columns` names a generated column";
 
-/// Class 42 is not listed, because it includes transient errors such as 1203 and 1461.
+/// The rules for MySQL's errors. There is no rule for SQLSTATE class 42 as a whole, because that class includes
+/// transient errors such as 1203 and 1461.
 pub(super) const RULES: &[Rule] = &[
     throttled("1021", "the server's disk is full"),
     throttled("1040", "the server has no connections left"),

@@ -16,17 +16,19 @@ use crate::net::{Failed, Net, innermost};
 use crate::settings::Invalid;
 use crate::settings::values::Values;
 
-/// Overrides the server's defaults that would lose or change values. The list of modes must have no empty element,
-/// because MariaDB silently ignores what follows one.
+/// The statement that starts each session. It overrides server defaults that would lose or change values. The
+/// `sql_mode` list must have no empty element, because MariaDB silently ignores all modes after an empty element.
 const SESSION: &str = "SET NAMES utf8mb4, SESSION autocommit = 1, time_zone = '+00:00', \
                        sql_mode = CONCAT_WS(',', 'STRICT_ALL_TABLES', \
                        NULLIF(REPLACE(@@sql_mode, 'EMPTY_STRING_IS_NULL', 'STRICT_ALL_TABLES'), ''))";
-/// The driver skips the check of the name only if the error's text contains `NotValidForName`. In rustls that text has
-/// other wording, but it quotes the expected name. The name is checked last, after the issuer and the dates.
+/// A fake host name that makes the driver accept a certificate for any name. The driver ignores a name mismatch only if
+/// the error's text contains `NotValidForName`. rustls words that error differently but quotes the expected name, so
+/// this name puts the word into the text. rustls checks the name last, so the issuer and dates are still verified.
 const ANY_NAME: &str = "NotValidForName.invalid";
 const TLS_HINT: &str = "for a certificate that the server generated itself, set `ca_certificate` to its ca.pem and add \
                         `?ssl-mode=VERIFY_CA` to the URL; `ssl-mode=REQUIRED` skips verification";
-/// Characters of a table's name to look for in `SHOW PROCESSLIST`, which shows only the start of a statement.
+/// How many characters of a table's name to search for in `SHOW PROCESSLIST`, which shows only the start of a
+/// statement.
 const TABLE_PREFIX_CHARACTERS: usize = 40;
 
 /// The values of `ssl-mode`.
@@ -46,7 +48,8 @@ pub(super) struct Server {
     port: u16,
     login: OptsBuilder,
     mode: Mode,
-    /// Whether the last connection needed `VERIFY_CA`, because its certificate has another name.
+    /// Whether the last connection had to skip the host name check, as `VERIFY_CA` allows, because the server's
+    /// certificate is for another name.
     has_other_name: AtomicBool,
     streams: Streams,
     relay: RelayClient,
@@ -99,9 +102,9 @@ impl Server {
         })
     }
 
-    /// Opens a connection. With `VERIFY_CA`, a public authority's certificate still needs the right name, because
-    /// anyone can get one for another name. The driver cannot make that distinction in one handshake, so this may need
-    /// two.
+    /// Opens a connection. With `VERIFY_CA`, a certificate from a private authority may have any host name. A
+    /// certificate from a public authority must still match the host, because anyone can get such a certificate for
+    /// their own domain. The driver cannot apply both policies in one handshake, so this may need two handshakes.
     pub(super) async fn connect(&self, until: Instant) -> Result<Connection, Failed> {
         if self.mode != Mode::VerifyCa || self.streams.extra_roots.is_empty() {
             return self.connect_with(self.tls(), until).await;
@@ -130,7 +133,8 @@ impl Server {
         let Ok(Connection { mut client, .. }) = self.connect(until).await else {
             return;
         };
-        // Behind a load balancer this can be another server, where the id belongs to an unrelated connection.
+        // Check the statement's table before killing it. Behind a load balancer, this new connection may reach another
+        // server, where the same id belongs to an unrelated connection.
         let table: String = table.chars().take(TABLE_PREFIX_CHARACTERS).collect();
         let is_ours = |process: &Row| {
             process.get_opt("Id").and_then(Result::ok) == Some(connection_id)
@@ -156,7 +160,8 @@ impl Server {
             {
                 Fault::Tls
             }
-            // The driver knows the server's limit, and does not send a larger packet.
+            // The driver knows the server's `max_allowed_packet`, and returns an I/O error instead of sending a larger
+            // packet.
             Error::Io(IoError::Io(_)) if message.contains("max_allowed_packet") => {
                 Fault::Code(rules::PACKET_TOO_LARGE.to_owned())
             }
@@ -186,7 +191,8 @@ impl Server {
         let options = options
             .ip_or_hostname(address.ip().to_string())
             .tcp_port(address.port());
-        // These limits end a wait for a lock even if `cancel` cannot connect. Some proxies do not support them.
+        // Limit lock waits, so that a blocked statement ends even if `cancel` cannot connect. Some proxies do not
+        // support these variables, so a non-fatal error is ignored.
         let seconds = self.streams.total_timeout.as_secs() + 1;
         let lock_limits = format!(
             "SET SESSION lock_wait_timeout = CAST(LEAST(@@lock_wait_timeout, {seconds}) AS UNSIGNED), \
@@ -202,7 +208,8 @@ impl Server {
         let result = timeout_at(until, login).await;
         let result = result.map_err(|_| databases::login_timed_out(&self.name))?;
         result.map_err(|error| match self.failed(&error) {
-            // No event has been sent, so the packet that is too large is the server's.
+            // An oversized packet during the login came from the server, because no event has been sent yet. Report a
+            // broken connection instead of an event that is too large.
             Failed {
                 fault: Fault::Code(_),
                 detail,
@@ -232,7 +239,7 @@ impl Server {
     }
 }
 
-/// Returns a row's text in a column, or nothing if it has none.
+/// Returns the text in a column of a row, or an empty string if the column has no text.
 pub(super) fn text(row: &Row, column: &str) -> String {
     row.get_opt(column).and_then(Result::ok).unwrap_or_default()
 }

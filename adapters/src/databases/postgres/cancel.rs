@@ -13,7 +13,8 @@ use tokio_postgres::tls::{ChannelBinding, TlsConnect, TlsStream};
 /// A stream whose shutdown waits for the other end to close.
 pub(super) struct AwaitClose<S>(pub(super) S);
 
-/// A TLS connector whose streams do the same, so that they send no `close_notify`.
+/// A TLS connector that wraps its streams in `AwaitClose`, so that they wait for the server to close and send no
+/// `close_notify`.
 pub(super) struct AwaitCloseTls<T>(pub(super) T);
 
 impl<S: AsyncRead + Unpin> AsyncRead for AwaitClose<S> {

@@ -118,7 +118,8 @@ impl Hosts {
         })
     }
 
-    /// Tries the hosts in turn without waiting for a silent one, and returns the first usable connection.
+    /// Tries the hosts in order, and returns the first usable connection. If a host is slow to respond, the next host
+    /// is tried concurrently.
     pub(super) async fn connect(&self, until: Instant) -> Result<Connection, Failed> {
         let (count, first) = (self.addresses.len(), self.preferred.load(Ordering::Relaxed));
         let share = (until - Instant::now()) / u32::try_from(count + 1).unwrap_or(u32::MAX);
@@ -139,8 +140,8 @@ impl Hosts {
         }
     }
 
-    /// Cancels a connection's statement on the server, and closes the connection. Another host is tried first next
-    /// time.
+    /// Cancels a connection's statement on the server, and closes the connection. The next `connect` starts with the
+    /// following host.
     pub(super) async fn cancel(&self, connection: Connection, until: Instant) {
         self.preferred.store(connection.host + 1, Ordering::Relaxed);
         let Ok((stream, _)) = self.open(connection.host, until).await else {
@@ -167,7 +168,8 @@ impl Hosts {
                 host,
                 _close_on_drop: closed.clone().drop_guard(),
             };
-            // The driver would keep the socket open for as long as a response is outstanding.
+            // Close the socket shortly after the `Connection` is dropped. The driver would otherwise keep it open for
+            // as long as a response is outstanding.
             tokio::spawn(async move {
                 tokio::select! {
                     _ = socket => {}
@@ -234,8 +236,8 @@ pub(super) fn failed(server: &str, error: &Error) -> Failed {
     }
 }
 
-/// Combines the failures of all hosts. A transient one decides, because that host may be the primary. The exception is
-/// a wrong password, since all servers of a cluster have the same passwords.
+/// Combines the failures of all hosts into one. A transient failure takes precedence, because the host that had it may
+/// be the primary. Only a wrong password ranks higher, since all servers of a cluster have the same passwords.
 fn combined(mut failures: Vec<Failed>) -> Failed {
     failures.sort_by_cached_key(|Failed { fault, .. }| {
         let outcome = crate::rules::classify(&SPEC, &Reply::failed(fault.clone(), ""));

@@ -7,8 +7,8 @@ use tokio_postgres::types::{Format, IsNull, ToSql, Type};
 
 /// How a column's values are sent.
 ///
-/// Invariant: if a column changes between text, JSON and `bytea`, its old encoding either stores the same value or
-/// fails. A connection can therefore remember encodings until a statement fails.
+/// Invariant: if a column's type changes between text, JSON and `bytea`, an insert with the old encoding either stores
+/// the same value or fails. A connection can therefore cache the encodings until a statement fails.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Encoding {
     /// Text without a type, which the server parses like a literal.
@@ -21,7 +21,8 @@ pub(super) enum Encoding {
 }
 
 impl Encoding {
-    /// Chooses by the output function of the column's type, which a domain shares with its base type.
+    /// Chooses the encoding from the output function of the column's type (`pg_type.typoutput`). This also works for a
+    /// domain, which has the output function of its base type.
     pub(super) fn of(output_function: &str) -> Self {
         match output_function {
             "textout" | "varcharout" => Self::Text,
@@ -32,7 +33,7 @@ impl Encoding {
     }
 }
 
-/// A value, or null.
+/// A statement's parameter with its encoding. A `value` of `None` is SQL's `NULL`.
 #[derive(Debug)]
 pub(super) struct Parameter<'a> {
     pub(super) value: Option<&'a [u8]>,

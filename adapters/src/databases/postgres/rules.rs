@@ -13,20 +13,22 @@ const POOLER_LOGIN: &str = "08P01 (login rejected)";
 const POOLER_DATABASE: &str = "08P01 (unknown database)";
 const POOLER_FULL: &str = "08P01 (too many clients)";
 
-/// Returns the code that the rules match. An error inside a trigger or from a row policy may concern one row only, even
-/// if its code otherwise concerns the table or the server.
+/// Returns the code by which the rules classify an error. An error from a trigger or a row security policy gets a
+/// prefix, because it may concern only one row even if its SQLSTATE normally concerns the table or the server.
 pub(super) fn code_of(error: &DbError) -> String {
     let state = error.code().code();
     let is_about_row = error.where_().is_some() || error.routine() == Some("ExecWithCheckOptions");
     match state.get(..2) {
         Some("28" | "3D" | "3F" | "42") if is_about_row => format!("{ROW}{state}"),
-        // No rule lists this, so the batch is split if it repeats.
+        // No rule lists a `trigger` code, so the error is retried as unknown, and the batch is split if the error
+        // repeats.
         Some("55" | "58") if is_about_row && state != "55P03" => format!("trigger {state}"),
         _ => code(state, error.message()).to_owned(),
     }
 }
 
-/// Returns the code for a SQLSTATE. PgBouncer gives all of its own errors 08P01, so their messages decide.
+/// Returns the code by which the rules classify a SQLSTATE. PgBouncer uses 08P01 for all of its own errors, so those
+/// are told apart by their message.
 pub(super) fn code<'a>(state: &'a str, message: &str) -> &'a str {
     const MESSAGES: [(&str, &str); 7] = [
         ("authentication failed", POOLER_LOGIN),

@@ -1,7 +1,8 @@
 //! Inserts a batch into a table, according to the table's column types and unique keys.
 //!
-//! Invariant: a row is skipped only if a row with its event's id exists, and the others are stored all or not at all.
-//! Invariant: statements are unnamed and stand alone, because a pooler may send each to another server connection.
+//! Invariant: a row is skipped only if its event's id is already in the table. All other rows are stored atomically.
+//! Invariant: statements are unnamed and independent of each other, because a connection pooler may send each statement
+//! over a different server connection.
 
 use std::collections::{HashMap, HashSet};
 
@@ -14,12 +15,13 @@ use crate::adapter::{Dispatch, Fault};
 use crate::settings::columns::{self, Columns, Part};
 use crate::settings::template;
 
-/// The maximum number of table shapes that a connection caches. A name with `{type}` can expand to any number of
-/// tables.
+/// The maximum number of tables whose `Shape` a connection caches. A table name with `{type}` can expand to any number
+/// of tables.
 const SHAPES_MAX: usize = 64;
 const COLUMN_TYPES: &str = "SELECT attname::text, typoutput::text FROM pg_attribute JOIN pg_type t ON t.oid = atttypid \
                             WHERE attrelid = to_regclass($1) AND attnum > 0";
-/// The columns of each unique key, and whether this user can name the key in `ON CONFLICT`.
+/// A query that returns the columns of each unique key of a table, and whether this user can name the key in
+/// `ON CONFLICT`.
 const UNIQUE_KEYS: &str = "SELECT array_agg(attname::text ORDER BY attnum), \
                            bool_and(indimmediate AND has_column_privilege(indrelid, attnum, 'SELECT')) \
                            FROM pg_index JOIN pg_attribute \
@@ -28,10 +30,10 @@ const UNIQUE_KEYS: &str = "SELECT array_agg(attname::text ORDER BY attnum), \
                            AND indisunique AND indisvalid AND indpred IS NULL AND indexprs IS NULL \
                            GROUP BY indexrelid ORDER BY count(*), indexrelid";
 
-/// The shapes of the tables in which a connection's last insert succeeded, by name.
+/// A connection's cache of `Shape`s, by table name. A table is cached only if the last insert into it succeeded.
 pub(super) type Shapes = HashMap<String, Shape>;
 
-/// What an insert must know about its table.
+/// The properties of a table that an insert depends on: how to encode each column, and how to skip duplicate events.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Shape {
     encodings: HashMap<String, Encoding>,
@@ -41,12 +43,14 @@ pub(super) struct Shape {
 /// How an insert skips the events that the table already has.
 #[derive(Debug, PartialEq, Eq)]
 enum Repeats {
-    /// With `ON CONFLICT` for a key with these columns.
+    /// The insert uses `ON CONFLICT` on the unique key with these columns.
     OnConflict(Vec<String>),
-    /// By looking up the ids after a unique violation. `ON CONFLICT` needs `SELECT` on all columns of its key, and
-    /// without a key it would hide conflicts with other events.
+    /// The insert looks up the events' ids after a unique violation. This is used if `ON CONFLICT` cannot name the key,
+    /// which needs `SELECT` on all of the key's columns. `ON CONFLICT` without a key would hide conflicts with other
+    /// events.
     LookUpOnViolation,
-    /// By looking up the ids first, because a repeat can have another value in the rest of the key.
+    /// The insert looks up the events' ids first. The unique key cannot detect a duplicate, because the key's other
+    /// columns can differ when an event is sent again.
     LookUpFirst,
 }
 
@@ -61,7 +65,7 @@ pub(super) enum Stored {
 
 /// A batch as rows of a table.
 pub(super) struct Insert<'a> {
-    /// The quoted name.
+    /// The table's quoted name.
     table: String,
     columns: &'a Columns,
     batch: &'a [Dispatch<'a>],
@@ -85,7 +89,7 @@ impl<'a> Insert<'a> {
         })
     }
 
-    /// Returns the statement for a table whose key is the id.
+    /// Returns the `INSERT` statement for the usual table, whose unique key is the event's id.
     pub(super) fn usual_statement(&self) -> String {
         self.statement(self.rows.len(), &self.shape(HashMap::new(), Vec::new()))
     }
@@ -128,7 +132,8 @@ impl<'a> Insert<'a> {
         Ok(self.shape(encodings, keys.collect::<Result<_, Error>>()?))
     }
 
-    /// Returns no rows if the server does not support the query, as other databases with this protocol may not.
+    /// Queries the system catalog about the table. Returns no rows if the server does not support the query, which can
+    /// happen with other databases that use PostgreSQL's protocol.
     async fn catalog(&self, client: &Client, query: &str) -> Result<Vec<Row>, Error> {
         let is_unsupported = |state: &SqlState| matches!(state.code().get(..2), Some("0A" | "42" | "XX"));
         match client.query_typed(query, &[(&self.table, Type::TEXT)]).await {
@@ -141,7 +146,8 @@ impl<'a> Insert<'a> {
         let id = columns::id_column(self.columns);
         keys.retain(|(key, _)| key.iter().any(|column| Some(column.as_str()) == id));
         let has_keys = !keys.is_empty();
-        // A transform can change the other parts, or they can be null, which never conflicts.
+        // A key detects duplicates only if all of its columns store stable parts of the event. A transform can change
+        // the remaining parts, or they can be null, and nulls never conflict.
         let is_stable = |column: &String| {
             let part = self.columns.get(column);
             matches!(
@@ -154,7 +160,8 @@ impl<'a> Insert<'a> {
             Some((key, _)) => Repeats::OnConflict(key.clone()),
             None if !keys.is_empty() => Repeats::LookUpOnViolation,
             None if has_keys => Repeats::LookUpFirst,
-            // A view has no keys of its own. For a table without a key, the server's error names the problem.
+            // No unique key includes the id, so assume a key on the id alone. This works for a view, which has no keys
+            // of its own. If a table really lacks the key, the server's error names the problem.
             None => Repeats::OnConflict(id.map(str::to_owned).into_iter().collect()),
         };
         Shape { encodings, repeats }
@@ -166,14 +173,15 @@ impl<'a> Insert<'a> {
             Repeats::OnConflict(_) | Repeats::LookUpOnViolation => vec![false; self.rows.len()],
         };
         let count = |existed: &[bool]| existed.iter().filter(|existed| !**existed).count();
-        // Each round has fewer rows than the one before.
+        // This loop ends, because each iteration tries to insert fewer rows than the previous one.
         while count(&existed) > 0 {
             let statement = self.statement(count(&existed), shape);
             let parameters = self.parameters(shape, &existed);
             let result = client.query_typed(&statement, &typed(&parameters)).await;
             match (&shape.repeats, result) {
                 (Repeats::OnConflict(key), Ok(new)) if !key.is_empty() && new.len() < count(&existed) => {
-                    // `RETURNING` also omits a row for which a trigger returned NULL.
+                    // Look up the rows that `RETURNING` omitted. Such a row either existed already, or was discarded by
+                    // a trigger that returned NULL.
                     let rows = self
                         .among(&new)?
                         .into_iter()
@@ -186,7 +194,8 @@ impl<'a> Insert<'a> {
                     return Ok(stored.collect());
                 }
                 (_, Ok(_)) => break,
-                // `ON CONFLICT` does not cover the child table to which a trigger sends a row.
+                // Look up which events exist, and retry without them. This can be needed even with `ON CONFLICT`, which
+                // does not cover a child table to which a trigger sends the row.
                 (_, Err(error))
                     if error.code() == Some(&SqlState::UNIQUE_VIOLATION)
                         && columns::id_column(self.columns).is_some() =>

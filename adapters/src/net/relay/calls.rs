@@ -12,13 +12,14 @@ use crate::net::Failed;
 use crate::net::records::{Records, Service};
 use crate::net::stream::Tls;
 
-/// A relay, or the pipe that leads to one.
+/// Handles a driver's requests for connections. It is either the node's relay itself or, in a driver process, the pipe
+/// to that relay.
 #[async_trait]
 pub(crate) trait Gateway: Send + Sync {
     async fn call(&self, call: Call) -> Result<Response, Failed>;
 
-    /// Completes a reply with what only the relay knows: the server's address, and why a connection ended. A pipe does
-    /// nothing here, because the node does it for every reply of a child.
+    /// Adds the information that only the relay has to a reply: the server's address, and why a connection ended. In a
+    /// driver process this does nothing, because the node adds the information when it receives the reply.
     fn explain(&self, _reply: &mut Reply) {}
 }
 
@@ -64,7 +65,7 @@ pub(crate) struct Endpoint {
     /// The server's address, if the port leads to one server.
     #[prost(string, tag = "2")]
     pub(crate) remote: String,
-    /// The login, if the port is a SOCKS proxy.
+    /// The user name for the port, if it is a SOCKS proxy. `password` completes the login.
     #[prost(string, tag = "3")]
     pub(crate) user: String,
     #[prost(string, tag = "4")]

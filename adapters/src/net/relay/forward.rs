@@ -11,16 +11,17 @@ use tokio::time::timeout;
 
 use crate::net::stream::Io;
 
-/// The most that a server may send between two writes of the driver. Drivers buffer whole messages, and the largest
-/// legitimate response is a batch that a broker returns.
+/// The maximum number of bytes that a server may send between two writes by the driver. The limit is needed because
+/// drivers buffer whole messages. The largest legitimate response is a batch of messages that a broker returns.
 pub(super) const RESPONSE_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// How long one direction stays open after the other has closed, so that a server's last error message arrives.
 const HALF_CLOSED_TIMEOUT: Duration = Duration::from_secs(2);
-/// Requests carry batches of events, and responses are usually a few bytes.
+/// The buffer sizes for each direction. Requests carry batches of events, whereas responses are usually a few bytes.
 const REQUEST_BUFFER_BYTES: usize = 64 * 1024;
 const RESPONSE_BUFFER_BYTES: usize = 8 * 1024;
 
-/// Runs until either side closes. Calls `too_large` before it cuts off a response that exceeds the limit.
+/// Copies bytes in both directions until either side closes. If a response exceeds `RESPONSE_BYTES_MAX`, this calls
+/// `too_large` and then cuts the response off.
 pub(super) async fn both_ways(mut driver: TcpStream, server: &mut Box<dyn Io>, too_large: impl Fn()) {
     driver.set_nodelay(true).ok();
     let (from_driver, to_driver) = driver.split();
@@ -59,7 +60,7 @@ async fn copy(
         }
         io::Result::Ok(())
     };
-    // The driver reports a broken connection itself.
+    // Ignore copy errors, because the driver notices and reports a broken connection itself.
     copying.await.ok();
     to.shutdown().await.ok();
 }

@@ -45,9 +45,9 @@ pub(super) async fn accept(client: &mut impl Io, login: &Login) -> io::Result<Op
     Ok(Some((host, client.read_u16().await?)))
 }
 
-/// Tells the client whether its server is connected.
+/// Tells the SOCKS client whether the connection to the server that it requested was established.
 pub(super) async fn confirm(client: &mut impl Io, is_connected: bool) -> io::Result<()> {
-    // Drivers ignore the bound address.
+    // The reply's bound address is all zeros, because drivers ignore it.
     let status = u8::from(!is_connected);
     client.write_all(&[5, status, 0, 1, 0, 0, 0, 0, 0, 0]).await
 }

@@ -16,12 +16,13 @@ use crate::queues::kafka::wire::{Reader, Writer};
 
 /// The maximum size of a metadata response, which is enough for 100,000 partitions with three replicas.
 const METADATA_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// The maximum size of any other response, apart from its results for partitions.
+/// The maximum size of a response other than metadata. A produce response may exceed it by the size of its results for
+/// each partition.
 const RESPONSE_BYTES_MAX: usize = 16 * 1024;
 /// The size of a partition's result in a produce response, apart from the topic's name.
 const RESULT_BYTES: usize = 28;
-/// The maximum number of brokers in a metadata response, which stays in memory. The largest clusters have some
-/// hundreds.
+/// The maximum number of brokers in a metadata response, which is cached in memory. The largest clusters have a few
+/// hundred brokers.
 const CLUSTER_BROKERS_MAX: usize = 2000;
 /// The maximum length of a broker's host name, as in DNS.
 const HOST_BYTES_MAX: usize = 255;
@@ -270,7 +271,7 @@ impl Connection {
 
 type Metadata = (BTreeMap<i32, Broker>, BTreeMap<String, Topic>);
 
-/// Keeps only the requested topics.
+/// Parses a metadata response, and keeps only the requested topics.
 fn read_metadata(response: &mut Reader<'_>, requested: &[&str]) -> io::Result<Metadata> {
     let (mut brokers, mut topics) = Metadata::default();
     let requested: BTreeSet<&str> = requested.iter().copied().collect();

@@ -1,7 +1,7 @@
 //! Fetches and caches a cluster's brokers and partition leaders, and decides when an unknown topic is really missing.
 //!
-//! Invariant: one response never makes a topic missing, because a broker that is starting reports every topic as
-//! unknown.
+//! Invariant: a topic is never considered missing after a single response, because a broker that is starting reports
+//! every topic as unknown.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hasher as _};
@@ -23,14 +23,16 @@ use crate::queues::kafka::rules;
 const CACHE_TIME: Duration = Duration::from_secs(60);
 /// How long a bootstrap broker has to respond before the next one is tried as well.
 const HEAD_START: Duration = Duration::from_secs(1);
-/// How long a topic that existed may be unknown. This is librdkafka's `topic.metadata.propagation.max.ms`.
+/// How long brokers may report a topic that existed earlier as unknown before it counts as missing. This matches
+/// librdkafka's `topic.metadata.propagation.max.ms`.
 const GRACE_IF_SEEN: Duration = Duration::from_secs(30);
-/// How long a topic that this node has never seen may be unknown. The attempt waits this long, so that a wrong name
-/// fails without retries.
+/// How long brokers may report a topic as unknown before it counts as missing, if this node has never seen the topic.
+/// The attempt waits this long, so that a wrong topic name fails without retries.
 const GRACE_IF_UNSEEN: Duration = Duration::from_secs(6);
-/// The pause between requests during that wait.
+/// The pause between metadata requests while an attempt waits for an unknown topic to appear.
 const POLL_PAUSE: Duration = Duration::from_millis(500);
-/// The maximum number of topics whose history is kept. It exceeds the number of events in the largest batch.
+/// The maximum number of topics whose `History` is kept. It exceeds the number of events in the largest batch, so that
+/// all topics of a batch fit.
 const TOPICS_MAX: usize = 4096;
 
 /// One metadata response.
@@ -44,7 +46,7 @@ pub(super) struct Snapshot {
 pub(super) struct Metadata {
     pub(super) bootstrap: Vec<Broker>,
     state: Mutex<State>,
-    /// Held during a fetch, so that concurrent attempts share it.
+    /// The lock that is held while metadata is fetched, so that concurrent attempts share one fetch.
     fetching: AsyncMutex<()>,
 }
 
@@ -106,7 +108,7 @@ impl Metadata {
 
     async fn current(&self, pool: &Pool, topics: &[&str], until: Instant) -> Result<Arc<Snapshot>, Failed> {
         let began = Instant::now();
-        // An error is used only if it arrived during this call.
+        // A topic's error is trusted only if the response arrived during this call. An older error causes a new fetch.
         let is_usable = |snapshot: &Arc<Snapshot>| {
             let is_current = |topic: &Topic| topic.error == 0 || snapshot.received > began;
             let has = |topic: &&str| snapshot.topics.get(*topic).is_some_and(is_current);
@@ -124,7 +126,8 @@ impl Metadata {
         match self.fetch(pool, topics, until).await {
             Ok((broker, snapshot)) => Ok(self.state().record(broker, snapshot, topics)),
             Err(failed) => {
-                // An outage does not count towards a grace period: the brokers may be about to start.
+                // Restart the grace period of every unknown topic. An outage must not count towards it, because brokers
+                // that start after the outage report every topic as unknown at first.
                 let mut state = self.state();
                 state
                     .topics
@@ -162,8 +165,8 @@ impl Metadata {
                 () = sleep(head_start), if waiting.len() > 0 => {}
             }
         }
-        // A broker's own error is the most informative. One blocked address must not make another broker's outage
-        // permanent.
+        // Choose which failure to report. An error code from a broker is the most informative. A blocked address ranks
+        // last, because that failure is permanent and must not hide another broker's transient outage.
         let rank = |failed: &Failed| {
             (
                 !matches!(failed.fault, Fault::Code(_)),
@@ -202,7 +205,7 @@ impl State {
             history.unknown_since =
                 (error == rules::NO_TOPIC).then(|| history.unknown_since.unwrap_or(snapshot.received));
             if error != 0 {
-                // This broker's metadata may be out of date.
+                // This broker's metadata may be out of date, so start with the next broker next time.
                 self.first = broker + 1;
             }
         }

@@ -34,7 +34,8 @@ impl Pool {
         }
     }
 
-    /// Sends a request to a broker. If the broker has closed an idle connection, sends it again on a new one.
+    /// Sends a request to a broker, on an idle connection if possible. If the broker has closed that connection, the
+    /// request is sent again on a new connection.
     pub(super) async fn call<T, F>(
         &self,
         broker: &Broker,

@@ -17,8 +17,8 @@ use crate::queues::kafka::pool::Pool;
 use crate::queues::kafka::records::{Record, partition};
 use crate::queues::kafka::rules;
 
-/// The maximum number of leaders that one batch is sent to concurrently. Each needs a connection, and a cluster can
-/// name a different one for each event.
+/// The maximum number of partition leaders that one batch is sent to concurrently. Each leader needs a connection, and
+/// a cluster can name a different leader for each event.
 pub(super) const LEADERS_AT_ONCE_MAX: usize = 8;
 
 /// The client of one cluster.
@@ -38,7 +38,7 @@ pub(super) struct Message {
 type Partitions<'a> = BTreeMap<(&'a str, i32), Vec<&'a Message>>;
 
 impl Producer {
-    /// Sends these messages within the time limit of an attempt. Without messages, it only gets metadata.
+    /// Sends these messages within the time limit of an attempt. If `messages` is empty, this only fetches metadata.
     pub(super) async fn send(&self, messages: &[Message]) -> Reply {
         let until = Instant::now() + self.pool.timeout();
         let mut topics: Vec<&str> = messages.iter().map(|message| message.topic.as_str()).collect();
@@ -74,7 +74,7 @@ impl Producer {
         if events.iter().all(|event| event.fault.is_none()) {
             return Reply::default();
         }
-        // A leader may have moved.
+        // Discard the cached metadata, because the failure may mean that a partition's leader has changed.
         self.metadata.invalidate();
         failed(events)
     }
@@ -114,7 +114,8 @@ impl Producer {
         replies
     }
 
-    /// Returns the result for each of `records` records that got this error code together.
+    /// Returns the result for one record, given the error code that the broker returned for its partition. `records` is
+    /// the number of records that were sent to that partition together.
     fn reply(&self, code: i16, topic: &str, records: usize) -> EventReply {
         let name = rules::name(code);
         let fault = match code {
@@ -142,8 +143,8 @@ fn target<'a>(snapshot: &'a Snapshot, message: &Message) -> Result<(i32, &'a Bro
     Ok((*leader, broker, *partition))
 }
 
-/// Returns the reply for a batch with failures. An unknown code that all events got is reported for the batch as a
-/// whole, because any one record may have caused it.
+/// Returns the reply for a batch with failures. If all events failed with the same unknown code, that code is reported
+/// for the batch as a whole, because any single record may have caused it.
 fn failed(events: Vec<EventReply>) -> Reply {
     if let Some(first) = events.first()
         && let Some(Fault::EventCode(code)) = &first.fault

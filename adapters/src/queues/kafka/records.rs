@@ -40,7 +40,7 @@ pub(super) fn batch(records: &[&Record]) -> Vec<u8> {
         }
         body.varbytes(&one.0);
     }
-    // The length includes the leader's epoch, the format and the checksum.
+    // The batch's length includes 9 bytes before the body: the leader's epoch, the format version and the checksum.
     let mut whole = Writer::default();
     whole
         .i64(0)

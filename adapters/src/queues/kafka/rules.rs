@@ -1,6 +1,6 @@
 //! Classifies Kafka's error codes by the column "retriable" of
-//! <https://kafka.apache.org/protocol#protocol_error_codes>, which the Java producer follows. A comment marks each
-//! exception.
+//! <https://kafka.apache.org/protocol#protocol_error_codes>, which the Java producer follows. Each rule that deviates
+//! from that column has a comment that starts with "Exception".
 
 use pushrail_model::outcome::Cause;
 
@@ -8,14 +8,14 @@ use crate::rules::{Class, On, Rule, permanent, rule, throttled};
 
 /// The broker rejected a record batch, possibly because of only one of its records.
 pub(super) const WITH_OTHERS: &str = "rejected with other records";
-/// The topic is unknown, and its grace period has not ended.
+/// The code for a topic that the brokers report as unknown, but not yet for long enough to count as missing.
 pub(super) const NO_TOPIC_YET: &str = "topic not found yet";
 pub(super) const UNKNOWN: i16 = -1;
 pub(super) const NO_TOPIC: i16 = 3;
 pub(super) const NO_LEADER: i16 = 5;
 pub(super) const NOT_AUTHENTICATED: i16 = 58;
 
-/// Prefixes for the codes without a name below.
+/// The prefixes from which `name` builds a name for an error code that is not in `NAMES`.
 const RETRIABLE: &str = "retriable error ";
 const NOT_RETRIABLE: &str = "non-retriable error ";
 const OTHER: &str = "error ";
@@ -65,7 +65,7 @@ pub(super) fn name(code: i16) -> String {
     format!("{class}{code}")
 }
 
-/// Returns whether a code of this name says nothing about its cause.
+/// Returns whether an error code, given by its name, says nothing about the cause of the failure.
 pub(super) fn is_unknown(code: &str) -> bool {
     code.starts_with(OTHER) || code == name(UNKNOWN)
 }
@@ -105,7 +105,8 @@ pub(super) const RULES: &[Rule] = &[
         "too few replicas have confirmed the record",
     ),
     transient("KAFKA_STORAGE_ERROR", "the broker's disk failed"),
-    // Exceptions: these two are not marked retriable, but describe the broker's state and not the request.
+    // Exceptions: Kafka does not mark these two codes as retriable. They are retried anyway, because they describe the
+    // broker's state and not the request.
     transient("BROKER_NOT_AVAILABLE", "the broker is unavailable"),
     transient("OPERATION_NOT_ATTEMPTED", "the broker did not attempt the write"),
     rule(
@@ -119,12 +120,14 @@ pub(super) const RULES: &[Rule] = &[
         "the replicas did not confirm the record in time",
     ),
     throttled("THROTTLING_QUOTA_EXCEEDED", "the user's quota is exceeded"),
-    // Exception: see "Server Busy exception" in Microsoft's troubleshooting guide for Event Hubs with Kafka.
+    // Exception: Kafka does not mark this code as retriable, but Azure Event Hubs uses it for throttling. See "Server
+    // Busy exception" in Microsoft's troubleshooting guide for Event Hubs with Kafka.
     throttled(
         "POLICY_VIOLATION",
         "the request violates a policy, which is how Azure Event Hubs throttles",
     ),
-    // Exception: it is retriable, but only for a grace period, as in librdkafka.
+    // Exception: Kafka marks this code as retriable, but Pushrail retries it only for a grace period, as librdkafka
+    // does. This rule applies after that period.
     permanent(
         "UNKNOWN_TOPIC_OR_PARTITION",
         Cause::Missing,
@@ -195,6 +198,7 @@ pub(super) const RULES: &[Rule] = &[
         Class::Permanent(Cause::Rejected),
         "Kafka's protocol marks the error as not retriable",
     ),
-    // Exception: UNKNOWN_SERVER_ERROR has no rule here, so it is retried like any unknown code.
+    // Exception: Kafka does not mark `UNKNOWN_SERVER_ERROR` as retriable. It has no rule in this table, so it is
+    // retried like any unknown code.
     rule(On::Done, Class::Delivered, "all in-sync replicas have the record"),
 ];

@@ -6,7 +6,8 @@ use hmac::{Hmac, KeyInit, Mac};
 use rand::RngExt as _;
 use sha2::{Digest as _, Sha256, Sha512};
 
-/// The iteration counts that Kafka's `ScramMechanism` allows. Each login runs them on a thread that all tenants share.
+/// The allowed iteration counts, which are those of Kafka's `ScramMechanism`. The upper limit matters, because each
+/// login computes the iterations on a thread that all tenants share.
 const ROUNDS: std::ops::RangeInclusive<u32> = 4096..=16_384;
 
 /// One login.
@@ -89,7 +90,7 @@ impl Scram {
         }
     }
 
-    /// PBKDF2 of one block.
+    /// Derives the salted password with PBKDF2. Only one block of output is needed.
     fn salted(&self, salt: &[u8], rounds: u32) -> Vec<u8> {
         let password = self.password.as_bytes();
         let mut last = self.mac(password, &[salt, &1_u32.to_be_bytes()]);

@@ -13,7 +13,7 @@ pub(super) enum Login {
         password: String,
     },
     Token(String),
-    /// Signs the server's nonce. The JWT, if any, names the key's user.
+    /// The user logs in by signing the server's nonce with an NKey. The JWT, if any, identifies the key's user.
     Key {
         pair: Box<KeyPair>,
         jwt: Option<String>,

@@ -11,17 +11,20 @@ use crate::settings::template;
 
 /// The headers that Pushrail sets itself, besides `Nats-Msg-Id`.
 const OWN_HEADERS: [&str; 3] = ["event-type", "content-type", "tenant"];
-/// 128 bits make a collision impossible in practice.
+/// The length of the digest in a message id. 128 bits make a collision impossible in practice.
 const DIGEST_BYTES: usize = 16;
 
 /// A message's `Nats-Msg-Id`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Id {
-    /// The event's id. A stream that has seen it may have another destination's message, or other content.
+    /// The event's id alone. If a stream reports this id as a duplicate, the stored message may be from another
+    /// destination or have different content.
     Event,
-    /// The event's id and a digest. A stream that has seen this id already has this exact message.
+    /// The event's id and a digest of the delivery and the content. If a stream reports this id as a duplicate, it
+    /// already has this exact message.
     Content,
-    /// The digest alone, no longer than the event's id, for a message that only just fits.
+    /// The digest alone, truncated to the length of the event's id. It is used if the longer `Content` id would make
+    /// the message too large.
     Short,
 }
 
@@ -31,7 +34,7 @@ pub(super) struct Message {
     pub(super) event_id: String,
     /// The delivery's id, which identifies the destination and the event.
     pub(super) delivery: String,
-    /// All headers but the id.
+    /// All headers except `Nats-Msg-Id`.
     pub(super) headers: Vec<(String, String)>,
     pub(super) body: Vec<u8>,
 }
@@ -93,7 +96,8 @@ impl Message {
     }
 }
 
-/// Headers that start with `Nats-` are instructions to the server, such as to delete older messages.
+/// Returns the header name for an attribute, with a prefix if the name is reserved. This includes names that start with
+/// `Nats-`, which are instructions to the server, for example to delete older messages.
 fn header_name(attribute: &str) -> String {
     let lower = attribute.to_ascii_lowercase();
     match lower.starts_with("nats-") || OWN_HEADERS.contains(&lower.as_str()) {

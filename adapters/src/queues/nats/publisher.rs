@@ -1,6 +1,7 @@
 //! Publishes a batch to JetStream, and decides what happened to each message.
 //!
-//! Invariant: a duplicate counts as stored only under an id that covers the destination and the content.
+//! Invariant: a message that the stream reports as a duplicate counts as delivered only if its id is derived from both
+//! the destination and the content.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,7 +29,7 @@ use crate::queues::nats::wire::Connection;
 use crate::queues::servers::Servers;
 use crate::spec::Batch;
 
-/// How long a delivered batch waits to learn where its stream is.
+/// How long an attempt waits, after its batch is stored, for the server to say whether it hosts the stream.
 const LOCATE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A configured destination.
@@ -39,16 +40,17 @@ pub(super) struct Publisher {
     pub(super) subject: String,
     pub(super) is_enveloped: bool,
     pub(super) batch: Batch,
-    /// Each connection with the index of its server.
+    /// The idle connections, each with the index of its server.
     pub(super) idle: Arc<Idle<(usize, Connection)>>,
     pub(super) location: Location,
 }
 
-/// The location of the stream that stored the destination's first message.
+/// Records whether the stream that stored the destination's first message is local to the connected server.
 #[derive(Default)]
 pub(super) struct Location {
     is_requested: AtomicBool,
-    /// The server did not list the stream, so it is probably in a hub or in another account.
+    /// Whether the server did not list the stream. The stream is then probably in another account, or in the hub
+    /// cluster of which the server is a leaf node.
     is_remote: AtomicBool,
 }
 
@@ -138,7 +140,8 @@ impl Publisher {
     ) -> Result<Reply, Failed> {
         let Ok(responses) = timeout_at(until, self.store(&mut connection, messages)).await else {
             self.servers.avoid(server);
-            // If only ordinary clients subscribe to the subject, there is never a response.
+            // Besides a slow server, a timeout can mean that only ordinary clients subscribe to the subject. Unlike a
+            // stream, they send no acknowledgement.
             let limit = self.streams.total_timeout;
             return Err(Failed {
                 fault: Fault::Timeout,
@@ -146,7 +149,8 @@ impl Publisher {
             });
         };
         let responses = responses?;
-        // This server may be cut off from the stream while the others are not.
+        // Switch to another server if this server cannot reach the stream, because the other servers may still reach
+        // it.
         let unreachable = [NO_RESPONDERS, STREAM_UNAVAILABLE, STREAM_UNREACHABLE, "10008"];
         if responses.iter().any(|response| response.has_code(&unreachable)) {
             self.servers.avoid(server);
@@ -175,7 +179,8 @@ impl Publisher {
             *response == Response::Duplicate
         });
         republish(connection, messages, &duplicates, Id::Content, &mut responses).await?;
-        // The longer id must not turn the retry of a message that fitted into a dead letter.
+        // The longer `Content` id can push a message over the size limit. Resend such messages with the short id, so
+        // that retrying a message that originally fitted does not create a dead letter.
         let too_large = indexes(&responses, duplicates, |response| {
             response.has_code(&[TOO_LARGE, TOO_LARGE_FOR_STREAM])
         });
@@ -194,8 +199,8 @@ impl Publisher {
         Ok(responses)
     }
 
-    /// Finds out why a subject had no responders. A leaf node's JetStream knows only its own streams, so it cannot tell
-    /// a missing stream from one in a hub that is down.
+    /// Finds out why nothing responded to a message on this subject. A NATS leaf node knows only its own streams, so it
+    /// cannot tell a missing stream from a stream in its hub cluster while that hub is down.
     async fn explain(&self, connection: &mut Connection, subject: &str) -> Result<Response, Failed> {
         let response = connection.find_stream(subject).await?;
         let may_be_remote = connection.may_be_leaf() || self.location.is_remote.load(Ordering::Relaxed);
@@ -210,8 +215,8 @@ impl Publisher {
         )
     }
 
-    /// Checks once whether the server lists a stream that has just stored a message, since not every leaf node can be
-    /// recognised by its `INFO`.
+    /// Checks, once per destination, whether the server lists the stream that has just stored a message. If not, the
+    /// stream is remote. The check is needed because a server's `INFO` does not always reveal that it is a leaf node.
     async fn locate(&self, connection: &mut Connection, subject: &str, until: tokio::time::Instant) {
         let is_needed = connection.has_jetstream() && !connection.may_be_leaf();
         if !is_needed || self.location.is_requested.swap(true, Ordering::Relaxed) {

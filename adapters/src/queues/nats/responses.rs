@@ -12,7 +12,7 @@ use crate::queues::nats::rules::{
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Response {
     Stored,
-    /// The stream dropped the message, because it has seen its id.
+    /// The stream dropped the message, because the stream has already seen the message's id.
     Duplicate,
     Rejected {
         code: String,
@@ -21,7 +21,7 @@ pub(super) enum Response {
 }
 
 impl Response {
-    /// Shortens the server's message, since each event of a batch may keep a copy.
+    /// Creates a rejection. The server's message is truncated, because each event of a batch may keep a copy of it.
     pub(super) fn rejected(code: &str, detail: impl AsRef<str>) -> Self {
         Self::Rejected {
             code: code.to_owned(),
@@ -51,7 +51,8 @@ pub(super) fn acknowledgement(status: u16, body: &[u8]) -> Response {
     }
 }
 
-/// Explains why a subject had no responders, from the list of its streams: `{"total":0,"streams":null}`.
+/// Explains why nothing responded to a message. `body` is the server's list of the streams that capture the message's
+/// subject, such as `{"total":0,"streams":null}`.
 pub(super) fn stream_names(status: u16, body: &[u8]) -> Response {
     let names = json::parse(body).unwrap_or_default();
     let streams = names["streams"].as_array().map_or(0, Vec::len);

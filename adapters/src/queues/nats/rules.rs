@@ -15,7 +15,8 @@ pub(super) const TOO_LARGE: &str = "too large";
 pub(super) const TOO_LARGE_FOR_STREAM: &str = "10054";
 pub(super) const UNAUTHORIZED: &str = "authorization violation";
 pub(super) const NOT_ALLOWED: &str = "permissions violation";
-/// An unknown `-ERR`. It has no rule of its own.
+/// The code for an `-ERR` message that Pushrail does not recognize. No rule lists this code, so it is retried like any
+/// unknown code.
 pub(super) const PROTOCOL_ERROR: &str = "protocol error";
 
 const fn transient(code: &'static str, cause: Cause, why: &'static str) -> Rule {
@@ -45,7 +46,7 @@ pub(super) const RULES: &[Rule] = &[
         CONNECTION_LIMIT,
         "the server or account has reached its limit of connections or subscriptions",
     ),
-    // A server that is stopping looks the same as one without JetStream.
+    // This is transient, because a server that is stopping responds in the same way as a server without JetStream.
     transient(
         NO_RESPONDERS,
         Cause::Missing,

@@ -23,18 +23,19 @@ use crate::queues::nats::rules::{NO_RESPONDERS, NOT_ALLOWED, PROTOCOL_ERROR, TOO
 
 /// The default port.
 pub(super) const PORT: u16 = 4222;
-/// A server that is silent for this long may have `handshake_first`. It must be below the server's TLS timeout, which
-/// is 2 s by default and often 0.5 s.
+/// How long to wait for the server's greeting before starting TLS. A server with `handshake_first` sends nothing until
+/// the TLS handshake. This wait must be shorter than the server's TLS timeout, which is 2 s by default and often 0.5 s.
 const GREETING_WAIT: Duration = Duration::from_millis(300);
 /// The longest line from a server.
 const LINE_BYTES_MAX: u64 = 64 * 1024;
 /// The largest message from a server. Acknowledgements are far shorter.
 const MESSAGE_BYTES_MAX: usize = 256 * 1024;
-/// A server may send this much during a login or a batch, and [`BYTES_PER_MESSAGE`] more for each message. It could
-/// otherwise keep a thread busy until the timeout.
+/// The maximum number of bytes that a server may send during a login or a batch, plus [`BYTES_PER_MESSAGE`] for each
+/// message. Without this limit, a server could keep a thread busy until the timeout.
 const EXCHANGE_BYTES_MAX: usize = 1024 * 1024;
 const BYTES_PER_MESSAGE: usize = 4 * 1024;
-/// A shorter line counts as this many bytes, since it takes about as long to handle.
+/// Every line counts as at least this many bytes towards `EXCHANGE_BYTES_MAX`, because a shorter line takes about as
+/// long to handle.
 const LINE_BYTES_COUNTED_MIN: usize = 256;
 
 /// The part of a server's `INFO` that matters here.
@@ -42,7 +43,7 @@ const LINE_BYTES_COUNTED_MIN: usize = 256;
 #[serde(default)]
 struct Info {
     tls_required: bool,
-    /// Zero or negative if there is no limit.
+    /// The server's size limit for a message. It is zero or negative if there is no limit.
     max_payload: i64,
     nonce: String,
     jetstream: bool,
@@ -53,7 +54,8 @@ struct Info {
 
 /// An operation that a server sends.
 enum ServerOp {
-    /// A message to the inbox with this number.
+    /// A response to one of this client's requests. `number` is the end of the inbox subject, and identifies the
+    /// request.
     Message {
         number: Option<u64>,
         status: u16,
@@ -70,10 +72,10 @@ pub(super) struct Connection {
     pub(super) remote: String,
     info: Info,
     inbox: String,
-    /// The number of requests so far. Each has its own inbox.
+    /// The number of requests sent so far. Each request gets its own numbered inbox subject for the response.
     count: u64,
     is_reusable: bool,
-    /// What the server may still send in this exchange.
+    /// How many more bytes the server may send during the current login or batch.
     bytes_left: usize,
 }
 
@@ -94,7 +96,8 @@ impl Connection {
                     return Self::log_in(io, remote, info, login).await;
                 }
                 Err(failed) if failed.detail.contains("certificate") => return Err(failed),
-                // The greeting was only slow, and has now broken the TLS handshake, so reconnect.
+                // The server was only slow to send its plain-text greeting, which has now broken the TLS handshake.
+                // Reconnect and wait for the greeting.
                 Err(_) => Stream { tcp, remote } = streams.open(host, port, until).await?,
             }
         }
@@ -158,8 +161,9 @@ impl Connection {
         self.info.jetstream
     }
 
-    /// Whether `INFO` suggests a leaf node. JetStream domains exist to separate leaf nodes from their hub, and a single
-    /// leaf node reports its own name as its cluster's.
+    /// Returns whether the server's `INFO` suggests that it is a leaf node of another NATS cluster, the hub. One sign
+    /// is a JetStream domain, because domains exist to separate leaf nodes from their hub. The other is a cluster name
+    /// that equals the server's name, which a single leaf node reports.
     pub(super) fn may_be_leaf(&self) -> bool {
         let info = &self.info;
         !info.domain.is_empty() || (!info.cluster.is_empty() && info.cluster == info.server_name)
@@ -179,7 +183,8 @@ impl Connection {
         for (index, message) in messages.iter().enumerate() {
             let head = message.head(id);
             let bytes = head.len() + message.body.len();
-            // The server would close the connection, and fail the whole batch.
+            // Do not send an oversized message, because the server would close the connection and so fail the whole
+            // batch.
             if limit > 0 && bytes > limit {
                 let detail =
                     format!("the message has {bytes} bytes with its headers, and the limit is {limit}");
@@ -197,13 +202,14 @@ impl Connection {
             match self.receive().await? {
                 ServerOp::Message { number, status, body } => {
                     let index = number.and_then(|number| usize::try_from(number.checked_sub(first)?).ok());
-                    // Other numbers belong to an earlier exchange.
+                    // Ignore a response whose number is outside this batch, because it belongs to an earlier request.
                     if let Some(index) = index.filter(|index| *index < messages.len()) {
                         responses.insert(index, acknowledgement(status, &body));
                     }
                 }
                 ServerOp::Error(error) => {
-                    // The error may repeat for each message of a subject, and the next batch must not read those.
+                    // Do not reuse the connection. The server may repeat this error for each message of the subject,
+                    // and the next batch must not read those errors.
                     self.is_reusable = false;
                     let Some(subject) = denied_subject(&error) else {
                         return Err(self.failed(&error, Fault::Code(PROTOCOL_ERROR.to_owned())));
@@ -220,11 +226,13 @@ impl Connection {
         Ok(responses.into_values().collect())
     }
 
-    /// Requests the streams that capture a subject, and returns what that means for a message without responders.
+    /// Asks the server which streams capture a subject, to explain why nothing responded to a message on that subject.
+    /// Returns the result to report for the message.
     pub(super) async fn find_stream(&mut self, subject: &str) -> Result<Response, Failed> {
         let own = self.count;
         self.count += 1;
-        // The caller may give up in the middle of a response.
+        // Mark the connection as not reusable until the whole response is read, because the caller may cancel this
+        // future midway.
         let was_reusable = std::mem::replace(&mut self.is_reusable, false);
         let (inbox, filter) = (&self.inbox, json!({ "subject": subject }).to_string());
         let request = format!(

@@ -16,7 +16,8 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 /// The heartbeat timeout.
 const HEARTBEAT_SECS: u16 = 30;
-/// How long the driver has to close a connection in an orderly way. It would wait for ever for a silent server.
+/// How long the driver has to close a connection gracefully before the socket is shut down. The driver itself would
+/// wait forever for a server that does not respond.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How often a blocked connection's state is checked.
 const BLOCKED_POLL: Duration = Duration::from_millis(100);
@@ -30,8 +31,9 @@ pub(super) struct Connection {
     _close_on_drop: DropGuard,
 }
 
-/// Tracks a destination's blocked connections. RabbitMQ reports an alarm only to a connection that has published, so
-/// a new connection would publish another copy before it learns of it.
+/// Tracks a destination's connections that RabbitMQ has blocked because of a resource alarm. No new connection is
+/// opened while any is blocked. RabbitMQ reports an alarm only after a connection has published, so each new connection
+/// would publish another copy of its messages.
 #[derive(Default)]
 pub(super) struct Alarm(watch::Sender<()>);
 

@@ -14,7 +14,7 @@ use crate::rules::{Class, On, Rule, permanent, rule, throttled};
 
 /// The server could not store the message.
 const NACK: &str = "nack";
-/// Another message of the batch closed the channel.
+/// The code for a message that failed because another message of its batch made the server close the channel.
 const CHANNEL_CLOSED: &str = "channel closed";
 const CONNECTION_LIMIT: &str = "connection limit";
 const NO_VHOST: &str = "no virtual host";
@@ -93,7 +93,8 @@ pub(super) fn code(error: &AMQPError) -> String {
 
 /// Returns the result of each message, in their order.
 pub(super) fn read(messages: &[Message], confirmed: &[Result<Confirmation, Error>]) -> Vec<EventReply> {
-    // The driver attaches a returned message to whichever confirmation it reads next, so only its id identifies it.
+    // Match returned messages by their id. The driver attaches a returned message to whichever confirmation it reads
+    // next, which may belong to another message.
     let returned = confirmed.iter().filter_map(|one| match one {
         Ok(Confirmation::Ack(Some(returned)) | Confirmation::Nack(Some(returned))) => {
             Some((returned.properties.message_id().as_ref()?, returned))
@@ -101,7 +102,8 @@ pub(super) fn read(messages: &[Message], confirmed: &[Result<Confirmation, Error
         Ok(_) | Err(_) => None,
     });
     let returned: BTreeMap<_, _> = returned.collect();
-    // A message that is sent after the channel closed fails without the reason.
+    // Find the error that closed the channel, if any. Messages that were sent after the channel closed fail without
+    // that reason.
     let closed = confirmed.iter().find_map(|one| {
         let ErrorKind::ProtocolError(reason) = one.as_ref().err()?.kind() else {
             return None;
@@ -134,7 +136,8 @@ pub(super) fn read(messages: &[Message], confirmed: &[Result<Confirmation, Error
     results.collect()
 }
 
-/// Whether another server of the cluster might accept the message. A server that is cut off from a queue sends a nack.
+/// Returns whether a failure may be specific to this server, so that another server of the cluster might accept the
+/// message. This includes a nack, which a server sends if it cannot reach the queue.
 pub(super) fn blames_server(event: &EventReply) -> bool {
     let codes = [NACK, "320", "506", "541"];
     event.fault == Some(Fault::Broken)
@@ -153,14 +156,15 @@ fn applies_to(message: &Message, error: &AMQPError) -> bool {
     let text = error.get_message().as_str();
     let after = |mark| text.split_once(mark).map(|(_, rest)| rest);
     match code(error).as_str() {
-        // message size 2000 is larger than configured max size 1000
+        // The error's text is, for example: "message size 2000 is larger than configured max size 1000".
         "311" => after("max size ")
             .and_then(|limit| limit.trim().parse::<usize>().ok())
             .is_some_and(|limit| message.body.len() > limit),
-        // write access to topic 'order.paid' in exchange 'events' in vhost '/' refused for user 'pushrail'
+        // The error's text is, for example: "write access to topic 'order.paid' in exchange 'events' in vhost '/'
+        // refused for user 'pushrail'".
         "403" => after("access to topic '")
             .is_none_or(|topic| topic.starts_with(&format!("{}' in ", message.routing_key))),
-        // These concern the exchange, the virtual host or the server.
+        // These errors concern the exchange, the virtual host or the server, so they apply to every message.
         "404" | "320" | "541" | "506" | CONNECTION_LIMIT => true,
         _ => false,
     }

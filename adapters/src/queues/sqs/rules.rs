@@ -8,7 +8,7 @@ use crate::rules::{Class, Effects, On, Rule, rule};
 
 /// The payload is empty, so no request was sent.
 pub(super) const EMPTY: &str = "empty body";
-/// An invalid parameter whose message says that the body is too long.
+/// The code for an `InvalidParameterValue` error whose message says that the body is too long.
 pub(super) const TOO_LONG: &str = "InvalidParameterValue: too long";
 /// The code for a failed entry that SQS reports as its own fault.
 const SERVER_FAULT: &str = "SenderFault: false";

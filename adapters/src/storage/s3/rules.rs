@@ -17,7 +17,7 @@ pub(super) const NEEDS_BUCKET_HOST: [&str; 4] = [
 
 pub(super) const RULES: &[Rule] = &[
     throttled("SlowDown"),
-    // MinIO's code.
+    // MinIO throttles uploads with this code.
     throttled("SlowDownWrite"),
     throttled("Throttling"),
     throttled("ThrottlingException"),
@@ -113,7 +113,7 @@ pub(super) const RULES: &[Rule] = &[
 
 /// Reads why a store rejected an upload.
 pub(super) fn rejection(status: u16, code: &str, body: &str) -> Option<Rejection> {
-    // The other elements may repeat the object's name.
+    // Search only these XML elements for `If-None-Match`, because the other elements may quote the object's name.
     let names_condition = ["Message", "Condition", "Header", "ArgumentName"]
         .iter()
         .any(|element| {
@@ -122,12 +122,14 @@ pub(super) fn rejection(status: u16, code: &str, body: &str) -> Option<Rejection
                 .and_then(|(_, rest)| rest.split('<').next());
             text.is_some_and(|text| text.to_ascii_lowercase().contains("if-none-match"))
         });
-    // Ceph sends no message. Google's XML API uses the same code for policies, and explains those.
+    // A 412 without a message also means that the upload's condition failed, because Ceph sends no message. A 412 with
+    // `Details` does not: Google's XML API uses the same code for policy violations, and explains them there.
     let is_unexplained = !body.contains("<Message>") || body.contains("<Message></Message>");
     let means_condition = (body.contains(CONDITION_FAILED) || is_unexplained) && !body.contains("<Details>");
     match (status, code) {
         (412, "PreconditionFailed") if names_condition || means_condition => Some(Rejection::Exists),
-        // Cloudflare R2, Alibaba OSS and Google do not keep versions of locked objects as Amazon does.
+        // Cloudflare R2, Alibaba OSS and Google reject an upload over a locked object with these codes. Amazon stores a
+        // new version instead.
         (409, "ObjectLockedByBucketPolicy" | "FileImmutable" | "FileAlreadyExists")
         | (403, "RetentionPolicyNotMet" | "ObjectUnderActiveHold") => Some(Rejection::Locked),
         (403, _) if gcs::forbids_only_replacing(body) => Some(Rejection::Locked),

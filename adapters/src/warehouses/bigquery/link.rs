@@ -75,7 +75,8 @@ impl BigQueryLink {
         reply
     }
 
-    /// Whether `tables.get` finds a table that passes the check, or fails transiently and so cannot tell.
+    /// Returns whether the table may exist: either `tables.get` finds it and `check` accepts its definition, or the
+    /// request fails transiently and so proves nothing.
     async fn may_exist(&self, batch: &[Dispatch<'_>], check: impl Fn(&[u8]) -> bool) -> bool {
         let kind = &self.http.kind;
         let request = kind.get(&template::table(&kind.table, batch));
@@ -87,7 +88,8 @@ impl BigQueryLink {
         }
     }
 
-    /// Column names are not case-sensitive.
+    /// Returns whether a table's definition has all configured columns. Column names are compared without case, as in
+    /// BigQuery.
     fn has_all_columns(&self, table: &[u8]) -> bool {
         let table: Table = serde_json::from_slice(table).unwrap_or_default();
         let fields = &table.schema.fields;

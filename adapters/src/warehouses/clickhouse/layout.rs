@@ -30,7 +30,8 @@ enum Encoding {
     Micros,
     /// The date in UTC.
     Date,
-    /// A time that ends with `Z`. Every time column reads it correctly, but only with a setting.
+    /// A time in UTC that ends with `Z`. Every time column reads it correctly, but only with the setting
+    /// `date_time_input_format=best_effort`.
     Zoned,
     /// A JSON object or array.
     Nested,
@@ -65,15 +66,18 @@ impl Layout {
         }
     }
 
-    /// Returns the layout to try after an error with this code, if another one can help.
+    /// Returns the column encodings to try after an insert failed with this error code, or `None` if no change can
+    /// help.
     ///
-    /// Invariant: no encoding returns to an earlier one, so a series of these calls ends.
+    /// Invariant: a column never returns to an encoding that it had earlier, so repeated calls eventually return
+    /// `None`.
     pub(super) fn after(&self, code: &str, columns: &Columns) -> Option<Self> {
         let mut next = self.clone();
         for (column, encoding) in &mut next.encodings {
             let may_be_object = matches!(columns.get(column), Some(Part::Payload | Part::Attributes));
             *encoding = match (code, *encoding) {
-                // The server does not know a setting, or the user may not change it.
+                // These codes mean that the server does not know a setting, or that the user may not change it. Fall
+                // back to an encoding that needs no setting.
                 ("115" | "164" | "452", Encoding::Json) => Encoding::Nested,
                 ("115" | "164" | "452", Encoding::Zoned) if !self.uses(Encoding::Json) => Encoding::Text,
                 // `Map` and `JSON` columns reject a string with these codes.
@@ -84,7 +88,8 @@ impl Layout {
         (next != *self).then_some(next)
     }
 
-    /// Returns the settings that an insert needs. Most need none, so they work for old servers and constrained users.
+    /// Returns the ClickHouse settings that an insert with these encodings needs. Most inserts need no settings, so
+    /// they also work on old servers and for users who may not change settings.
     pub(super) fn settings(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
         let settings = [
             (Encoding::Zoned, ("date_time_input_format", "best_effort")),
@@ -134,7 +139,8 @@ impl Encoding {
     fn time_format(self) -> fn(Timestamp) -> String {
         match self {
             Self::Seconds => |at| at.as_second().to_string(),
-            // With fewer than ten digits, the `best_effort` parser would read a date.
+            // Pad the seconds to ten digits, because ClickHouse's `best_effort` parser would read a shorter number as a
+            // date.
             Self::Micros => |at| format!("{:010}.{:06}", at.as_second(), at.subsec_microsecond()),
             Self::Date => |at| at.strftime("%Y-%m-%d").to_string(),
             Self::Zoned => |at| at.strftime("%Y-%m-%d %H:%M:%S%.6fZ").to_string(),

@@ -21,7 +21,8 @@ use crate::warehouses::{code_of, within};
 
 /// How long column types are cached. A change that makes an insert fail is noticed at once.
 const LAYOUT_AGE_MAX: Duration = Duration::from_secs(60);
-/// The number of cached tables. With `{type}` in the table's name, publishers decide how many there are.
+/// The maximum number of tables whose column types are cached. If the table's name contains `{type}`, publishers can
+/// create any number of table names.
 const LAYOUTS_MAX: usize = 256;
 const QUERY_ID: &str = "x-clickhouse-query-id";
 
@@ -36,8 +37,9 @@ pub(super) struct ClickHouseLink {
 struct State {
     /// The layout of each table, and when it was read.
     layouts: HashMap<String, (Instant, Layout)>,
-    /// The query ids of inserts that may still be running. ClickHouse rejects an id that is in use, so reusing them
-    /// limits its inserts to the destination's concurrency. This needs no setting and no right to `KILL QUERY`.
+    /// The query ids of inserts that timed out or lost their response, and may still be running. Later inserts reuse
+    /// these ids, and ClickHouse rejects an id that is still in use. The server therefore never runs more inserts than
+    /// the destination's concurrency, and the user needs no setting and no right to `KILL QUERY`.
     abandoned: Vec<String>,
 }
 
@@ -93,7 +95,7 @@ impl ClickHouseLink {
             if !is_permanent(&reply) {
                 return reply;
             }
-            // The table may have changed.
+            // The insert failed permanently, possibly because the table has changed. Discard its cached column types.
             self.state().layouts.remove(&table);
             rejected = Some((layout, reply));
         }
@@ -118,7 +120,8 @@ impl ClickHouseLink {
         }
     }
 
-    /// Reads the column types. If the user or a proxy allows only inserts, the layout does without them.
+    /// Reads the table's column types. If the user's grants or a proxy allow only inserts, this returns encodings that
+    /// do not depend on the column types.
     async fn describe(&self, batch: &[Dispatch<'_>], table: &str) -> Result<Layout, Box<Reply>> {
         let now = batch.first().map(|dispatch| dispatch.now);
         let (reply, body) = self.http.fetch(self.http.kind.describe(table), now, 0).await;

@@ -5,17 +5,19 @@ use pushrail_model::outcome::Cause;
 use crate::rules::Rule;
 use crate::warehouses::{permanent, throttled, transient};
 
-/// An HTML page with a success status, probably from a proxy.
+/// The code for a 2xx response with an HTML page, which probably comes from a proxy.
 pub(super) const UNREADABLE: &str = "unreadable";
-/// ClickHouse has one code for too many parts in a table and too many partitions in an insert.
+/// The code for an insert that spans too many partitions. It needs its own name, because ClickHouse also returns 252 if
+/// a table has too many parts.
 pub(super) const PARTITIONS: &str = "252 (too many partitions)";
 /// A query with the same id is running.
 pub(super) const STILL_RUNNING: &str = "216";
 /// The user lacks a grant.
 pub(super) const ACCESS_DENIED: &str = "497";
 
-/// ClickHouse returns status 500 for most errors, including permanent ones, so the code decides. Transient codes are
-/// listed so that they do not split a batch.
+/// The rules for ClickHouse's error codes. The HTTP status does not help, because it is 500 for most errors, including
+/// permanent ones. Transient codes are listed too, because the node splits a batch that repeatedly fails with an
+/// unlisted code.
 pub(super) const RULES: &[Rule] = &[
     transient("159", Cause::Timeout, "the statement timed out"),
     transient("173", Cause::Server, "the server could not allocate memory"),

@@ -49,7 +49,8 @@ impl SnowflakeLink {
         };
         let now = batch.first().map(|dispatch| dispatch.now);
         let (reply, body) = self.http.fetch(request, now, batch.len()).await;
-        // Snowflake responds with 202 after 45 seconds, however long the statement's timeout is.
+        // Snowflake responds with 202 if the statement is still running after 45 seconds, regardless of the statement's
+        // timeout.
         let is_running = reply.observed.status == Some(202);
         let Some(poll) = is_running.then(|| self.poll(&body)).flatten() else {
             return reply;
@@ -60,7 +61,8 @@ impl SnowflakeLink {
             match polled.observed.status {
                 Some(200 | 408 | 422) => return polled,
                 Some(202) => {}
-                // A failed poll says nothing about the statement, so it must not create a dead letter.
+                // A failed poll says nothing about the statement and must not create a dead letter. Return the original
+                // 202 reply, which is a transient failure.
                 _ => return reply,
             }
         }

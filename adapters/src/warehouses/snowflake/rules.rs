@@ -6,9 +6,9 @@ use pushrail_model::outcome::Cause;
 use crate::rules::{Class, On, Rule, rule};
 use crate::warehouses::{permanent, throttled, transient};
 
-/// The statement has not finished.
+/// Snowflake's code for a statement that is still running.
 pub(super) const RUNNING: &str = "333334";
-/// A success status whose body is not JSON, probably from a proxy.
+/// The code for a 2xx response whose body is not JSON, which probably comes from a proxy.
 pub(super) const UNREADABLE: &str = "unreadable";
 
 pub(super) const RULES: &[Rule] = &[

@@ -21,7 +21,8 @@ pub(super) fn reference(text: &str) -> String {
         }
         None => {
             let (segment, path) = split(rest, '/');
-            // Without a scheme, a colon in the first segment would be read as the end of one.
+            // If the URI has no scheme, encode any colon in its first segment. The text before the colon would
+            // otherwise be read as a scheme.
             (encoded(segment, if uri.is_empty() { "@" } else { ":@" }), path)
         }
     };
@@ -64,7 +65,8 @@ fn split(text: &str, mark: char) -> (&str, Option<&str>) {
         .map_or((text, None), |(before, after)| (before, Some(after)))
 }
 
-/// Keeps valid escapes, the characters that every part allows, and those in `allowed`.
+/// Percent-encodes one part of a URI. Valid escapes, characters that are allowed in every part, and the characters in
+/// `allowed` are left unchanged.
 fn encoded(part: &str, allowed: &str) -> String {
     let bytes = part.as_bytes();
     let mut encoded = String::new();
@@ -115,7 +117,7 @@ mod tests {
 
     #[test]
     fn fuzz_the_result_is_visible_ascii_and_needs_no_more_encoding() {
-        // Encoding triples a byte, and the test encodes twice.
+        // The memory limit is generous, because encoding can triple the size of the input, and the test encodes twice.
         Fuzzer::new(VALID).memory(64 * 1024, 32).run_text(|text| {
             let uri = reference(text);
             assert!(uri.bytes().all(|byte| byte.is_ascii_graphic()));

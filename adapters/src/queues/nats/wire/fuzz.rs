@@ -36,7 +36,7 @@ fn publish(server: &[u8]) -> Result<Vec<Response>, String> {
         .map_err(|failed: Failed| failed.detail)
 }
 
-/// A response is kept for each message of a batch, so it must be short.
+/// Asserts that a rejection's detail is short, because a response is kept for each message of a batch.
 fn check(response: &Response) {
     if let Response::Rejected { detail, .. } = response {
         assert!(detail.len() <= limits::DETAIL_BYTES_MAX);
