@@ -27,7 +27,8 @@ use crate::operations::status;
 
 /// The bytes of all requests in flight on a node. One tenant, or one key for all tenants, gets at most half.
 const IN_FLIGHT_BYTES_MAX: usize = 256 * 1024 * 1024;
-/// What each request counts in addition to its body, so that the number of requests is limited too.
+/// The bytes that each request reserves in addition to its body, so that the memory limit also limits the number of
+/// requests.
 const REQUEST_OVERHEAD_BYTES: usize = 32 * 1024;
 /// The largest request that carries no event: settings, a credential and a transform, with every byte escaped.
 const SMALL_REQUEST_BYTES_MAX: usize = 512 * 1024;
@@ -35,7 +36,8 @@ const SMALL_REQUEST_BYTES_MAX: usize = 512 * 1024;
 const SAMPLE_REQUEST_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// The largest request that needs no key: a health check, reflection, or the console's sign-in.
 pub(crate) const OPEN_REQUEST_BYTES_MAX: usize = 4 * 1024;
-/// A key is checked again if this much time has passed. Revoking one takes longer.
+/// A request's API key is checked again if this much time has passed since the last check. Revoking a key takes longer
+/// than this, so a shorter gap cannot hide a revocation.
 const RECHECK: Duration = Duration::from_millis(10);
 
 /// Admits requests. Cheap to clone.
@@ -45,10 +47,11 @@ pub(crate) struct Admission {
     in_flight: Shares,
 }
 
-/// An authorized caller. The HTTP API adds it to its in-process call, whose memory it has already reserved.
+/// An authorized caller. The HTTP API attaches this value to the gRPC call that it makes in the same process, to show
+/// that the request is already authorized and its memory is reserved.
 #[derive(Clone)]
 pub(crate) struct Admitted {
-    /// `None` if this node requires no keys.
+    /// The caller, or `None` if this node requires no API keys.
     caller: Option<Caller>,
     checked: Instant,
 }
@@ -68,7 +71,7 @@ impl Admission {
         Ok((admitted, share))
     }
 
-    /// Reserves memory for a request of an authorized caller, and marks its connection as that caller's.
+    /// Reserves memory for a request of an authorized caller, and records that the connection belongs to this caller.
     pub(crate) fn reserve(&self, caller: Option<&Caller>, request: &Parts) -> Result<Share, Status> {
         let holder = caller.map(Caller::holder);
         match (request.extensions.get::<Client>(), &holder) {
@@ -122,7 +125,8 @@ impl Admission {
             head.extensions.insert(caller);
         }
         let response = next.run(Request::from_parts(head, Body::from(body))).await;
-        // A call can wait for events. The caller must not see events that arrived after its key was revoked.
+        // A read call can wait for new events, so check the API key again. The caller must not see events that arrived
+        // after its key was revoked.
         if let Some(head) = recheck.filter(|_| checked.elapsed() >= RECHECK) {
             self.guard.caller(&head).map_err(status::read)?;
         }
@@ -149,11 +153,13 @@ pub(crate) async fn grpc(State(admission): State<Admission>, request: Request, n
     } else if path.starts_with("/grpc.health.") {
         health_check(request, next).await
     } else {
-        // Reflection is a stream, which its service limits.
+        // Reflection is a streaming call, so its body is not read here. The reflection service limits the message size
+        // itself.
         Ok(next.run(request).await)
     };
     called.unwrap_or_else(|status| {
-        // A node that checks the addresses of new members has no key, and needs this header.
+        // Errors include this node's id, because another node that checks a new member's address calls without an API
+        // key and must still learn which node responded.
         let mut response = status.into_http();
         response
             .headers_mut()
@@ -169,7 +175,7 @@ async fn health_check(request: Request, next: Next) -> Result<Response<Body>, St
     Ok(next.run(Request::from_parts(head, body)).await)
 }
 
-/// Returns the message of a body that consists of exactly one.
+/// Returns the message in a gRPC request body. The body must contain exactly one message.
 fn message(body: &Bytes) -> Result<&[u8], Status> {
     match body.split_first_chunk::<GRPC_PREFIX_BYTES>() {
         Some(([0, length @ ..], message))

@@ -59,8 +59,8 @@ struct Inner {
     is_on: bool,
     bootstrap_key_file: Option<PathBuf>,
     denied: DeniedRequests,
-    /// These are mixed into session signatures, so that the key hashes on a disk or in a backup are not enough to forge
-    /// a session.
+    /// Secrets that are mixed into session signatures, so that the key hashes on a disk or in a backup are not enough
+    /// to forge a session.
     session_secrets: Vec<u128>,
 }
 
@@ -107,8 +107,9 @@ impl Guard {
         self.0.denied.flush(&self.0.replica).await;
     }
 
-    /// Checks the key of a request for the metrics. It needs no lease: alerts must see a node that has lost its majority,
-    /// and metrics name no tenant.
+    /// Checks the API key of a request to the metrics endpoint. Unlike other checks, this one works without a lease,
+    /// because monitoring must be able to read a node that has lost its majority. This is safe because the metrics name
+    /// no tenant.
     pub(crate) fn allows_metrics(&self, headers: &HeaderMap) -> Result<(), ApiError> {
         if !self.0.is_on {
             return Ok(());
@@ -146,8 +147,8 @@ impl Guard {
         self.deny(caller.key.clone(), method_name(path), address, error)
     }
 
-    /// Checks the key or session of a request, and its role for the gRPC method at `path`. Returns `None` if the
-    /// request needs neither.
+    /// Checks that a request has a valid API key or session whose role may call the gRPC method at `path`. Returns
+    /// `None` if the request needs no authentication.
     pub(crate) fn authorize(&self, path: &str, request: &Parts) -> Result<Option<Caller>, Status> {
         // A portal session is limited to its tenant even if the node requires no keys.
         if !self.0.is_on && request.extensions.get::<SessionToken>().is_none() {
@@ -163,7 +164,7 @@ impl Guard {
         }
     }
 
-    /// Returns the owner of a request's session or key.
+    /// Returns the caller that a request's session or API key identifies.
     pub(crate) fn caller(&self, request: &Parts) -> Result<Caller, ApiError> {
         if let Some(SessionToken(token)) = request.extensions.get() {
             return self.session(token).map(|(_, caller)| caller);
@@ -209,7 +210,8 @@ impl Guard {
     fn stored_at(&self, id: &ApiKeyId, now: Timestamp) -> Result<Caller, ApiError> {
         let view = self.0.replica.view();
         let key = api_keys::find(&view, id)?;
-        // The error is the same whether or not such a key existed before the restore.
+        // Until a restored cluster is resumed, keys from before the restore are rejected. Unknown keys get the same
+        // error, so that it does not reveal which keys exist.
         if self.0.replica.awaits_resume()
             && let Some(restored) = query::restored(&view)?
             && key.as_ref().is_none_or(|key| key.created <= restored.data_time)
@@ -228,7 +230,7 @@ impl Guard {
         })
     }
 
-    /// The state's time, while this node holds a lease.
+    /// Returns the current time on the replicated state's clock, or an error if this node holds no lease.
     fn confirmed_now(&self) -> Result<Timestamp, ApiError> {
         let lease = self.0.replica.lease();
         lease
@@ -255,16 +257,17 @@ impl Caller {
         }
     }
 
-    /// The name under which the caller shares the node: its tenant, or its key if that is for all tenants.
+    /// Returns the name that the caller's use of this node's resources is counted under. This is the caller's tenant,
+    /// or its API key if the key is valid for all tenants.
     pub(crate) fn holder(&self) -> String {
         match &self.tenant {
             Some(tenant) => tenant.to_string(),
-            // No tenant's id contains a space.
+            // A tenant id never contains a space, so this name cannot collide with a tenant's.
             None => format!("key {}", self.name),
         }
     }
 
-    /// Checks that an encoded request names no tenant but the caller's own.
+    /// Checks that an encoded request refers only to the caller's own tenant.
     pub(crate) fn may_name(&self, method: &Method, request: &[u8]) -> Result<(), ApiError> {
         let Some(own) = self.tenant.as_ref().filter(|_| method.access != Access::Anybody) else {
             return Ok(());
@@ -320,7 +323,8 @@ fn bearer(headers: &HeaderMap) -> Result<&str, ApiError> {
     Ok(text.trim())
 }
 
-/// The name under which a denied call is recorded. An unknown path is untrusted input, and is not stored.
+/// Returns the method name under which a denied call is recorded. An unknown path is untrusted input, so it is recorded
+/// as `unknown`.
 fn method_name(path: &str) -> &str {
     match access::method(path) {
         Some(_) => path.trim_start_matches('/'),

@@ -36,7 +36,7 @@ mod reminder;
 pub mod trust;
 mod watch;
 
-/// How often the files are checked. A change applies once two consecutive checks find the same contents.
+/// How often the certificate files are checked. A change applies once two consecutive checks find the same contents.
 const INTERVAL: Duration = Duration::from_secs(1);
 
 /// A certificate cannot be used.
@@ -45,9 +45,9 @@ pub enum CertificateError {
     /// A file cannot be read.
     #[error("read {key} {path}")]
     Read {
-        /// The configuration key that names it.
+        /// The configuration key that names the file.
         key: &'static str,
-        /// Its path.
+        /// The file's path.
         path: PathBuf,
         /// The cause.
         #[source]
@@ -56,11 +56,11 @@ pub enum CertificateError {
     /// A file has invalid contents.
     #[error("{key} {path} must contain {what} in PEM format: {why}")]
     Content {
-        /// The configuration key that names it.
+        /// The configuration key that names the file.
         key: &'static str,
-        /// Its path.
+        /// The file's path.
         path: PathBuf,
-        /// What it must contain.
+        /// A description of the expected contents.
         what: &'static str,
         /// The cause.
         why: String,
@@ -70,7 +70,7 @@ pub enum CertificateError {
     Pair {
         /// The configuration key that names the certificate.
         key: &'static str,
-        /// Its path.
+        /// The certificate file's path.
         path: PathBuf,
         /// The cause.
         why: String,
@@ -80,7 +80,7 @@ pub enum CertificateError {
     Untrusted {
         /// The configuration key that names the certificate.
         key: &'static str,
-        /// Its path.
+        /// The certificate file's path.
         path: PathBuf,
         /// The cause.
         why: String,
@@ -114,7 +114,8 @@ impl Certificates {
         let peer = config.peer_files().map(|files| {
             let peer = Watched::<PeerSide>::start(&files)?;
             match peer.current().verify(None) {
-                // The clock may be wrong while a machine boots, and the reminder reports an expired certificate.
+                // A certificate outside its validity period does not prevent startup, because the clock may be wrong
+                // while a machine boots. If the certificate has really expired, `remind` logs an error.
                 Ok(()) | Err(Distrust::Time(_)) => Ok(peer),
                 Err(why) => Err(CertificateError::untrusted(&files, why.to_string())),
             }
@@ -170,7 +171,7 @@ impl Certificates {
         while self.client.is_some() || self.peer.is_some() {
             sleep(INTERVAL).await;
             let (now, host) = (clock.wall(), peer_host(&replica));
-            // The files may be on a slow disk.
+            // Read the files on a blocking thread, because they may be on a slow disk.
             let looked = spawn_blocking(move || {
                 self.look(host.as_deref());
                 self.record_ends();
@@ -186,7 +187,8 @@ impl Certificates {
     fn look(&mut self, host: Option<&str>) {
         let trusted = |new: &PeerSide, _: &[Vec<u8>]| new.verify(host).map_err(|why| why.to_string());
         let peer = self.peer.as_mut().map(|files| files.look(trusted));
-        // If callers get the same certificate as peers, they most likely trust the same authority.
+        // If the new peer certificate is not in use, do not serve the same certificate to clients either. They most
+        // likely trust the same authority as the peers, and would reject it too.
         let rejected = self.peer.as_ref().and_then(Watched::unused_certificate);
         let not_rejected = |_: &ClientSide, contents: &[Vec<u8>]| match contents.first() == rejected {
             true => Err("it is the same as the new peer certificate, which is not in use".to_owned()),
@@ -231,7 +233,7 @@ impl Certificates {
     }
 }
 
-/// Returns the host by which peers connect to this node, if it has any.
+/// Returns the host name or address that peers use to connect to this node, or `None` if the node has no peers.
 fn peer_host(replica: &Replica) -> Option<String> {
     let members = Some(replica.status().members).filter(|members| members.len() > 1)?;
     let (_, own) = members.iter().find(|(node, _)| *node == replica.node())?;

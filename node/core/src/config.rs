@@ -57,11 +57,11 @@ pub struct Config {
     pub delivery: DeliveryConfig,
     /// The proxy and certificates for deliveries.
     pub egress: EgressConfig,
-    /// The keys for credentials.
+    /// The keys that encrypt destinations' credentials.
     pub credentials: CredentialsConfig,
     /// Replication.
     pub raft: RaftConfig,
-    /// The state.
+    /// Integrity checks of the replicated state.
     pub state: StateConfig,
     /// The disk.
     pub disk: DiskConfig,
@@ -84,9 +84,9 @@ pub enum KeysMode {
     /// Keys are required if the gRPC or HTTP address is not a loopback address, unless `insecure_listen` is set.
     #[default]
     Auto,
-    /// Always.
+    /// Keys are always required.
     On,
-    /// Never.
+    /// Keys are never required.
     Off,
 }
 
@@ -95,14 +95,14 @@ pub enum KeysMode {
 pub struct LogConfig {
     /// The format.
     pub format: LogFormat,
-    /// The level, or `target=level` parts separated by commas.
+    /// The log level, or a comma-separated list of `target=level` filters.
     pub level: String,
 }
 
 /// The format of log lines.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum LogFormat {
-    /// Human on a terminal, JSON elsewhere.
+    /// Readable text on a terminal, and JSON otherwise.
     #[default]
     Auto,
     /// One JSON object per line.
@@ -130,7 +130,8 @@ pub struct NoticesConfig {
 pub struct DeliveryConfig {
     /// The maximum number of concurrent attempts on this node.
     pub concurrency: usize,
-    /// Largest number of unrecorded deliveries; beyond it no attempt starts.
+    /// The maximum number of deliveries that have started but whose attempts are not yet recorded in the log. At this
+    /// limit, no new attempt starts.
     pub unrecorded_max: usize,
     /// Networks that are allowed besides public addresses.
     pub allowed_networks: Vec<IpNet>,
@@ -142,12 +143,12 @@ pub struct DeliveryConfig {
     pub attempt_timeout: Duration,
 }
 
-/// The keys for credentials, from a file or given directly.
+/// The keys that encrypt destinations' credentials. They are read from a file or given directly.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CredentialsConfig {
     /// A file with one `id:base64` per line. The first key encrypts, and all keys decrypt.
     pub keys_file: Option<PathBuf>,
-    /// The same, separated by commas; meant for the environment.
+    /// The keys as a comma-separated list of `id:base64`. This form is meant for an environment variable.
     pub keys: Hidden,
 }
 
@@ -182,11 +183,11 @@ pub struct RaftConfig {
     pub election_min: Duration,
     /// Longest election timeout.
     pub election_max: Duration,
-    /// Largest difference between the nodes' wall clocks.
+    /// The maximum allowed difference between the nodes' wall clocks.
     pub clock_bound: Duration,
     /// The size of the log on disk at which its oldest entries are purged.
     pub log_bytes_max: usize,
-    /// The same, in entries.
+    /// The number of entries in the log at which its oldest entries are purged.
     pub log_entries_max: u64,
     /// The total bytes per second at which the node sends snapshots.
     pub snapshot_bytes_per_second: usize,
@@ -194,7 +195,7 @@ pub struct RaftConfig {
     pub erase_within: Duration,
 }
 
-/// The state.
+/// Integrity checks of the replicated state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StateConfig {
     /// Speed of the background check for damaged data, in bytes per second; 0 turns it off.
@@ -206,7 +207,7 @@ pub struct StateConfig {
 /// The disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiskConfig {
-    /// Free bytes that the node keeps for delivering and purging.
+    /// The free disk space, in bytes, that the node reserves so that it can keep delivering events and purging data.
     pub reserve_bytes: usize,
 }
 
@@ -226,7 +227,7 @@ impl Config {
         Self::read(&mut keys)
     }
 
-    /// Reads all keys, in the order of `deploy/config/node.toml`.
+    /// Reads all configuration keys, in the order of `deploy/config/node.toml`.
     pub(crate) fn read(keys: &mut Keys) -> Result<Self, ConfigError> {
         let node_id = NodeId(keys.required("node_id", units::whole(1, u64::MAX)));
         let data_dir = PathBuf::from(keys.required("data_dir", units::directory()));
@@ -351,7 +352,7 @@ impl Config {
         }
     }
 
-    /// Checks conditions between several keys.
+    /// Checks the constraints that involve more than one configuration key.
     fn check_together(&self, keys: &mut Keys) {
         let listens = [
             ("listen", self.listen),
@@ -404,7 +405,8 @@ impl Config {
                 "no value, because egress.proxy is not set",
             );
         }
-        // If the other value is invalid, it was replaced by a placeholder that must not be compared.
+        // An invalid `delivery.attempt_timeout` has been replaced by a placeholder, so skip the comparison in that
+        // case.
         if self.delivery.connect_timeout > self.delivery.attempt_timeout
             && !keys.refused("delivery.attempt_timeout")
         {

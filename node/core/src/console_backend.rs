@@ -1,4 +1,4 @@
-//! Connects the console to this node's guard and services.
+//! Connects the console to this node's authentication (`Guard`) and API services.
 
 use async_trait::async_trait;
 use axum::body::Body;
@@ -20,12 +20,13 @@ use crate::operations::error::ApiError;
 use crate::operations::settings::redirects::FromConsole;
 use crate::operations::status;
 
-/// The largest form: settings, a credential and a transform, with every byte escaped.
+/// The size limit of a form that the console submits. It fits a destination's settings, credential and transform, even
+/// if every byte is escaped.
 const FORM_BYTES_MAX: usize = 256 * 1024;
 
 /// The console's interface to this node.
 pub(crate) struct ConsoleBackend {
-    /// The API's services, behind the guard.
+    /// The API services. Every call to them is authorized first.
     pub(crate) services: Router,
     pub(crate) admission: Admission,
 }
@@ -97,7 +98,8 @@ impl Backend for ConsoleBackend {
     }
 }
 
-/// Separates an invalid token, which becomes `None`, from a failure of this node.
+/// Maps the error for an invalid token to `None`. Any other error is a failure of this node, and is returned as a
+/// status.
 fn valid<T>(checked: Result<T, ApiError>) -> Result<Option<T>, Status> {
     match checked {
         Ok(value) => Ok(Some(value)),

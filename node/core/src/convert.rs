@@ -25,13 +25,14 @@ use xxhash_rust::xxh3::xxh3_128;
 
 pub(crate) use crate::convert::attempt::attempt;
 
-/// Hashes a request without the fields that may differ in a repeat. Invariant: it contains no credential, because
-/// the hash is stored.
+/// Hashes a request, so that a repeat of it can be recognized. The caller first clears the fields that may differ in a
+/// repeat.
+/// Invariant: the request contains no credential, because the hash is stored.
 pub(crate) fn content_hash(request: &impl Message) -> u128 {
     xxh3_128(&request.encode_to_vec())
 }
 
-/// Converts an offset in microseconds; negative means behind.
+/// Converts a clock offset in microseconds. A negative offset means that the clock is behind.
 pub(crate) fn ahead(micros: i64) -> Duration {
     Duration {
         seconds: micros / 1_000_000,
@@ -39,7 +40,7 @@ pub(crate) fn ahead(micros: i64) -> Duration {
     }
 }
 
-/// Converts a tenant's retention, with the defaults.
+/// Converts a tenant's retention periods, and fills in the defaults for those that are not set.
 pub(crate) fn retention(retention: &Retention) -> v1::Retention {
     v1::Retention {
         attempts: span(retention.attempts()),
@@ -49,7 +50,8 @@ pub(crate) fn retention(retention: &Retention) -> v1::Retention {
     }
 }
 
-/// Converts a retention in a request; negative durations become zero, which is out of bounds.
+/// Converts the retention periods in a request. A negative duration becomes zero, which validation then rejects as out
+/// of range.
 pub(crate) fn retention_of(retention: Option<&v1::Retention>) -> Retention {
     let said = retention.copied().unwrap_or_default();
     let span = |length: Option<Duration>| length.map(|length| span_of(&length).unwrap_or(Span::ZERO));
@@ -63,7 +65,7 @@ pub(crate) fn retention_of(retention: Option<&v1::Retention>) -> Retention {
 
 /// Returns a payload for a response. An encrypted payload stays encrypted. Returns `None` if it cannot be decompressed.
 pub(crate) fn payload(kept: &Payload) -> Option<bytes::Bytes> {
-    // A deleted payload is empty, but keeps its recorded length.
+    // A deleted payload has no bytes but keeps its recorded length, so it is returned without being decompressed.
     match kept.is_sealed() || kept.bytes.is_empty() {
         true => Some(kept.bytes.clone()),
         false => payload::open(kept).ok(),
@@ -130,7 +132,7 @@ pub(crate) fn death(reason: DeathReason) -> v1::DeathReason {
     }
 }
 
-/// Reads a quota.
+/// Converts a quota from its API message.
 pub(crate) fn quota(quota: v1::Quota) -> Quota {
     Quota {
         events_per_second: quota.events_per_second,
@@ -139,7 +141,7 @@ pub(crate) fn quota(quota: v1::Quota) -> Quota {
     }
 }
 
-/// Converts a quota.
+/// Converts a quota to its API message.
 pub(crate) fn quota_message(quota: &Quota) -> v1::Quota {
     v1::Quota {
         events_per_second: quota.events_per_second,

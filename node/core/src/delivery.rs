@@ -53,14 +53,14 @@ mod unknown_code;
 mod unrecorded;
 mod verdict;
 
-/// One fifth of the shutdown time is reserved for recording the last attempts.
+/// The divisor for the part of the shutdown time that is reserved for recording the last attempts: one fifth.
 const RECORDING_SHARE: u32 = 5;
 /// How long a stopping node keeps delivering while other nodes take over its shards. This allows a few rounds of the
 /// balancer and of replication. It is capped at a quarter of the shutdown time.
 const HANDOVER: Duration = Duration::from_secs(2);
 const HANDOVER_SHARE: u32 = 4;
-/// No attempt starts during this period before the remaining attempts are abandoned. Most attempts take less time than
-/// this. It is capped at a quarter of the time available for attempts.
+/// During shutdown, no attempt starts in this final period before the unfinished attempts are abandoned. Most attempts
+/// take less time than this. The period is capped at a quarter of the time available for attempts.
 const QUIET: Duration = Duration::from_secs(2);
 const QUIET_SHARE: u32 = 4;
 
@@ -156,7 +156,8 @@ impl Delivery {
     /// and records them. If there are no other members, it stops starting attempts immediately. `cut_off` resolves when
     /// the node gives up on reaching a majority, and nothing is recorded after that.
     ///
-    /// Returns the runtime of the attempts. It may run the tasks behind scripts and drivers, which calls still use.
+    /// Returns the runtime that the attempts ran on. The caller must keep it alive, because it may host background
+    /// tasks of scripts and drivers that API calls still use.
     pub(crate) async fn stop(
         mut self,
         limit: Duration,

@@ -76,7 +76,7 @@ pub(crate) async fn router(operations: &Operations, admission: Admission) -> (Ro
     };
     let reflection = described().build_v1();
     let reflection = reflection.expect("both descriptor sets were made by our own build");
-    // Older tools support only this version.
+    // Older tools support only the `v1alpha` version of reflection.
     let reflection_before = described().build_v1alpha();
     let reflection_before = reflection_before.expect("both descriptor sets were made by our own build");
     let routes = Routes::new(health)

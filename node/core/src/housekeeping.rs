@@ -24,14 +24,14 @@ const INTERVAL: Duration = Duration::from_secs(5);
 /// The number of rows per read.
 const PAGE: usize = 1000;
 
-/// Updates the metrics until it is dropped.
+/// Updates the metrics periodically, until the future is dropped.
 pub(crate) async fn run(replica: Replica, keyring: Arc<Keyring>, handle: &'static PrometheusHandle) {
     let mut totals = Totals::new(replica.changes());
     loop {
         // Moves collected samples into the histograms' buckets.
         handle.run_upkeep();
         let (own, keyring) = (replica.clone(), Arc::clone(&keyring));
-        // The store may block.
+        // Use a blocking thread, because reading the store may block.
         let updated = tokio::task::spawn_blocking(move || {
             update_store_metrics(&own)?;
             totals.update(&own, &keyring).map(|()| totals)
@@ -71,7 +71,8 @@ fn update_store_metrics(replica: &Replica) -> Result<(), StoreError> {
 struct Totals {
     changes: Changes,
     dead_letters: HashMap<DestinationRef, u64>,
-    /// The worst state of each destination's credentials, and whether one conflicts with this node's keys.
+    /// For each destination, the worst encryption state of its credentials, and whether any of them conflicts with this
+    /// node's keys.
     credentials: HashMap<DestinationRef, (SealState, bool)>,
 }
 
@@ -163,8 +164,9 @@ fn credentials(keyring: &Keyring, destination: &Destination) -> (SealState, bool
     )
 }
 
-/// Counts the keys of private events that are encrypted with a retiring key. It stops at the first page that has any,
-/// so the count is a lower bound. Zero means that no private event needs the retiring key.
+/// Counts the keys of private events that are still encrypted with a retiring key, which is any key in the keyring but
+/// the first. Counting stops at the first page that has any, so the result is a lower bound. Zero means that no private
+/// event needs a retiring key.
 fn retiring_event_keys(view: &dyn Read, keyring: &Keyring) -> Result<u64, StoreError> {
     if !keyring.is_rotating() {
         return Ok(0);

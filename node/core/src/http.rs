@@ -34,7 +34,7 @@ mod publish;
 
 /// The largest body that publishes events: a full batch with its payloads in base64.
 const PUBLISH_BYTES_MAX: usize = 8 * 1024 * 1024;
-/// A compressed body is checked against its limits after each step of this size.
+/// A compressed body is decompressed in steps of this size, and is checked against its limits after each step.
 const INFLATE_STEP_BYTES: u64 = 64 * 1024;
 
 /// The path of the OpenAPI document.
@@ -67,7 +67,8 @@ pub(crate) fn problem_of(status: &tonic::Status) -> axum::http::Response<String>
 }
 
 async fn answer(State(operations): State<HttpApi>, request: Request) -> Response {
-    // A gRPC client that connected to the HTTP port by mistake cannot read an error body.
+    // Respond with a bare 404 to a gRPC client that connected to the HTTP port by mistake, because it cannot read an
+    // error body.
     let content_type = request.headers().get(CONTENT_TYPE);
     if content_type.is_some_and(|value| value.as_bytes().starts_with(b"application/grpc")) {
         return StatusCode::NOT_FOUND.into_response();
@@ -82,7 +83,7 @@ impl HttpApi {
     async fn respond(&self, request: Request) -> Result<Response, Problem> {
         origin::check(request.headers(), request.uri(), self.is_local).map_err(Problem::foreign)?;
         let (mut parts, body) = request.into_parts();
-        // The HTTP server omits the body of the response.
+        // Handle `HEAD` as `GET`. The HTTP server omits the response body.
         if parts.method == Method::HEAD {
             parts.method = Method::GET;
         }
@@ -123,8 +124,8 @@ impl HttpApi {
         Ok(respond(&json))
     }
 
-    /// Authorizes a request for the gRPC method at `path`, and then reads its body. The share must be kept until the
-    /// call has finished.
+    /// Authorizes a request for the gRPC method at `path`, and then reads its body. The returned `Share` reserves the
+    /// request's memory, and must be kept until the call has finished.
     async fn admit(&self, path: &str, parts: &mut Parts, body: Body) -> Result<(Bytes, Share), Problem> {
         let admitted = self.admission.admit(path, parts);
         let (admitted, mut share) = admitted.map_err(|status| Problem::of(&status))?;
@@ -164,7 +165,7 @@ fn not_allowed(methods: &[&str]) -> Response {
     response
 }
 
-/// Decompresses a body, and charges the result to `share`.
+/// Decompresses a body, and reserves the memory for the result in `share`.
 fn unpacked(headers: &HeaderMap, body: Bytes, bytes_max: usize, share: &mut Share) -> Result<Bytes, Problem> {
     let coding = headers.get(CONTENT_ENCODING).map(HeaderValue::as_bytes);
     match coding.unwrap_or_default().to_ascii_lowercase().as_slice() {

@@ -23,11 +23,12 @@ mod event_keys;
 mod key;
 pub mod needed;
 
-/// First byte of a sealed credential; no JSON object begins with it.
+/// The first byte of an encrypted credential. An unencrypted credential is a JSON object, which never starts with this
+/// byte.
 const SEALED: u8 = 1;
-/// The length of a nonce, which is enough for random nonces during a key's whole life.
+/// The length of a nonce. It is long enough that random nonces do not collide during a key's lifetime.
 const NONCE_BYTES: usize = 24;
-/// Domain of the encryption; it is authenticated.
+/// The domain separator for encrypted credentials. It is part of the authenticated data.
 const DOMAIN: &[u8] = b"pushrail credential 1";
 
 /// The keys could not be read.
@@ -36,7 +37,7 @@ pub enum KeyringError {
     /// The file cannot be read.
     #[error("read credentials.keys_file {path}")]
     Read {
-        /// Its path.
+        /// The file's path.
         path: PathBuf,
         /// The cause.
         #[source]
@@ -50,13 +51,13 @@ pub enum KeyringError {
     Entry {
         /// The source of the keys.
         origin: &'static str,
-        /// Its number, from 1; the text is not shown.
+        /// The entry's position, starting at 1. The entry itself is a secret, so it is not shown.
         place: usize,
     },
     /// The file has no key.
     #[error("credentials.keys_file {path} contains no keys; add one ID:KEY per line, or remove the setting")]
     Empty {
-        /// Its path.
+        /// The file's path.
         path: PathBuf,
     },
     /// Two keys have the same id.
@@ -69,7 +70,7 @@ pub enum KeyringError {
     },
 }
 
-/// This node cannot open a credential.
+/// This node cannot decrypt or encrypt a credential.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Locked {
     /// The node lacks the key.
@@ -77,50 +78,50 @@ pub enum Locked {
         "it is encrypted with key `{key}`, which this node does not have; add that key to credentials.keys_file"
     )]
     KeyMissing {
-        /// Its id.
+        /// The key's id.
         key: String,
     },
-    /// The node has no key at all, but others have.
+    /// This node has no encryption key, but other nodes do.
     #[error(
         "this node has no encryption key, but the cluster has encrypted credentials; copy the other nodes' keys to \
          credentials.keys_file, or if the keys are lost, give all nodes a new key with a new id"
     )]
     Keyless,
-    /// The node has a different key with that id.
+    /// This node has a different key with the same id as the key that encrypted the data.
     #[error(
         "it is encrypted with a key `{key}` that differs from this node's key `{key}`; all nodes need the same keys in \
          credentials.keys_file, and each key needs a unique id"
     )]
     Another {
-        /// Its id.
+        /// The key's id.
         key: String,
     },
-    /// The bytes are damaged, or were sealed for another destination.
+    /// The data is damaged, or was encrypted for another destination.
     #[error("key `{key}` cannot decrypt it: the data is corrupt, or belongs to another destination")]
     Refused {
-        /// Its id.
+        /// The key's id.
         key: String,
     },
 }
 
-/// How a credential is sealed, as one node sees it; later variants are worse.
+/// How a credential is encrypted, relative to this node's keys. The variants are ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum SealState {
-    /// With the first key.
+    /// Encrypted with this node's first key.
     Sealed,
-    /// With another key of this node.
+    /// Encrypted with one of this node's keys other than the first.
     Retiring,
-    /// Not at all.
+    /// Not encrypted.
     Unsealed,
-    /// With a key that this node lacks.
+    /// Encrypted with a key that this node does not have.
     Locked,
 }
 
 impl SealState {
-    /// All of them, in order.
+    /// All states, from best to worst.
     pub(crate) const ALL: [Self; 4] = [Self::Sealed, Self::Retiring, Self::Unsealed, Self::Locked];
 
-    /// Its name in metrics.
+    /// Returns the state's label in metrics.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Sealed => "sealed",
@@ -131,12 +132,12 @@ impl SealState {
     }
 }
 
-/// The keys of a node. The first one seals; all of them open.
+/// A node's encryption keys. The first key encrypts, and all keys decrypt.
 #[derive(Default)]
 pub struct Keyring {
     keys: Vec<Key>,
-    // Set if credentials use a different key with the first key's id. Other nodes could then not open what this node
-    // seals.
+    // Set if stored credentials are encrypted with a different key that has the same id as this node's first key. Other
+    // nodes could then not decrypt the data that this node encrypts.
     conflict: AtomicBool,
     locked_destinations: AtomicU64,
 }
@@ -190,7 +191,7 @@ impl Keyring {
         })
     }
 
-    /// Whether there is a key for sealing.
+    /// Whether the keyring has a key to encrypt with.
     pub fn seals(&self) -> bool {
         !self.keys.is_empty()
     }
@@ -200,7 +201,8 @@ impl Keyring {
         self.keys.iter().map(|key| key.session_secret).collect()
     }
 
-    /// Whether a credential uses another key with the first key's id, or any key if this node has none.
+    /// Whether a stored credential is encrypted with a key that has the same id as this node's first key but differs
+    /// from it. If this node has no keys, every encrypted credential conflicts.
     pub(crate) fn conflicts(&self, stored: &Bytes) -> bool {
         name_of(stored).is_some_and(|name| {
             let first = self.keys.first();
@@ -208,7 +210,7 @@ impl Keyring {
         })
     }
 
-    /// The number of destinations whose credentials these keys cannot open, at the last count.
+    /// The number of destinations whose credentials this keyring cannot decrypt, as of the last count.
     pub(crate) fn locked_destinations(&self) -> u64 {
         self.locked_destinations.load(Ordering::Relaxed)
     }
@@ -217,13 +219,14 @@ impl Keyring {
         self.locked_destinations.store(count, Ordering::Relaxed);
     }
 
-    /// Notes whether any credential conflicts; if so, this node seals nothing.
+    /// Records whether any stored credential conflicts with this node's keys. While there is a conflict, this node
+    /// refuses to encrypt.
     pub(crate) fn set_conflict(&self, conflict: bool) {
         self.conflict.store(conflict, Ordering::Release);
     }
 
-    /// Seals a credential for its destination. Without a key it stays unencrypted. Fails if other nodes have keys and
-    /// this node has none, or has a different key with the same id.
+    /// Encrypts a credential for its destination. If the cluster uses no keys, the credential is returned unencrypted.
+    /// Fails if other nodes have keys and this node has none, or if this node has a different key with the same id.
     pub(crate) fn seal(
         &self,
         tenant: &TenantId,
@@ -262,7 +265,7 @@ impl Keyring {
         Ok(out.into())
     }
 
-    /// Opens a destination's credential.
+    /// Decrypts a destination's credential.
     pub(crate) fn open(
         &self,
         tenant: &TenantId,
@@ -296,7 +299,7 @@ impl Keyring {
         }
     }
 
-    /// Returns a destination's spec with its credential opened, and the previous credentials that are valid at
+    /// Returns a destination's spec with its credential decrypted, and the previous credentials that are valid at
     /// `now`, newest first.
     pub(crate) fn unlock(
         &self,
@@ -319,7 +322,7 @@ impl Keyring {
         Ok((spec, previous))
     }
 
-    /// Returns how a credential is sealed, from the key's name alone.
+    /// Returns how a credential is encrypted. This reads only the key's name, and does not decrypt anything.
     pub(crate) fn seal_state(&self, stored: &Bytes) -> SealState {
         let Some(name) = name_of(stored) else {
             return SealState::Unsealed;
@@ -331,7 +334,8 @@ impl Keyring {
         }
     }
 
-    /// Whether the leader should seal a credential again: it uses another key than the first, or none.
+    /// Whether the leader should re-encrypt a credential, because it is unencrypted or does not use the keyring's first
+    /// key.
     pub(crate) fn needs_resealing(&self, stored: &Bytes) -> bool {
         let Some(first) = self.keys.first() else {
             return false;
@@ -340,7 +344,7 @@ impl Keyring {
     }
 }
 
-/// Returns the id of a credential's key; `None` if it is not sealed.
+/// Returns the id of the key that encrypted a credential, or `None` if the credential is not encrypted.
 pub(crate) fn key_of(stored: &Bytes) -> Option<&str> {
     name_of(stored).map(id_of)
 }
@@ -362,8 +366,8 @@ fn parts(stored: &Bytes) -> Option<(&str, [u8; NONCE_BYTES], &[u8])> {
     Some((std::str::from_utf8(name).ok()?, *nonce, sealed))
 }
 
-/// The data that a sealed credential is bound to, so that it cannot be moved to another destination. Names hold no
-/// zero byte.
+/// Returns the authenticated data that binds an encrypted credential to its destination, so that it cannot be moved to
+/// another one. The parts are separated by zero bytes, which ids never contain.
 fn owner(tenant: &TenantId, destination: &DestinationId) -> Vec<u8> {
     let parts = [
         DOMAIN,

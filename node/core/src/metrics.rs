@@ -25,7 +25,7 @@ pub const BACKUP_TIMESTAMP_SECONDS: &str = "pushrail_backup_timestamp_seconds";
 pub const AWAITS_RESUME: &str = "pushrail_awaits_resume";
 /// Retries that were scheduled.
 pub const RETRIES_SCHEDULED_TOTAL: &str = "pushrail_retries_scheduled_total";
-/// From the arrival of a publish on this node to its acknowledgement.
+/// The time from receiving a publish request on this node to acknowledging it.
 pub const PUBLISH_ACK_DURATION_SECONDS: &str = "pushrail_publish_ack_duration_seconds";
 /// Events not accepted, by `reason`.
 pub const PUBLISH_REJECTED_TOTAL: &str = "pushrail_publish_rejected_total";
@@ -49,8 +49,8 @@ pub const ATTEMPTS_IN_FLIGHT: &str = "pushrail_attempts_in_flight";
 pub const UNRECORDED: &str = "pushrail_unrecorded";
 /// Shards that this node owns.
 pub const SHARDS_OWNED: &str = "pushrail_shards_owned";
-/// Destinations by the `state` of their credential: `sealed` with this node's first key, `retiring` with another of
-/// its keys, `unsealed`, or `locked`, if this node cannot read it.
+/// Destinations by the `state` of their credential: `sealed` (encrypted with this node's first key), `retiring`
+/// (encrypted with another of its keys), `unsealed` (not encrypted) or `locked` (this node cannot decrypt it).
 pub const CREDENTIALS: &str = "pushrail_credentials";
 /// Destinations whose credentials this node re-encrypted while it was the leader.
 pub const CREDENTIALS_SEALED_ANEW_TOTAL: &str = "pushrail_credentials_sealed_anew_total";
@@ -79,7 +79,8 @@ pub const ROCKSDB_WRITES_STALLED: &str = "pushrail_rocksdb_writes_stalled";
 /// Always 1, with the label `version`.
 pub const BUILD_INFO: &str = "pushrail_build_info";
 
-/// Buckets in seconds, from an idle loopback to a whole attempt.
+/// Histogram buckets in seconds. They range from a request over an idle loopback connection to the default timeout of
+/// an attempt.
 const SECONDS: &[f64] = &[
     0.000_25, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 20.0,
 ];
@@ -95,7 +96,7 @@ const BYTES: &[f64] = &[
     2_097_152.0,
 ];
 
-/// Starts the metrics, once for the process: several nodes in one process share them.
+/// Installs the metrics recorder. This happens once per process, so several nodes in one process share their metrics.
 pub fn start() -> &'static PrometheusHandle {
     static HANDLE: OnceLock<PrometheusHandle> = OnceLock::new();
     HANDLE.get_or_init(|| {
@@ -181,7 +182,7 @@ fn begin_at_zero() {
         }
     }
     metrics::gauge!(BACKUP_TIMESTAMP_SECONDS).set(0);
-    // The log starts before the metrics.
+    // Logging starts before the metrics do, so include the lines that have already been dropped.
     metrics::counter!(telemetry::LOG_LINES_DROPPED_TOTAL).absolute(telemetry::dropped_lines());
     for (name, label, values) in KNOWN_LABELS {
         for value in *values {

@@ -25,21 +25,23 @@ use crate::telemetry::chain;
 
 /// How often the leader checks for new notices.
 const INTERVAL: Duration = Duration::from_secs(3);
-/// How far back a new leader checks. This is longer than a cluster is normally without a leader.
+/// How far into the past a new leader looks for notices to publish. This is longer than a cluster is normally without a
+/// leader.
 const LOOKS_BACK: Span = Span::from_secs(10 * 60);
-/// How long after the end of a minute its counters are considered complete.
+/// How long after the end of a minute the attempt counters for that minute are considered complete.
 const SETTLES: Span = Span::from_secs(5);
 /// The maximum number of published notices to remember. Beyond that, idempotency keys still prevent duplicates.
 const TOLD_MAX: usize = 10_000;
 /// The maximum number of notices in one publish call.
 const TOGETHER_MAX: usize = 100;
 
-/// What the next check covers.
+/// The leader's progress in publishing notices, which determines what its next check covers.
 struct Watch {
     term: u64,
     since: Timestamp,
     candidates: Candidates,
-    /// Whether the hints have named every destination that changed since `since`.
+    /// Whether `candidates` includes every destination that changed since `since`. This is false for a new leader, and
+    /// after hints were missed.
     has_all_candidates: bool,
     told: HashSet<(TenantId, String)>,
 }
@@ -100,8 +102,8 @@ async fn look(
     let (mut candidates, has_all, since) = (watch.candidates.clone(), watch.has_all_candidates, watch.since);
     let found = tokio::task::spawn_blocking(move || {
         if !has_all {
-            // A hint arrives after its entry is applied, so the hints of the last entries before `since` may also be
-            // missing.
+            // Hints may have been missed, so find the candidates in the state. Start slightly before `since`, because a
+            // hint arrives after its entry is applied, so the hints of the last earlier entries may be missing too.
             candidates.add_all(&view, since.minus(SETTLES))?;
         }
         let notices = find(&view, &candidates, since, minutes_until)?;
@@ -128,7 +130,7 @@ async fn look(
             .await;
         for (event, result) in together.iter().zip(results) {
             match result {
-                // A key conflict means that the notice was already published with different numbers.
+                // A key conflict means that the notice was already published, with different counts in its payload.
                 Ok(_) | Err(ApiError::KeyConflict { .. } | ApiError::NotFound { .. }) => {}
                 Err(ApiError::Invalid(why)) => {
                     warn!(

@@ -69,8 +69,8 @@ struct Inner {
 }
 
 impl Operations {
-    /// Creates the API of this node. It checks and tests destinations over `net`, and seals their credentials with
-    /// `keyring`.
+    /// Creates this node's API operations. They use `net` to check and test destinations, and `keyring` to encrypt
+    /// their credentials.
     pub(crate) fn new(
         replica: Replica,
         net: Net,
@@ -138,7 +138,8 @@ impl Operations {
         let shares =
             shares.filter_map(|(tenant, bytes)| Some((tenant, self.inner.publishing.take(tenant, bytes)?)));
         let shares: HashMap<_, _> = shares.collect();
-        // In a batch of several tenants, only the events of those without room are rejected.
+        // If a batch has events of several tenants, reject only the events of tenants that have reached their memory
+        // limit.
         let has_room: Vec<bool> = events
             .iter()
             .map(|event| shares.contains_key(&*event.tenant))
@@ -177,8 +178,8 @@ impl Operations {
         Ok(routing.is_some_and(|routing| routing.wants_notices()))
     }
 
-    /// Returns the reason if the cluster is rejecting all events. A restored cluster must not acknowledge any before it
-    /// is resumed, because it may be a drill that will be deleted.
+    /// Returns the error to report if the cluster is rejecting all events. A restored cluster must not acknowledge
+    /// events before it is resumed, because the restore may be a drill whose cluster will be deleted.
     fn publish_refusal(&self) -> Option<error::ApiError> {
         if self.replica().awaits_resume() {
             return Some(error::ApiError::Restored);

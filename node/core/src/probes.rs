@@ -13,7 +13,7 @@ use crate::http::problem::Problem;
 use crate::operations::status;
 use crate::readiness::Readiness;
 
-/// What the endpoints need.
+/// The shared state of the liveness, readiness and metrics endpoints.
 #[derive(Clone)]
 pub(crate) struct Health {
     pub(crate) readiness: Readiness,

@@ -9,7 +9,8 @@ use pushrail_raft::lease::LeaseView;
 use pushrail_raft::replica::Replica;
 use pushrail_raft::status::Status;
 
-/// A node counts as caught up with at most this lag: what is in flight at full load.
+/// A node counts as caught up if it is at most this many log entries behind. About this many entries are in flight at
+/// full load.
 const CAUGHT_UP_ENTRIES: u64 = 1000;
 
 /// The readiness of a node. Cheap to clone.
@@ -48,7 +49,8 @@ impl Readiness {
         why_unavailable(stopping, &self.replica.status()).or_else(|| self.why_drained())
     }
 
-    /// A drained node still serves calls, but load balancers should use other nodes.
+    /// Returns a reason if the node is drained. A drained node still serves calls, but load balancers should use other
+    /// nodes.
     fn why_drained(&self) -> Option<String> {
         let drained = self.replica.is_drained();
         drained.then(|| "the node is drained; run `pushrail node resume` or restart it".to_owned())
@@ -59,14 +61,15 @@ impl Readiness {
         !self.replica.status().initialised
     }
 
-    /// Returns why this node cannot serve calls that need a quorum, if it cannot. An unresponsive leader is ignored
-    /// while this node holds a lease, because an election takes less time and calls wait for it.
+    /// Returns why this node cannot serve calls that need a quorum, or `None` if it can. An unresponsive leader is
+    /// ignored while this node holds a lease, because an election is shorter than a lease and calls wait for the new
+    /// leader.
     pub(crate) fn why_no_quorum(&self) -> Option<String> {
         let stopping = self.stopping.load(Ordering::Acquire);
         why_no_quorum(stopping, &self.replica.status(), &self.replica.lease())
     }
 
-    /// Returns why the node is not ready, such as without a leader.
+    /// Returns why the node is not ready, for example because there is no leader.
     pub(crate) fn why_not_ready(&self) -> Option<String> {
         let status = self.replica.status();
         let stopping = self.stopping.load(Ordering::Acquire);

@@ -89,7 +89,7 @@ pub enum ServeError {
     Delivery(#[source] io::Error),
 }
 
-/// What a node needs from its machine; tests replace it.
+/// The parts of a node's environment that tests can replace, such as the clock and the network.
 #[derive(Clone)]
 pub struct Environment {
     /// The clock.
@@ -100,7 +100,7 @@ pub struct Environment {
     pub names: Names,
     /// The page of the sandbox's receiver, to which the console links.
     pub receiver_page: Option<String>,
-    /// The binary that runs the node.
+    /// The version and commit of the binary that runs the node.
     pub build: Option<Build>,
 }
 
@@ -160,7 +160,7 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
         proxy: config.egress.open()?,
         extra_roots: config.egress.roots()?,
         drivers: Some(DriverConfig {
-            // This path names the running version even after an upgrade has replaced the file.
+            // `/proc/self/exe` refers to the running binary even after an upgrade has replaced the file.
             program: "/proc/self/exe".into(),
             attempts_max: config.delivery.concurrency,
         }),
@@ -225,7 +225,7 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
         has_tls: http_tls.is_some(),
         receiver_page: environment.receiver_page,
     };
-    // Both ports have the same services.
+    // The HTTP API calls the same services as the gRPC port.
     let http_api = http::router(in_process, admission, console.is_local);
     let recording = supervisor.task("the denied request recorder", guard.clone().record());
     background.push(tokio::spawn(recording));
@@ -351,7 +351,8 @@ impl Running {
                 failure = replica => return failure,
                 failure = supervisor.failed() => failure,
             };
-            // A failure of the store can stop another component just before it stops the replica.
+            // Wait briefly for the replica to report a failure too. A store failure can stop another component just
+            // before it stops the replica, and the replica's error has the cause.
             timeout(SHARED_FAILURE_TIME, a_moment_later)
                 .await
                 .unwrap_or(failure)
@@ -364,7 +365,7 @@ pub fn main(flags: &Flags, build: Build) -> ! {
     let config = match load::load(flags, std::env::vars_os()) {
         Ok(config) => config,
         Err(error) => {
-            // There is no process log yet.
+            // Print the error directly, because logging is not set up yet.
             telemetry::say(&format!("error: {}\n", chain(&error)));
             exit::end(exit::MISCONFIGURED);
         }
@@ -383,10 +384,10 @@ pub fn main(flags: &Flags, build: Build) -> ! {
             exit::end(exit::FAILED);
         }
     };
-    // A panic was already logged where it occurred.
+    // A panic was already logged where it occurred, so only the exit code is set here.
     let code =
         catch_unwind(AssertUnwindSafe(|| runtime.block_on(run(config, build)))).unwrap_or(exit::INTERNAL);
-    // Does not wait for abandoned tasks.
+    // Shut the runtime down without waiting for abandoned tasks.
     runtime.shutdown_background();
     exit::end(code)
 }
@@ -426,7 +427,8 @@ async fn run(config: Config, build: Build) -> u8 {
             return code;
         }
     };
-    // Do not wait for a leader, because the first of three nodes would then never become ready.
+    // Report readiness to systemd without waiting for a leader. Otherwise the first of three nodes would never become
+    // ready.
     systemd::notify("READY=1");
     let code = tokio::select! {
         failure = running.failed() => {
@@ -434,7 +436,8 @@ async fn run(config: Config, build: Build) -> u8 {
                 error!(why = %failure, "{}", exit::message(failure.cause));
                 return exit::code(failure.cause);
             }
-            // The removal was intentional, so shut down gracefully. Clients may still have calls in progress.
+            // This node was removed from the cluster on purpose, so shut down gracefully. Clients may still have calls
+            // in progress.
             info!(why = %failure, "{}", exit::message(failure.cause));
             exit::code(failure.cause)
         }

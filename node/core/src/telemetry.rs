@@ -19,12 +19,12 @@ use crate::telemetry::queue::LogQueue;
 /// The metric that counts log lines which stderr did not accept.
 pub const LOG_LINES_DROPPED_TOTAL: &str = "pushrail_log_lines_dropped_total";
 
-/// How long an exiting process waits for a blocked reader.
+/// How long an exiting process waits for stderr to accept the remaining log lines.
 const FLUSH_LIMIT: Duration = Duration::from_secs(1);
 
 static QUEUE: LogQueue = LogQueue::new();
 
-/// Starts the log. Does nothing if it has been started.
+/// Starts the process log. Does nothing if the log is already running.
 pub fn start(config: &LogConfig) {
     start_writer();
     std::panic::set_hook(Box::new(log_panic));
@@ -39,7 +39,7 @@ pub fn start(config: &LogConfig) {
     let lines = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_writer(|| Line)
-        // It would print them to stderr, and panic if that fails.
+        // Otherwise the subscriber would print its own errors directly to stderr, and panic if that write fails.
         .log_internal_errors(false)
         .with_ansi(terminal && std::env::var_os("NO_COLOR").is_none());
     let started = if json {
@@ -53,7 +53,7 @@ pub fn start(config: &LogConfig) {
     } else {
         lines.finish().try_init()
     };
-    // Several nodes in one process share one log.
+    // Ignore the error that a subscriber is already installed. Several nodes in one process share one log.
     started.ok();
 }
 
@@ -63,7 +63,7 @@ pub fn say(text: &str) {
     QUEUE.push(text.as_bytes());
 }
 
-/// Waits a limited time until everything is written. Call it before the process exits.
+/// Waits a limited time until all queued log lines are written. Call this before the process exits.
 pub(crate) fn flush() {
     QUEUE.flush(FLUSH_LIMIT);
 }
@@ -77,12 +77,13 @@ fn start_writer() {
     static STARTED: Once = Once::new();
     STARTED.call_once(|| {
         let thread = std::thread::Builder::new().name("log".to_owned());
-        // Without threads no node runs; then only the exit code reports the failure.
+        // Ignore a failure to spawn the thread. A node cannot run without threads anyway, and its exit code then
+        // reports the failure.
         drop(thread.spawn(|| QUEUE.write_to(io::stderr())));
     });
 }
 
-/// Writes one line to the queue.
+/// A writer that adds each log line to the queue.
 struct Line;
 
 impl Write for Line {
@@ -96,11 +97,12 @@ impl Write for Line {
     }
 }
 
-/// Logs a panic. The standard library's hook writes to stderr directly, where the thread could hang.
+/// Logs a panic through the log queue. The standard library's hook writes directly to stderr, which could block the
+/// thread.
 fn log_panic(panic: &PanicHookInfo<'_>) {
     let thread = std::thread::current();
     let place = panic.location().map(ToString::to_string).unwrap_or_default();
-    // Empty unless RUST_BACKTRACE asks for it.
+    // The backtrace is empty unless `RUST_BACKTRACE` enables it.
     let trace = std::backtrace::Backtrace::capture();
     let trace = (trace.status() == std::backtrace::BacktraceStatus::Captured).then(|| trace.to_string());
     tracing::error!(

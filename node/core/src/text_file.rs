@@ -5,7 +5,7 @@ use std::path::Path;
 
 use pushrail_model::text::decode;
 
-/// Reads a file as text. Other bytes are an error of the kind `InvalidData`.
+/// Reads a UTF-8 or UTF-16 file as text. Any other content causes an `InvalidData` error.
 pub(crate) fn read(path: &Path) -> io::Result<String> {
     decode(std::fs::read(path)?).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
 }

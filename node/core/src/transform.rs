@@ -39,7 +39,8 @@ impl Request {
         }
     }
 
-    /// Returns the changes to a request for this destination type.
+    /// Returns the transform's changes to the URL, method and headers. Fails if the destination type does not allow
+    /// them.
     pub(crate) fn overrides(&self, kind: &str) -> Result<Option<Overrides>, String> {
         if self.url.is_empty() && self.method.is_empty() && self.headers.is_empty() {
             return Ok(None);
@@ -73,7 +74,7 @@ pub(crate) async fn run(
     outputs.into_iter().map(|output| output.and_then(check)).collect()
 }
 
-/// A stored event with its opened payload, as scripts see it.
+/// Converts a stored event and its decoded payload to the form that scripts receive.
 pub(crate) fn script_event(event: &Event, payload: Bytes) -> ScriptEvent {
     ScriptEvent {
         id: event.id.to_string(),

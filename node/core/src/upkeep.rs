@@ -1,7 +1,7 @@
-//! Applies retention and completes changes to settings (`settings`) on the leader. Retention runs once per hour of the
-//! state's time, whenever a node becomes leader, and repeatedly while the disks are at their reserve. Each step queries
-//! the state for expired rows and proposes small commands one at a time, so that other entries can be applied in
-//! between. Retention writes nothing if no rows have expired.
+//! Runs the leader's background work: it deletes expired data (retention) and completes changes to settings
+//! (`settings`). Retention runs once per hour on the state's clock, whenever a node becomes leader, and repeatedly
+//! while the cluster is low on disk space. Each step queries the state for expired rows and proposes small commands one
+//! at a time, so that other entries can be applied in between. Retention writes nothing if no rows have expired.
 
 mod buckets;
 mod credentials;
@@ -37,8 +37,8 @@ use crate::telemetry::chain;
 
 /// How often the leader checks whether retention is due. The check does not read the store.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// The minimum pause between two runs while the disks are at their reserve. The pause is at least four times as long as
-/// the last run.
+/// The minimum pause between two retention runs while the cluster is low on disk space. The pause is also at least four
+/// times as long as the last run.
 const AT_RESERVE_PAUSE_MIN: Duration = Duration::from_secs(3);
 /// How long to wait for this node to apply a command.
 const APPLIED_WITHIN: Duration = Duration::from_secs(5);
@@ -66,8 +66,8 @@ async fn run_retention(replica: Replica) -> String {
             continue;
         };
         let began = Instant::now();
-        // An operator who shortens a retention period or discards dead letters to free space must not have to wait for
-        // the next hourly run.
+        // While disk space is low, run retention repeatedly. An operator who shortens a retention period or discards
+        // dead letters to free space must not have to wait for the next hourly run.
         if replica.disk_reserve_reached() && began >= repeat_at {
             last_run = LastRun::default();
         }
@@ -112,8 +112,8 @@ impl LastRun {
     fn due(self, term: u64, now: Timestamp) -> DueParts {
         DueParts {
             any: (self.term, self.hour) != (term, now.hour()),
-            // Retained events are checked only once a day, because there may be many and most are still needed.
-            // Requests expire after a month, so a daily check is enough for them too.
+            // Events that were kept past their expiry are checked only once a day, because there may be many and most
+            // are still needed. Request records expire after a month, so a daily check is enough for them too.
             daily: (self.term, self.day) != (term, now.day()),
         }
     }
@@ -177,8 +177,8 @@ async fn apply_retention(
 struct RetentionRun {
     replica: Replica,
     term: u64,
-    /// The state's time when the run started. A row that had expired by then is still expired when the command is
-    /// applied.
+    /// The time on the state's clock when the run started. A row that had expired by then is still expired when the
+    /// command that deletes it is applied.
     now: Timestamp,
     keepers: Arc<Vec<Keeper>>,
 }
@@ -226,7 +226,7 @@ impl RetentionRun {
                 return Err(Interrupted::Refused);
             }
         };
-        // The next query must see the result.
+        // Wait until this node has applied the command, because the next query must see its result.
         let applied = self.replica.await_applied(proposed.index, APPLIED_WITHIN).await;
         if applied.is_err() {
             return Err(Interrupted::Refused);
@@ -240,7 +240,7 @@ impl RetentionRun {
 #[derive(Clone, Copy, Debug)]
 struct Dropped {
     dropped: u64,
-    /// Whether it changed anything.
+    /// Whether the command changed anything.
     moved: bool,
     more: bool,
 }

@@ -9,26 +9,28 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::operations::error::ApiError;
 
-/// A gRPC message follows a compression flag and its length.
+/// The size of the prefix of a gRPC message, which consists of a compression flag and the message's length.
 pub(crate) const GRPC_PREFIX_BYTES: usize = 5;
 /// The error for a request that does not fit in the caller's share of the node's memory.
 pub(crate) const BUSY: ApiError = ApiError::Busy {
     with: "requests in flight (at most 128 MiB for one tenant or key)",
 };
-/// The longest pause in a body. The whole body gets this long plus the time that it takes at the minimum rate.
+/// The longest allowed pause while a body arrives. The time limit for the whole body is this duration plus the time
+/// that the body would take at `BYTES_PER_SECOND_MIN`.
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 const BYTES_PER_SECOND_MIN: usize = 32 * 1024;
 
 /// How a body declares its length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Framing {
-    /// In `content-length`, if at all.
+    /// The length is in the optional `content-length` header.
     Http,
-    /// In its first bytes, which do not count towards the limit.
+    /// The length is in a prefix at the start of the body. The prefix does not count towards the size limit.
     Grpc,
 }
 
-/// Reads a body and charges it to `share`. A declared length is checked before the rest arrives.
+/// Reads a body and reserves its memory in `share`. If the body declares its length, that length is checked before the
+/// rest of the body arrives.
 pub(crate) async fn read(
     mut body: Body,
     framing: Framing,

@@ -13,7 +13,7 @@ use pushrail_model::limits;
 use pushrail_raft::replica::Replica;
 use tracing::debug;
 
-/// How often the counts are recorded. A node that crashes loses at most one interval.
+/// How often the counts of denied requests are recorded. A node that crashes loses at most one interval of counts.
 const INTERVAL: Duration = Duration::from_secs(10);
 
 /// The denied requests that are not recorded yet.

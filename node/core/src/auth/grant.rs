@@ -21,8 +21,8 @@ pub(crate) struct Grant {
     pub(super) signer: Signer,
     /// The tenant, or `None` for all tenants.
     pub(crate) tenant: Option<String>,
-    /// When a link's tenant was created, which distinguishes it from other tenants of the same name. Earlier versions
-    /// did not set it.
+    /// When the link's tenant was created. This distinguishes the tenant from a deleted or later tenant with the same
+    /// name. Grants from earlier versions lack this field.
     #[serde(default)]
     pub(super) tenant_created_micros: Option<u64>,
     pub(crate) writes: bool,
@@ -46,7 +46,7 @@ pub(crate) enum Purpose {
 /// The key that signs a grant.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Signer {
-    /// The node did not require a key.
+    /// No key signs the grant, because the node did not require API keys.
     Nobody,
     Bootstrap,
     Key(String),
@@ -61,7 +61,8 @@ impl Grant {
         format!("{claims}.{signature}")
     }
 
-    /// Reads a token without checking it, to learn which key must have signed it.
+    /// Decodes a token without verifying its signature. The caller uses the result to find the key that must have
+    /// signed it.
     pub(super) fn claimed(token: &str) -> Option<Self> {
         let (claims, _) = token.split_once('.')?;
         serde_json::from_slice(&URL_SAFE_NO_PAD.decode(claims).ok()?).ok()
@@ -80,9 +81,9 @@ fn mac(key_hash: u128, claims: &str) -> Hmac<Sha256> {
     mac.chain_update("pushrail console 1\n").chain_update(claims)
 }
 
-/// Reads an origin that is safe to write into a content security policy.
+/// Parses an origin. Returns `None` unless the origin is safe to write into a content security policy.
 pub(crate) fn origin(text: &str) -> Option<String> {
-    // Parsing an international name takes many times its size in memory.
+    // Reject long input first, because parsing an internationalized domain name takes many times its size in memory.
     if text.len() > 4 * ORIGIN_BYTES_MAX {
         return None;
     }

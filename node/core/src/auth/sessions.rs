@@ -15,7 +15,8 @@ use crate::operations::error::ApiError;
 
 /// How long a sign-in lasts: a working day.
 const SESSION: Span = Span::from_secs(12 * 3600);
-/// How long a link can be opened. It may appear in a proxy's log, so it expires sooner than its session.
+/// How long a portal link can be opened. The link may appear in a proxy's log, so it expires sooner than the session
+/// that it starts.
 const LINK: Span = Span::from_secs(10 * 60);
 
 /// The session token of a call from the console. It is a request extension, so no external caller can set it.
@@ -56,7 +57,8 @@ impl Guard {
         caller: Option<&Caller>,
         portal: Portal,
     ) -> Result<(String, Timestamp), ApiError> {
-        // This node's estimate of the time may be earlier than the creation time of a new tenant.
+        // This node's estimate of the time may be earlier than the creation time of a new tenant, so use the later of
+        // the two.
         let now = self.confirmed_now()?.max(portal.tenant_created);
         let expires = now.plus(portal.ttl);
         let grant = Grant {
@@ -123,7 +125,7 @@ impl Guard {
         grant.sign(key_hash ^ self.0.session_secrets[0])
     }
 
-    /// Whether the name now belongs to a different tenant than when the grant was created.
+    /// Whether the grant's tenant has been deleted and a new tenant has been created with the same name.
     fn is_namesake(&self, tenant: &TenantId, grant: &Grant) -> Result<bool, ApiError> {
         let found = config::tenant(&self.0.replica.view(), tenant)?;
         Ok(found.is_some_and(|found| match grant.tenant_created_micros {

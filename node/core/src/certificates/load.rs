@@ -20,14 +20,14 @@ use crate::config::tls::NamedFile;
 const HTTP_2: &[u8] = b"h2";
 const HTTP_1: &[u8] = b"http/1.1";
 
-/// The settings of the ports for clients.
+/// The TLS configuration of the gRPC and HTTP ports, which clients connect to.
 pub(super) struct ClientSide {
     pub(super) grpc: Arc<ArcSwap<ServerConfig>>,
     pub(super) http: Arc<ArcSwap<ServerConfig>>,
     ends: Vec<End>,
 }
 
-/// The settings of connections between nodes.
+/// The TLS configuration of connections between nodes.
 pub(super) struct PeerSide {
     pub(super) server: Arc<ArcSwap<ServerConfig>>,
     pub(super) client: Arc<ArcSwap<ClientConfig>>,
@@ -137,7 +137,7 @@ struct Identity<'a> {
 }
 
 impl<'a> Identity<'a> {
-    /// Reads the first two files.
+    /// Parses the certificate chain from the first file and the private key from the second.
     fn read(files: &[NamedFile<'a>], contents: &[Vec<u8>]) -> Result<Self, CertificateError> {
         let ([file, key_file, ..], [chain, key, ..]) = (files, contents) else {
             unreachable!("a certificate comes with a key")

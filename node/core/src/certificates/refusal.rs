@@ -23,7 +23,7 @@ pub(super) enum Port {
 }
 
 impl Port {
-    /// Its name in metrics.
+    /// Returns the port's label in metrics.
     pub(super) fn kind(self) -> &'static str {
         match self {
             Self::Grpc => "client",
@@ -32,8 +32,8 @@ impl Port {
     }
 }
 
-/// Returns the response to a plaintext request. If the request uses the port's protocol, the response includes this
-/// node's id. Other nodes use it to check the addresses of new members without having to trust their certificates.
+/// Returns the error response to a plaintext request. If the request uses the port's protocol, the response includes
+/// this node's id. Other nodes use the id to check a new member's addresses without having to trust its certificate.
 pub(super) fn refuse(request: &Parts, node: NodeId, port: Port) -> Response<String> {
     let host = request.headers.get(HOST).and_then(|host| host.to_str().ok());
     let host = request.uri.authority().map(|host| host.as_str()).or(host);

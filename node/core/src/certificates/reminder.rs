@@ -6,18 +6,18 @@ use std::path::PathBuf;
 
 use pushrail_model::time::{Span, Timestamp};
 
-/// How many days before expiry the warnings start. This leaves time to renew, and is later than most automatic
-/// renewals.
+/// How many days before a certificate expires the warnings start. This leaves time to renew it by hand, and most
+/// automatic renewals have already happened by then.
 const DAYS_BEFORE: u64 = 14;
 
 /// The earliest expiry among the certificates in a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct End {
-    /// Its label in the metric.
+    /// The `kind` label of the certificate expiry metric.
     pub(super) kind: &'static str,
     /// The configuration key that names the file.
     pub(super) key: &'static str,
-    /// Its path.
+    /// The file's path.
     pub(super) path: PathBuf,
     /// When the certificate expires.
     pub(super) at: Timestamp,
@@ -37,7 +37,8 @@ pub(super) enum Notice {
 pub(super) struct Reminder(BTreeMap<&'static str, (Timestamp, Notice)>);
 
 impl Reminder {
-    /// Returns the reminder to log now, unless it was already logged. The number of days changes, so it repeats daily.
+    /// Returns the reminder to log now, unless the same reminder was already logged. A reminder includes a number of
+    /// days, so a new one is returned once a day.
     pub(super) fn notice(&mut self, end: &End, now: Timestamp) -> Option<Notice> {
         let Some(notice) = of(end.at, now) else {
             self.0.remove(end.key);

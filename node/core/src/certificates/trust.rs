@@ -30,7 +30,7 @@ pub fn verify_issued(certificate: &str, authority: &str) -> Result<(), Distrust>
         CertificateDer::from_pem_slice(pem.as_bytes()).map_err(|error| Distrust::Other(error.to_string()))
     };
     let authority = read(authority)?;
-    // Nodes ignore the validity period of an authority, but most callers do not.
+    // Check the CA certificate's validity period explicitly. Nodes ignore that period, but most API clients do not.
     let parsed = x509_parser::parse_x509_certificate(&authority);
     if parsed.is_ok_and(|(_, parsed)| !parsed.validity().is_valid()) {
         return Err(Distrust::Time(
@@ -42,7 +42,8 @@ pub fn verify_issued(certificate: &str, authority: &str) -> Result<(), Distrust>
     verify(&[read(certificate)?], &Arc::new(roots), None)
 }
 
-/// Checks that a chain is valid for both ends of a connection, and for the node's `host` if that is known.
+/// Checks that a certificate chain is valid both as a server and as a client certificate. If `host` is given, also
+/// checks that the certificate covers that host.
 pub(super) fn verify(
     chain: &[CertificateDer<'_>],
     roots: &Arc<RootCertStore>,

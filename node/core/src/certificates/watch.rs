@@ -8,7 +8,7 @@ use crate::config::tls::NamedFile;
 
 /// A TLS configuration that is built from a set of files. Its parts are shared with the ports that use it.
 pub(super) trait Side: Sized {
-    /// Reads the contents of the files, in the order of the configuration.
+    /// Builds the TLS configuration from the contents of the files. `contents` is in the same order as `files`.
     fn read(files: &[NamedFile<'_>], contents: &[Vec<u8>]) -> Result<Self, CertificateError>;
 
     /// Replaces this configuration with a newer one.
@@ -20,7 +20,7 @@ pub(super) trait Side: Sized {
 
 /// The result of checking the files.
 pub(super) enum Change {
-    /// There is nothing new.
+    /// There is no change to apply or report.
     None,
     /// The new contents are in use. The string lists the configuration keys of the files.
     Applied(String),
@@ -28,12 +28,12 @@ pub(super) enum Change {
     Refused(CertificateError),
 }
 
-/// Files that are used together.
+/// A set of watched certificate files, and the TLS configuration that was built from them.
 pub(super) struct Watched<T> {
     files: Vec<(&'static str, PathBuf)>,
     current: T,
     in_use: Vec<Vec<u8>>,
-    // Whether the rejection of `seen` was reported.
+    // Whether the contents in `seen` were already reported as unusable.
     reported: bool,
     // The contents at the last check.
     seen: Option<Vec<Vec<u8>>>,
@@ -58,14 +58,15 @@ impl<T: Side> Watched<T> {
         &self.current
     }
 
-    /// Returns the content of the certificate file if it is not the one in use.
+    /// Returns the latest contents of the certificate file if they differ from the certificate in use.
     pub(super) fn unused_certificate(&self) -> Option<&Vec<u8>> {
         let seen = self.seen.as_ref()?.first();
         seen.filter(|_| seen != self.in_use.first())
     }
 
-    /// Reads the files, which may be replaced one after the other: a change applies once two calls have found the same
-    /// contents and `check` accepts them. Rejected contents are checked again, because a certificate may become valid.
+    /// Reads the files and applies any change. The files may be replaced one at a time, so a change applies only once
+    /// two consecutive calls have found the same contents and `check` accepts them. Rejected contents are checked again
+    /// on each call, because a certificate may become valid later.
     pub(super) fn look(&mut self, check: impl FnOnce(&T, &[Vec<u8>]) -> Result<(), String>) -> Change {
         let files: Vec<NamedFile<'_>> = self
             .files
@@ -150,7 +151,7 @@ mod tests {
         Watched::start(&[NamedFile { key: "k", path }]).unwrap()
     }
 
-    /// Checks the files twice, which a change needs before it applies.
+    /// Checks the files twice, because a change applies only after two checks have found the same contents.
     fn look(watched: &mut Watched<Text>) -> (Change, String) {
         assert!(matches!(watched.look(|_, _| Ok(())), Change::None));
         let change = watched.look(|_, _| Ok(()));

@@ -29,22 +29,22 @@ pub enum EgressError {
     /// The proxy's credentials cannot be read.
     #[error("read egress.proxy_credentials_file {path}")]
     Read {
-        /// Its path.
+        /// The file's path.
         path: PathBuf,
         /// The cause.
         #[source]
         source: io::Error,
     },
-    /// The proxy's credentials are malformed; the text is not shown.
+    /// The proxy's credentials are malformed. The error does not show the file's contents.
     #[error("egress.proxy_credentials_file {path} must contain {CREDENTIALS_FORM}")]
     Form {
-        /// Its path.
+        /// The file's path.
         path: PathBuf,
     },
     /// The certificates cannot be used.
     #[error("egress.ca_file {path} must contain certificates in PEM format: {why}")]
     Certificates {
-        /// Its path.
+        /// The file's path.
         path: PathBuf,
         /// The cause.
         why: String,
@@ -62,7 +62,8 @@ impl EgressConfig {
             why,
         };
         let bytes = std::fs::read(path).map_err(|error| refused(error.to_string()))?;
-        // The file may have comments in any encoding between the certificates.
+        // If the file cannot be decoded as text, parse its raw bytes. It may have comments in any encoding between the
+        // certificates.
         let pem = decode(bytes.clone()).map_or(bytes, String::into_bytes);
         let roots = CertificateDer::pem_slice_iter(&pem)
             .map(|one| one.map(|one| one.to_vec()))

@@ -3,23 +3,23 @@
 use toml::Spanned;
 use toml::de::{DeArray, DeTable, DeValue};
 
-/// A key of the file.
+/// One key and its value in the configuration file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Entry {
-    /// Its dotted path.
+    /// The key's dotted path, such as `log.level`.
     pub(crate) key: String,
-    /// Its value, as text.
+    /// The value, as a string.
     pub(crate) value: String,
-    /// Its line, from 1.
+    /// The line number, starting at 1.
     pub(crate) line: usize,
 }
 
 /// A syntax error.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Fault {
-    /// Counted from 1.
+    /// The line number, starting at 1.
     pub(crate) line: usize,
-    /// What was expected, without text from the file.
+    /// What the parser expected. The message never quotes the file.
     pub(crate) why: String,
 }
 
@@ -33,10 +33,10 @@ pub(crate) fn read(text: &str) -> (Vec<Entry>, Vec<Fault>) {
             why: error.message().to_owned(),
         })
         .collect();
-    // Later errors on a line follow from the first one.
+    // Keep only the first error on each line, because it causes the later ones.
     faults.dedup_by_key(|fault| fault.line);
     let mut entries = Vec::new();
-    // Entries on a broken line are guesses and are ignored.
+    // Drop the entries on lines with a syntax error, because the parser could only guess them.
     gather(text, "", table.get_ref(), &mut entries);
     entries.retain(|entry| faults.iter().all(|fault| fault.line != entry.line));
     (entries, faults)

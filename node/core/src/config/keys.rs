@@ -38,27 +38,27 @@ impl fmt::Display for Source {
     }
 }
 
-/// A known key and its default, as text.
+/// A known configuration key and its default value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Known {
-    /// Its dotted path.
+    /// The key's dotted path, such as `log.level`.
     pub key: &'static str,
-    /// `None` if the key is required.
+    /// The default value, or `None` if the key is required.
     pub default: Option<&'static str>,
 }
 
 /// The effective value of a key; secrets are masked.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Effective {
-    /// Its dotted path.
+    /// The key's dotted path, such as `log.level`.
     pub key: &'static str,
-    /// Its value, as text.
+    /// The value, as a string.
     pub value: String,
-    /// Its source.
+    /// Where the value came from.
     pub source: Source,
 }
 
-/// The given and the known keys, and their errors.
+/// The configuration keys that were supplied, the keys that the node knows, and the errors found so far.
 #[derive(Debug, Default)]
 pub struct Keys {
     given: BTreeMap<String, (String, Source)>,
@@ -144,7 +144,7 @@ impl Keys {
         let names: Vec<&'static str> = self.known.iter().map(|known| known.key).collect();
         for (key, (_, source)) in &self.given {
             if !names.contains(&key.as_str()) {
-                // Other errors of an unknown key do not help.
+                // For an unknown key, report only that it is unknown. Its other errors would not help the user.
                 self.problems.retain(|problem| problem.key() != Some(key));
                 self.problems.push(Problem::Unknown {
                     key: match mask::is_key(key) {

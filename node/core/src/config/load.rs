@@ -42,7 +42,7 @@ pub struct Flags {
     pub set: Vec<String>,
 }
 
-/// Variables with the same prefix that are not configuration keys.
+/// Environment variables that start with `PUSHRAIL_` but are not configuration keys.
 const OTHER_VARIABLES: [&str; 11] = [
     "PUSHRAIL_CONFIG",
     "PUSHRAIL_SERVER",
@@ -53,7 +53,7 @@ const OTHER_VARIABLES: [&str; 11] = [
     "PUSHRAIL_CA_FILE",
     "PUSHRAIL_PROFILE",
     "PUSHRAIL_URL",
-    // Container images set these.
+    // Container images set the following variables.
     "PUSHRAIL_VERSION",
     "PUSHRAIL_HOME",
 ];
@@ -142,8 +142,9 @@ fn give_environment(
     }
 }
 
-/// Whether Kubernetes set this variable. It describes the namespace's services to every container, and a service
-/// called `pushrail` leads to names like `PUSHRAIL_SERVICE_HOST`, `PUSHRAIL_PORT` and `PUSHRAIL_PORT_7400_TCP`.
+/// Whether Kubernetes set this environment variable. Kubernetes gives every container variables that describe the
+/// services in its namespace. A service called `pushrail` leads to names like `PUSHRAIL_SERVICE_HOST`, `PUSHRAIL_PORT`
+/// and `PUSHRAIL_PORT_7400_TCP`.
 fn is_service_link(path: &str, value: &OsStr) -> bool {
     let url = || value.to_str().is_some_and(|value| value.contains("://"));
     let of_port = |rest: &str| match rest.strip_prefix('_') {

@@ -1,14 +1,16 @@
 //! Masks secrets in printed configuration values. A key's name determines whether it holds a secret. Rejected values
 //! are checked too, because they may be secrets entered in the wrong place.
 
-/// Replaces a secret.
+/// The string that is printed in place of a secret.
 pub const MASK: &str = "***";
-/// Endings of keys and sections that hold secrets, also with an `s`. A `…_file` key names a file and holds none.
+/// A configuration key or section holds a secret if its name ends in one of these words or its plural. A `…_file` key
+/// is the exception, because it holds only a path.
 const SECRETS: [&str; 5] = ["secret", "token", "password", "credential", "key"];
-/// The length from which a run of letters and digits is treated as random: 18 bytes in base64, or 12 in hex.
+/// A sequence of letters and digits of at least this length is treated as a random secret. This corresponds to 18 bytes
+/// in base64, or 12 in hex.
 const DRAWN_MIN: usize = 24;
 
-/// Returns a value without secrets.
+/// Returns a configuration value with its secrets masked.
 pub(super) fn redacted(key: &str, value: &str) -> String {
     match !value.is_empty() && is_secret(key) {
         true => MASK.to_owned(),
@@ -16,7 +18,8 @@ pub(super) fn redacted(key: &str, value: &str) -> String {
     }
 }
 
-/// Returns a rejected value without secrets.
+/// Returns a rejected configuration value for an error message. The value is masked if it may be a secret that was
+/// entered in the wrong place.
 pub(super) fn refused(key: &str, value: &str) -> String {
     let misplaced = names_file(key) && !value.is_empty() && !is_path(value);
     let password = last_word(key) == "proxy" && ends_in_password(value);
@@ -43,7 +46,7 @@ pub(super) fn is_secret(key: &str) -> bool {
 
 /// Whether a string is clearly a path, and not the content of the file.
 pub(super) fn is_path(value: &str) -> bool {
-    // A key in base64 may begin with a slash, but it ends with `=`.
+    // A base64-encoded secret may also begin with a slash. It is recognized by its trailing `=`.
     !value.ends_with('=') && ["/", "./", "../"].iter().any(|start| value.starts_with(start))
 }
 

@@ -27,25 +27,25 @@ pub enum Problem {
     Value {
         /// The key's dotted path.
         key: String,
-        /// What it was set to.
+        /// The rejected value.
         value: String,
-        /// Its source.
+        /// Where the value came from.
         source: Source,
-        /// What is allowed.
+        /// A description of the allowed values.
         allowed: String,
     },
     /// A required key is missing.
     Missing {
-        /// Its dotted path.
+        /// The key's dotted path.
         key: &'static str,
-        /// What is allowed.
+        /// A description of the allowed values.
         allowed: String,
     },
     /// An unknown key. Its value may be a secret and is not shown.
     Unknown {
-        /// Its dotted path.
+        /// The key's dotted path.
         key: String,
-        /// Its source.
+        /// Where the key was set.
         source: Source,
         /// All known keys.
         names: Vec<&'static str>,
@@ -61,9 +61,9 @@ pub enum Problem {
     Syntax {
         /// The file.
         path: PathBuf,
-        /// Counted from 1.
+        /// The line number, starting at 1.
         line: usize,
-        /// What was expected.
+        /// What the parser expected.
         why: String,
     },
     /// A `PUSHRAIL_` variable that is not UTF-8.
@@ -76,9 +76,10 @@ pub enum Problem {
         /// The key's dotted path.
         key: String,
     },
-    /// `--set` without a key.
+    /// A `--set` argument that is not of the form `KEY=VALUE`.
     Set {
-        /// Its number, from 1. Its text may be a secret and is not shown.
+        /// The position among the `--set` arguments, starting at 1. The argument itself may be a secret, so it is not
+        /// shown.
         place: usize,
     },
 }

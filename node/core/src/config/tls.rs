@@ -15,26 +15,26 @@ const ACCEPT_PLAIN: &str = "tls.accept_plain";
 /// The configuration of TLS.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TlsConfig {
-    /// The certificate chain of the ports for clients and HTTP.
+    /// The certificate chain of the gRPC and HTTP ports.
     pub certificate_file: Option<PathBuf>,
-    /// Its key.
+    /// The private key for `certificate_file`.
     pub key_file: Option<PathBuf>,
     /// The certificate chain with which this node authenticates to other nodes.
     pub peer_certificate_file: Option<PathBuf>,
-    /// Its key.
+    /// The private key for `peer_certificate_file`.
     pub peer_key_file: Option<PathBuf>,
-    /// The authorities of all nodes' certificates.
+    /// The certificate authorities that sign the nodes' peer certificates.
     pub peer_ca_file: Option<PathBuf>,
     /// Whether plaintext connections are accepted too, while a cluster is migrated to TLS.
     pub accept_plain: bool,
 }
 
-/// A file with the key that names it.
+/// A file's path, together with the configuration key that names it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct NamedFile<'a> {
     /// The configuration key.
     pub(crate) key: &'static str,
-    /// Its path.
+    /// The file's path.
     pub(crate) path: &'a Path,
 }
 
@@ -49,7 +49,7 @@ impl TlsConfig {
         self.peer_files().is_some() && !self.accept_plain
     }
 
-    /// The files for the ports for clients and HTTP: certificate and key.
+    /// Returns the certificate and key files of the gRPC and HTTP ports.
     pub(crate) fn client_files(&self) -> Option<[NamedFile<'_>; 2]> {
         Some([
             named(CERTIFICATE, self.certificate_file.as_ref())?,
@@ -57,7 +57,7 @@ impl TlsConfig {
         ])
     }
 
-    /// The files for the port for other nodes: certificate, key and authorities.
+    /// Returns the certificate, key and CA files of the peer port.
     pub(crate) fn peer_files(&self) -> Option<[NamedFile<'_>; 3]> {
         Some([
             named(PEER_CERTIFICATE, self.peer_certificate_file.as_ref())?,
@@ -66,7 +66,7 @@ impl TlsConfig {
         ])
     }
 
-    /// Reads the keys of the section.
+    /// Reads the configuration keys of the `tls` section.
     pub(super) fn read(keys: &mut Keys) -> Self {
         Self {
             certificate_file: keys.take(CERTIFICATE, "", units::path_or_empty()),
@@ -78,7 +78,7 @@ impl TlsConfig {
         }
     }
 
-    /// Checks that files which belong together are given together.
+    /// Checks that related files, such as a certificate and its key, are either all set or all unset.
     pub(super) fn check(&self, keys: &mut Keys) {
         let groups = [
             &[(CERTIFICATE, &self.certificate_file), (KEY, &self.key_file)][..],

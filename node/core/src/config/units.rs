@@ -17,7 +17,7 @@ use crate::config::mask;
 
 /// A parser with its description.
 pub struct Rule<T> {
-    /// What it accepts.
+    /// A description of the values that the parser accepts.
     pub allowed: String,
     /// Returns the value, or `None` if the string is invalid.
     pub parse: Parse<T>,
@@ -72,7 +72,7 @@ pub fn yes_or_no() -> Rule<bool> {
     rule("true or false", |text| text.parse().ok())
 }
 
-/// One of a closed set.
+/// Accepts one of the names in `choices`.
 pub fn choice<T: Copy + 'static>(choices: &'static [(&'static str, T)]) -> Rule<T> {
     let names: Vec<&str> = choices.iter().map(|(name, _)| *name).collect();
     rule(format!("one of {}", names.join(", ")), move |text| {
@@ -95,11 +95,13 @@ pub fn log_level() -> Rule<String> {
     )
 }
 
-/// Whether each part is or names a level: a filter treats other words as targets and silences everything else.
+/// Whether each part is a log level or has the form `target=level`. `EnvFilter` would treat any other word as a target,
+/// and silence all other targets.
 fn levels(parts: &[&str]) -> bool {
     parts.iter().all(|part| {
         let level = part.rsplit_once('=').map_or(*part, |(_, level)| level);
-        // The library also accepts numbers and empty strings, which are unclear to readers.
+        // `LevelFilter` also accepts numbers and empty strings. Reject them, because their meaning is unclear to
+        // readers.
         level.parse::<LevelFilter>().is_ok() && level.starts_with(|first: char| first.is_ascii_alphabetic())
     })
 }
@@ -111,7 +113,7 @@ pub fn address() -> Rule<Address> {
     })
 }
 
-/// A `SocketAddr` with a default, used only for invalid keys.
+/// A `SocketAddr` that implements `Default`. The default is only a placeholder for an invalid configuration value.
 #[derive(Clone, Copy, Debug)]
 pub struct Address(pub SocketAddr);
 

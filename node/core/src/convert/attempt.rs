@@ -8,7 +8,8 @@ use pushrail_model::verdict::Verdict;
 
 use crate::convert::{death, failure, moment, payload, span};
 
-/// The bytes that encryption adds to an excerpt: the header and the error message.
+/// The bytes that encryption adds to a response excerpt: the encryption header, and the error message that is encrypted
+/// along with the excerpt.
 const SEAL_BYTES: usize = 2560;
 
 /// Converts an attempt, with at most `excerpt_bytes_max` of the response.
@@ -22,7 +23,7 @@ pub(crate) fn attempt(
     let observed = &attempt.observed;
     let excerpt = match observed.excerpt.len() {
         bytes if !observed.excerpt_sealed => observed.excerpt.slice(..bytes.min(excerpt_bytes_max)),
-        // A truncated encrypted excerpt could not be decrypted.
+        // Omit an encrypted excerpt that is too long, because it could not be decrypted after truncation.
         bytes if bytes > excerpt_bytes_max + SEAL_BYTES => bytes::Bytes::new(),
         _ => observed.excerpt.clone(),
     };

@@ -22,7 +22,7 @@ pub(crate) fn fits(asked: &v1::ListDestinationsRequest, destination: &Destinatio
         && labels.all(|(name, text)| destination.spec.labels.get(name) == Some(text))
 }
 
-/// The fields for the change log, always in the same order.
+/// Returns a destination's fields for the change log, always in the same order.
 pub(crate) fn fields(spec: &DestinationSpec, state: &DestinationState) -> Vec<(&'static str, String)> {
     let state = match state {
         DestinationState::Active => "active".to_owned(),
@@ -53,8 +53,8 @@ pub(crate) fn rate_limit(spec: &DestinationSpec) -> u32 {
     }
 }
 
-/// Returns a destination's number of requests at a time. The state does not record whether the general default was
-/// chosen or filled in, so that value always means the default of the destination's type.
+/// Returns a destination's limit on concurrent requests. A stored value equal to the general default is replaced by the
+/// default of the destination's type, because the state does not record whether a user chose that value.
 pub(crate) fn concurrency(spec: &DestinationSpec) -> u32 {
     match registry::adapter(&spec.kind) {
         Some(adapter) if spec.concurrency == limits::DESTINATION_CONCURRENCY_DEFAULT => {

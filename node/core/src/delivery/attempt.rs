@@ -48,17 +48,17 @@ pub(crate) struct AttemptContext {
     pub(crate) keyring: Arc<Keyring>,
 }
 
-/// The deliveries of one exchange.
+/// The deliveries to send to a destination in one request, and the data that is needed to send them.
 pub(crate) struct Job {
     pub(crate) queue: QueueKey,
     /// The deliveries to send. The list is never empty.
     pub(crate) due: Vec<DueDelivery>,
-    /// The open link to the destination, or the errors in its settings.
+    /// The adapter's open connection handle (link) for the destination, or the errors in the destination's settings.
     pub(crate) link: Result<OpenLink, Vec<Invalid>>,
     /// For each delivery, the rejections of earlier batches that contained it.
     pub(crate) refusals: HashMap<EventSeq, Vec<Refusal>>,
     pub(crate) epoch: Epoch,
-    /// The state's time when the delivery loop decided to start them.
+    /// The time on the replicated state's clock at which the delivery loop decided to start these deliveries.
     pub(crate) decided: Timestamp,
     /// Whether the deliveries exhausted their retry window while the destination was failing. If so, they are not sent.
     pub(crate) window_over: bool,
@@ -100,7 +100,8 @@ pub(crate) async fn make(
     let tenant = job.link.as_ref().map_or("", |ready| ready.tenant.as_str());
     let making = outgoing::make(&context.scripts, &context.keyring, tenant, &job.due);
     let (fence_guard, made, unchanged) = if job.due.iter().any(outgoing::runs_transform) {
-        // A slow transform must not hold back the fence, which would delay pausing other destinations.
+        // Release the fence guard while the transform runs. Otherwise a slow transform would keep the fence from
+        // advancing, and delay calls that wait for the fence, such as pausing another destination.
         let (fence_guard, made) = fence_guard.released_during(making).await;
         (fence_guard, made, is_unchanged(context, &job))
     } else {
@@ -111,7 +112,8 @@ pub(crate) async fn make(
         return (Vec::new(), job.due.iter().map(requeued).collect());
     }
     let start = lease.state_now().max(job.decided);
-    // Order: from here on the attempt counts as started, and the fence may pass it.
+    // Order: the attempt counts as started from here on, so the fence may now advance beyond the state that the attempt
+    // is based on.
     drop(fence_guard);
     let (mut sent, mut unsent, mut behind) = (Vec::new(), Vec::new(), Vec::new());
     let mut stopped = HashSet::new();
@@ -220,11 +222,13 @@ async fn exchange(
                 .or(due.delivery.transformed_by);
         }
         if let (true, Outcome::Failed(failure)) = (elsewhere, &mut attempt.outcome) {
-            // A 410 applies to the URL that the transform set, so it does not disable the destination.
+            // The transform sent this request to another URL. A 410 from that URL says nothing about the destination's
+            // own URL, so it does not disable the destination.
             failure.disables = false;
         }
     }
-    // If no transform changed the URL and the connection failed, the error has no payload data to conceal.
+    // The responses and errors for private events are encrypted, because they may contain the payload. A connection
+    // error cannot contain it, unless a transform changed the URL, so such an error stays readable.
     let unreached = !elsewhere
         && matches!(
             reply.fault,
@@ -248,8 +252,8 @@ async fn exchange(
     (all, returned)
 }
 
-/// Whether to split a batch in which several events failed with an unknown error code. It is split if the failure
-/// repeats or one of the events has no retry left.
+/// Whether to split a batch in which several events failed with an unknown error code. The batch is split if the same
+/// kind of failure has happened before, or if one of the events has no retry left.
 async fn splits_on_unknown_code(
     context: &AttemptContext,
     job: &Job,
@@ -325,7 +329,8 @@ async fn conclude_reply(
         && failure.disables
         && let Some(now) = current_destination(context, job, due).await
     {
-        // The 410 applies to the old URL; the destination may have a new one.
+        // A 410 applies to the URL that was called. Disable the destination only if its settings have not changed since
+        // the attempt started.
         failure.disables = now.spec.settings == due.destination.spec.settings;
     }
     attempt
@@ -395,7 +400,7 @@ fn conclude(
     attempt
 }
 
-/// Decides the verdict under this version of the destination.
+/// Decides an attempt's verdict with the retry policy of `destination`, which may be newer than `due.destination`.
 fn decide(due: &DueDelivery, destination: &Destination, attempt: &Attempt) -> Verdict {
     let ended = attempt.start.plus(attempt.took);
     let mut verdict = verdict::decide(
@@ -409,7 +414,8 @@ fn decide(due: &DueDelivery, destination: &Destination, attempt: &Attempt) -> Ve
         },
     );
     if let (Verdict::Retry { after, .. }, Some(expiry)) = (&mut verdict, verdict::expiry(due)) {
-        // The delivery becomes a dead letter when it expires, which unblocks the next event with its ordering key.
+        // Schedule the retry no later than the event's expiry. The delivery then becomes a dead letter on time, which
+        // unblocks the next event with its ordering key.
         *after = expiry.since(ended).min(*after);
     }
     verdict
@@ -421,7 +427,7 @@ async fn current_destination(context: &AttemptContext, job: &Job, due: &DueDeliv
     let view = context.replica.view();
     let (queue, seq) = (job.queue, due.event.id.seq);
     let found = tokio::task::spawn_blocking(move || query::due::dispatch(&view, queue, seq)).await;
-    // If the read fails, the verdict stays as decided.
+    // If the read fails, return `None`, so that the caller keeps its original verdict.
     found.ok()?.ok()?.map(|due| due.destination)
 }
 

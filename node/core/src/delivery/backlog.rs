@@ -6,27 +6,29 @@ use std::collections::VecDeque;
 use pushrail_model::ids::EventSeq;
 use pushrail_model::time::Timestamp;
 
-/// The minimum number of rows in one read. Usually one row is due, and requesting two shows that there are no more.
+/// The minimum number of due rows to request in one read. Usually only one row is due, and requesting two reveals that
+/// there are no more.
 pub(crate) const AHEAD_MIN: usize = 2;
 /// The maximum number of rows in one read.
 const AHEAD_MAX: usize = 64;
 
-/// A due row, which consists of the due time and the event.
+/// A row in a destination's schedule of deliveries: the due time and the event.
 pub(crate) type Row = (Timestamp, EventSeq);
 
-/// What the queue knows about one destination's due rows.
+/// The queue's in-memory view of one destination's scheduled deliveries, each of which is a `Row`.
 #[derive(Debug)]
 pub(crate) struct Backlog {
-    // No row below the cursor remains to be started.
+    // The position of the next read. Every earlier row has already been started or read ahead.
     cursor: Row,
     ahead: VecDeque<Row>,
     // The earliest time at which a row at or above the cursor may be due, or `None` if there is no such row.
     next: Option<Timestamp>,
     read_rows: usize,
-    /// Whether nothing starts for the destination. It is held if it is paused or disabled, if this node cannot decrypt
-    /// its credential, or if it has a hanging attempt in a leaving shard.
+    /// Whether the destination is held, which means that none of its deliveries start. A destination is held if it is
+    /// paused or disabled, or if this node cannot decrypt its credential. It is also held if it has a long-running
+    /// attempt while its shard is being handed over.
     pub(crate) held: bool,
-    // Until this time, the rows wait for a batch to fill.
+    // No row starts before this time, because the destination is waiting for a batch to fill.
     batch_wait: Option<Timestamp>,
     gathered: Option<Gathered>,
 }
@@ -40,16 +42,17 @@ pub(crate) struct Gathered {
     pub(crate) last: Option<Row>,
     /// The latest time at which the batch is sent.
     pub(crate) until: Timestamp,
-    /// The order groups whose followers may join, each with the last event that was counted.
+    /// The groups of deliveries with the same ordering key whose later deliveries may join the batch. Each group is
+    /// paired with the last of its events that was counted.
     pub(crate) groups: Vec<(u64, EventSeq)>,
-    /// The number of followers.
+    /// The number of followers, which are deliveries that wait behind a due delivery with the same ordering key.
     pub(crate) followers: usize,
     /// The total size of the payloads.
     pub(crate) bytes: usize,
 }
 
 impl Gathered {
-    /// Starts a batch at this row.
+    /// Creates the summary of a batch that starts at the row `first` and is sent by `until` at the latest.
     pub(crate) fn at(first: Row, until: Timestamp) -> Self {
         Self {
             first,
@@ -63,7 +66,7 @@ impl Gathered {
 }
 
 impl Backlog {
-    /// Creates a backlog that starts at this time.
+    /// Creates a backlog whose first row is due at `due`.
     pub(crate) fn at(due: Timestamp) -> Self {
         Self {
             cursor: (due, EventSeq::ZERO),
@@ -119,7 +122,7 @@ impl Backlog {
         (self.cursor, self.read_rows)
     }
 
-    /// Notes that a row is due at `due`.
+    /// Notes that a delivery is due at `due`. Moves the cursor back if it has already passed that time.
     pub(crate) fn note(&mut self, due: Timestamp) {
         let row = (due, EventSeq::ZERO);
         if row < self.cursor {
@@ -147,7 +150,8 @@ impl Backlog {
             self.cursor = after(*last);
         }
         match rows.get(due.len()) {
-            // The first row that is not due. The cursor stops there, and later rows are read when they are due.
+            // This is the first row that is not due yet. The cursor stops here, and later rows are read when they are
+            // due.
             Some(first) => {
                 self.cursor = *first;
                 self.next = Some(first.0);
@@ -164,7 +168,7 @@ impl Backlog {
     }
 }
 
-/// The smallest row above this one.
+/// Returns the smallest possible row that sorts after the given row.
 fn after((due, seq): Row) -> Row {
     let seq = match seq.position.checked_add(1) {
         Some(position) => EventSeq { position, ..seq },

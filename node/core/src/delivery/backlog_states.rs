@@ -11,13 +11,14 @@ use crate::delivery::round_robin::{InFlight, RoundRobin};
 /// The state of one backlog.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum BacklogState {
-    /// Its first row is not due yet, or the rate limit or the interval between probes delays it.
+    /// The backlog's first delivery is not due yet, or is delayed by the rate limit or by the interval between probes
+    /// of a failing destination.
     Waiting,
-    /// It has something to start.
+    /// The backlog has a delivery that can start now.
     Ready,
-    /// Its destination has reached its concurrency limit.
+    /// The destination has reached its concurrency limit.
     Full,
-    /// Its destination is held, or it is empty.
+    /// The backlog is empty, or its destination is held, for example because it is paused.
     Idle,
 }
 
@@ -25,7 +26,7 @@ pub(crate) enum BacklogState {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Entry {
     state: BacklogState,
-    /// When its first row is due.
+    /// When the backlog's first delivery is due.
     head: Option<Timestamp>,
     /// When a waiting backlog is checked again.
     wake_at: Option<Timestamp>,
@@ -36,7 +37,8 @@ struct Entry {
 pub(crate) struct BacklogStates {
     all: HashMap<QueueKey, Entry>,
     waiting: BTreeSet<(Timestamp, QueueKey)>,
-    // The first rows of all backlogs that are not held. The oldest one determines the queue's age.
+    // The earliest due time of each backlog whose destination is not held (for example, paused). The oldest of these
+    // times determines the queue's age.
     heads: BTreeSet<(Timestamp, QueueKey)>,
     round_robin: RoundRobin,
 }
@@ -49,8 +51,8 @@ impl BacklogStates {
             .is_some_and(|entry| entry.state == BacklogState::Ready)
     }
 
-    /// Sets a backlog's state. Its first row is due at `head`, and a waiting backlog is checked again at `wake_at`. A
-    /// backlog that was already ready keeps its turn.
+    /// Sets a backlog's state. Its first delivery is due at `head`, and a waiting backlog is checked again at
+    /// `wake_at`. A backlog that was already ready keeps its position in the round-robin order.
     pub(crate) fn put(
         &mut self,
         queue: QueueKey,
@@ -103,17 +105,18 @@ impl BacklogStates {
         self.waiting.first().copied()
     }
 
-    /// The earliest due time of all backlogs that are not held.
+    /// Returns the earliest due time of all backlogs, ignoring destinations that are held (for example, paused).
     pub(crate) fn first_head(&self) -> Option<Timestamp> {
         self.heads.first().map(|(due, _)| *due)
     }
 
-    /// Returns the next destination that may use another of the node's `slots`.
+    /// Returns the next destination in round-robin order that may start a request. `slots` is the node's concurrency
+    /// limit.
     pub(crate) fn next_turn(&self, in_flight: &InFlight, slots: usize) -> Option<QueueKey> {
         self.round_robin.next(in_flight, slots)
     }
 
-    /// Moves a destination that has had its turn to the end of the rotation.
+    /// Moves a destination that has just started a request to the end of the round-robin order.
     pub(crate) fn served(&mut self, queue: QueueKey) {
         self.round_robin.served(queue);
     }

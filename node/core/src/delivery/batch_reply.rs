@@ -10,10 +10,11 @@ use pushrail_model::time::{Span, Timestamp};
 
 use crate::delivery::message::ReturnedDelivery;
 
-/// After a rejection, the next batch is smaller by this factor, so a few rejections isolate the event that caused them.
+/// After a batch is rejected, the next batch is smaller by this factor. A few rejections are then enough to isolate the
+/// event that causes them.
 const SHRINK_FACTOR: usize = 8;
 
-/// The size of the batches that follow a rejected one.
+/// Returns the batch size to use after a batch of `events` events was rejected.
 pub(crate) fn smaller(events: usize) -> usize {
     (events / SHRINK_FACTOR).max(1)
 }
@@ -40,8 +41,9 @@ pub(crate) struct SplitReply<'a> {
 }
 
 impl<'a> SentBatch<'a> {
-    /// Splits a reply by delivery. An unknown error code is attributed to a single event only if `repeats` is true,
-    /// because most such codes describe a problem with the server.
+    /// Splits a reply by delivery. An unknown error code usually describes a problem with the server, so it applies to
+    /// all deliveries. If `repeats` is true, one event is suspected instead, and the deliveries are requeued in smaller
+    /// batches.
     pub(crate) fn split(
         &self,
         reply: &Reply,
@@ -124,8 +126,8 @@ impl<'a> SentBatch<'a> {
     }
 }
 
-/// Whether an event may have failed because of another one in its batch. A reply with a result for each event states
-/// this explicitly.
+/// Whether an event may have failed because of another event in its batch. If the reply has a result for each event
+/// (`reported_by_event`), the failure's cause says so explicitly.
 fn may_be_caused_by_another(failure: &Failure, reported_by_event: bool) -> bool {
     if reported_by_event {
         return failure.cause == Cause::FailedWithBatch;
@@ -235,8 +237,8 @@ mod tests {
         })
     }
 
-    /// A requeued delivery: its event, the size of its next batch, the event that stores the response, and whether this
-    /// delivery stores it.
+    /// A requeued delivery: its event, the size of its next batch, the event whose record stores the receiver's
+    /// response, and whether that is this delivery's own event.
     type Again = (u64, usize, u64, bool);
 
     fn split(count: u64, reply: &Reply, repeats: bool) -> (Vec<u64>, Vec<Again>) {

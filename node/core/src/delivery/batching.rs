@@ -19,27 +19,29 @@ use crate::delivery::verdict;
 
 /// How often a waiting batch is checked for being full.
 const RECHECK: Span = Span::from_secs(1);
-/// A batch occupies one slot for each multiple of this many payload bytes, which is the size of a typical large event.
+/// A batch occupies one of the node's concurrency slots for each multiple of this many payload bytes. This is the size
+/// of a typical large event.
 const SLOT_BYTES: usize = 256 * 1024;
 
-/// After this many failed attempts a delivery is sent without followers, so that they cannot use up its retries.
+/// After this many failed attempts, a delivery is sent without the later deliveries of its ordering key, so that a
+/// problem with one of them cannot use up its retries.
 const ATTEMPTS_WITH_FOLLOWERS: u32 = 2;
 
 /// The deliveries of one batch.
 pub(crate) struct DueBatch {
     /// The rows of the deliveries that are due.
     pub(crate) rows: Vec<Row>,
-    /// The deliveries that are sent behind a due one with the same ordering key.
+    /// The deliveries that are not due yet, but are sent in this batch after a due delivery with the same ordering key.
     pub(crate) followers: Vec<EventSeq>,
     /// All deliveries. Those with the same ordering key are in order.
     pub(crate) due: Vec<DueDelivery>,
-    /// The first row that was skipped because its event has another type.
+    /// The first row that was skipped because its event type differs from that of the batch.
     pub(crate) skipped: Option<Row>,
     bytes: usize,
 }
 
 impl DueBatch {
-    /// Returns how many of the node's slots the batch occupies.
+    /// Returns how many of the node's concurrency slots the batch occupies.
     pub(crate) fn slots(&self) -> usize {
         match self.due.len() {
             1 => 1,
@@ -59,7 +61,8 @@ pub(crate) struct Collector<'a> {
 }
 
 impl Collector<'_> {
-    /// Returns the batch that starts with a due delivery, or `None` if it waits for more.
+    /// Returns the batch that starts with the due delivery `first`, or `None` if the batch must wait for more
+    /// deliveries.
     pub(crate) fn collect(mut self, row: Row, first: DueDelivery) -> Result<Option<DueBatch>, StoreError> {
         let mut batch = DueBatch {
             rows: vec![row],
@@ -102,7 +105,8 @@ impl Collector<'_> {
         Ok(Some(batch))
     }
 
-    /// Adds the followers of `head`, up to the first that does not fit or is not due.
+    /// Adds the deliveries that wait behind `head` with the same ordering key. Stops at the first one that does not fit
+    /// in the batch or cannot be sent yet.
     fn add_followers(
         &self,
         batch: &mut DueBatch,
@@ -113,7 +117,8 @@ impl Collector<'_> {
         if batch.due.len() >= *events_max {
             return Ok(());
         }
-        // A replayed delivery can sort before the head of its group. It is then the next one to be sent.
+        // Read the group from its start, because a replayed delivery can sort before `head`. Such a delivery is the
+        // next one to be sent.
         let members = query::due::group(
             self.view,
             self.key,
@@ -133,7 +138,8 @@ impl Collector<'_> {
             if !waits || due.delivery.first_due > self.now || self.has_other_type(batch, &due) {
                 break;
             }
-            // A follower's retry window starts when it becomes due, so set the times as the state machine will.
+            // This delivery is sent before it is due, so its retry window has not started. Set the window's start as
+            // the state machine will when the delivery becomes due.
             due.delivery.first_due = self.now;
             due.delivery.held_before = due.destination.held_until(self.now);
             if !self.add(batch, due) {
@@ -156,7 +162,8 @@ impl Collector<'_> {
         fits
     }
 
-    /// Makes the destination wait, unless the batch is full or one of its events has waited long enough.
+    /// Makes the destination wait for more deliveries, unless the batch is full or one of its events has waited long
+    /// enough. Returns whether the destination waits.
     fn waits(&mut self, first: Row, rows: &[Row]) -> Result<bool, StoreError> {
         let until = first.0.plus(Span::from_duration(self.limits.wait));
         if until <= self.now {
@@ -209,21 +216,22 @@ impl Collector<'_> {
     fn count(&self, gathered: &mut Gathered, due: &DueDelivery) {
         gathered.bytes = gathered.bytes.saturating_add(payload_bytes(due));
         let (accepted, details) = (due.event.accepted, &due.event.new.details);
-        // An ordered delivery becomes due only after its predecessor, but its wait counts from when it was accepted or
-        // from its `deliver_at`.
+        // A delivery with an ordering key becomes due only after its predecessor. Its wait for a batch is nevertheless
+        // measured from when the event was accepted, or from its `deliver_at`.
         if due.delivery.order_group.is_some() {
             let since = details.deliver_at.unwrap_or(accepted).max(accepted);
             let until = since.plus(Span::from_duration(self.limits.wait));
             gathered.until = gathered.until.min(until);
         }
-        // Reserve half of the time until the event expires for attempts.
+        // Wait at most half of the time until the event expires, so that the other half remains for attempts.
         if let Some(expiry) = verdict::expiry(due) {
             let half = Span(expiry.since(self.now).0 / 2);
             gathered.until = gathered.until.min(self.now.plus(half));
         }
     }
 
-    /// Returns the order group and the event of a due delivery, if its followers may share its batch.
+    /// Returns the order group and the event of a due delivery, if later deliveries with the same ordering key may
+    /// share its batch.
     fn group_of(&self, due: &DueDelivery) -> Option<(u64, EventSeq)> {
         let leads = self.limits.keeps_order && due.delivery.attempts_made < ATTEMPTS_WITH_FOLLOWERS;
         let group = due.delivery.order_group.filter(|_| leads)?;

@@ -36,8 +36,8 @@ use crate::delivery::queue::{Queue, Step};
 use crate::delivery::verdict;
 use crate::metrics::{ATTEMPTS_IN_FLIGHT, OLDEST_PENDING_AGE_SECONDS, PENDING, SHARDS_OWNED, UNRECORDED};
 
-/// The maximum number of steps in a round, which uses one view. After each round, the loop advances the fence and reads
-/// hints.
+/// The maximum number of queue steps in one round of the loop. A round works on a single view of the state. After each
+/// round, the loop advances the fence and reads hints.
 const ROUND_STEPS: usize = 64;
 /// How often the loop wakes up without a hint, to check its lease, the clock and shards to release.
 const TICK: Duration = Duration::from_millis(100);
@@ -58,7 +58,7 @@ pub(crate) struct DeliveryLoop {
     shutdown: Option<Shutdown>,
     reported_at: Instant,
     load: LoadMeter,
-    // When the loop last found nothing that it could start.
+    // When the loop last woke up after having nothing to start.
     idle_at: Instant,
     hurries: bool,
 }
@@ -104,7 +104,8 @@ impl DeliveryLoop {
         }
     }
 
-    /// Runs until the node stops, its shards have been taken over or dropped, and no attempt is in flight.
+    /// Runs the delivery loop. Returns once the node is shutting down, its shards have been taken over or dropped, and
+    /// no attempt is in flight.
     pub(crate) async fn run(mut self) -> Result<(), StoreError> {
         loop {
             while let Some(notice) = self.hints.try_next() {
@@ -116,14 +117,14 @@ impl DeliveryLoop {
             let view = self.replica().view();
             let left = self.round(&view)?;
             self.hurry_recorder();
-            // This fence is safe because later rounds use newer views, and the tracker covers the attempts that have
-            // not started yet.
+            // Report that no attempt will start on a state older than this view. That holds because later rounds use
+            // newer views, and `fence_tracker` lowers the fence for attempts that are scheduled but have not started.
             self.replica()
                 .report_fence(self.launcher.fence_tracker.fence(view.applied()));
             self.report(&view)?;
             drop(view);
             if self.is_done() {
-                // This node will start no more attempts.
+                // This node will start no more attempts, so report the highest possible fence.
                 self.replica().report_fence(LogIndex(u64::MAX));
                 return Ok(());
             }
@@ -144,8 +145,8 @@ impl DeliveryLoop {
         }
     }
 
-    /// Tells the recorder to record attempts immediately while a shard's release, the shutdown or new attempts are
-    /// waiting for it.
+    /// Tells the recorder to record attempts immediately while something is waiting for them to be recorded: the
+    /// release of a shard, the shutdown, or new attempts.
     fn hurry_recorder(&mut self) {
         let hurries = self.shutdown.is_some() || self.owned.has_leaving() || self.queue.waits_for_recorder();
         if std::mem::replace(&mut self.hurries, hurries) != hurries {
@@ -240,8 +241,8 @@ impl DeliveryLoop {
         }
         self.owned.sweep();
         self.owned.load(&mut self.queue, view)?;
-        // The state's clock makes a newly accepted event due even if this node's estimate of the leader's clock is
-        // slightly behind.
+        // Use the state's clock as a lower bound for the current time. A newly accepted event is then due even if this
+        // node's estimate of the leader's clock is slightly behind.
         let state_clock = query::clock(view)?;
         for _ in 0..ROUND_STEPS {
             let lease = self.replica().lease_at(view.applied());
@@ -268,8 +269,8 @@ impl DeliveryLoop {
     }
 
     fn start(&mut self, view: &View, queue: QueueKey, row: Row, now: Timestamp) -> Result<(), StoreError> {
-        // The leaving shard is waiting for this destination's hanging attempt. More attempts would only delay its
-        // release.
+        // The shard is being handed over, and is waiting for a long-running attempt of this destination. Hold the
+        // destination, because more attempts would only delay the handover.
         if self.owned.is_leaving(queue.shard) && self.queue.hangs(queue, now) {
             self.queue.hold(queue, row);
             return Ok(());
@@ -283,8 +284,8 @@ impl DeliveryLoop {
                     Opened::Locked(locked) => {
                         error!(tenant = %queue.tenant, destination = %due.destination.id, error = %locked,
                             "cannot decrypt the credential on this node; its deliveries are waiting");
-                        // The destination is held until it changes or its shard is reloaded, for example when this node
-                        // restarts with the key.
+                        // Start no deliveries for the destination until it changes or its shard is reloaded, for
+                        // example when this node restarts with the missing key.
                         self.queue.hold(queue, row);
                         return Ok(());
                     }
@@ -314,8 +315,9 @@ impl DeliveryLoop {
                 };
                 let (slots, due) = (batch.slots(), batch.due);
                 let spec = due.first().map(|due| &due.destination.spec);
-                // The retry window keeps running while a destination fails. A delivery that has exhausted it is not
-                // sent, so the limits on probes do not apply to it.
+                // The retry window keeps running while a destination fails. A delivery whose window has ended is
+                // dead-lettered without being sent, so it is exempt from the limits on requests to a failing
+                // destination.
                 let window_over = probes && due.iter().all(|due| verdict::window_is_over(due, now));
                 let concurrency = match spec {
                     Some(spec) if !probes || window_over => {
@@ -342,7 +344,7 @@ impl DeliveryLoop {
                     decided: now,
                     window_over,
                 };
-                // The wait for a rate limit is intended.
+                // A delay under a rate limit is intentional, so it does not count as lateness.
                 let late = if rate == 0 {
                     now.since(row.0).as_duration()
                 } else {

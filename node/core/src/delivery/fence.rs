@@ -26,7 +26,8 @@ impl FenceTracker {
         }
     }
 
-    /// Returns the fence. All later decisions must use views at the index `present` or newer.
+    /// Returns the fence, which is the lower of `present` and the oldest index that a guard holds. The caller must
+    /// schedule all later attempts on views at `present` or newer.
     pub(crate) fn fence(&self, present: LogIndex) -> LogIndex {
         let pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
         pending

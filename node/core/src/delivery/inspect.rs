@@ -33,8 +33,8 @@ pub(crate) fn inspect(
     row: Row,
     now: Timestamp,
 ) -> Result<Inspection, StoreError> {
-    // A leaving shard belongs to this node until it is released. `owned_shards` decides which of its deliveries still
-    // start.
+    // A shard that is being handed over belongs to this node until the node releases it. `owned_shards` decides which
+    // of its deliveries still start.
     let ownership = query::assignment::of(view, queue.shard)?.filter(|ownership| ownership.owner == node);
     let Some(ownership) = ownership else {
         return Ok(Inspection::NotOurs);

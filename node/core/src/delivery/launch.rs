@@ -1,5 +1,5 @@
-//! Spawns exchanges. Each exchange holds back the fence until it starts, and notifies the delivery loop when it
-//! finishes, even if it panics.
+//! Spawns exchanges, each of which sends one request to a destination. An exchange keeps the fence from advancing until
+//! it starts. It notifies the delivery loop when it finishes, even if it panics.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -20,7 +20,7 @@ use crate::delivery::message::{Message, ReturnedDelivery};
 use crate::delivery::pace::ExchangeResult;
 use crate::delivery::recorder::{CompletedAttempt, RecorderHandle};
 
-/// The shared handles that are needed to run an exchange.
+/// The shared handles that are needed to send a request to a destination and record its attempts.
 pub(crate) struct Launcher {
     pub(crate) context: Arc<AttemptContext>,
     pub(crate) attempts: Handle,
@@ -31,8 +31,9 @@ pub(crate) struct Launcher {
 }
 
 impl Launcher {
-    /// Spawns one exchange, which was scheduled on the view at `decided_on` and uses `slots` of the node's slots.
-    /// `late` is how long it has been due. Any delay after `possible_since` counts as waiting for this node's threads.
+    /// Spawns a task that sends one request. The request was scheduled on the view at `decided_on`, and uses `slots` of
+    /// the node's concurrency slots. `late` is how long its first delivery has been due. Any delay after
+    /// `possible_since` counts as time spent waiting for this node's threads.
     pub(crate) fn launch(
         &self,
         job: Job,
@@ -69,8 +70,8 @@ impl Launcher {
                     guard.result = result_of(&attempts);
                     guard.delivered = attempts.iter().filter(|one| one.outcome == Outcome::Delivered).count();
                     guard.timing.took = began.elapsed();
-                    // Order: the delivery loop must learn that the exchange has ended before it learns that the
-                    // attempts are recorded.
+                    // Order: dropping the guard tells the delivery loop that the request has ended. The loop must learn
+                    // this before it learns that the attempts are recorded.
                     drop(guard);
                     // Recording is urgent if it unblocks the next event of an ordering key, or disables the
                     // destination.
@@ -89,8 +90,9 @@ fn disables(attempt: &Attempt) -> bool {
     matches!(&attempt.outcome, Outcome::Failed(failure) if failure.disables)
 }
 
-/// Determines from an exchange's attempts whether the destination works. It is failing only if every event that was
-/// sent failed transiently. Events that expired or were stopped by a script were not sent, and are ignored.
+/// Determines from the attempts of one request whether the destination works. The destination is failing only if every
+/// event that was sent failed transiently. Events that expired or were stopped by a script were not sent, and are
+/// ignored.
 fn result_of(attempts: &[Attempt]) -> ExchangeResult {
     let failures = attempts.iter().map(|attempt| match &attempt.outcome {
         Outcome::Delivered => None,
@@ -113,14 +115,14 @@ fn result_of(attempts: &[Attempt]) -> ExchangeResult {
     }
 }
 
-/// Reports the end of an exchange to the delivery loop when it is dropped.
+/// A guard that, when dropped, tells the delivery loop that a request to a destination has ended.
 struct EndGuard {
     messages: UnboundedSender<Message>,
     queue: QueueKey,
     slots: usize,
     result: ExchangeResult,
-    // This is empty after a panic. The deliveries then stay unrecorded on this node, so that it does not keep repeating
-    // the panic.
+    // The deliveries to requeue. The list is empty after a panic, so this node does not start those deliveries again
+    // and repeat the panic.
     returned: Vec<ReturnedDelivery>,
     delivered: usize,
     timing: Timing,

@@ -1,4 +1,4 @@
-//! Caches open links to destinations until settings or credentials change.
+//! Caches each destination's link, the adapter's handle for sending to it, until the settings or credentials change.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -28,12 +28,12 @@ pub(crate) struct LinkCache {
 
 struct CachedLink {
     version: u64,
-    /// When the first of the previous credentials expires.
+    /// When this entry becomes stale, which is when the first of the destination's previous credentials expires.
     until: Timestamp,
     opened: OpenLink,
 }
 
-/// An open link and its tenant.
+/// An adapter's handle for sending to a destination, and the destination's tenant.
 #[derive(Clone)]
 pub(crate) struct OpenLink {
     pub(crate) link: Arc<dyn Link>,
@@ -45,7 +45,7 @@ pub(crate) enum Opened {
     Ready(OpenLink),
     /// This version's adapter rejects the stored settings. The attempt records the error.
     Invalid(Vec<Invalid>),
-    /// This node cannot decrypt the credential: nothing starts, and due deliveries wait.
+    /// This node cannot decrypt the credential. No attempt starts, and the due deliveries wait.
     Locked(Locked),
 }
 
@@ -58,7 +58,8 @@ impl LinkCache {
         }
     }
 
-    /// Returns the link for a destination that was read from `view`. `now` is the state's time.
+    /// Returns the adapter's handle for sending to a destination that was read from `view`. `now` is the time on the
+    /// replicated state's clock.
     pub(crate) fn open(
         &self,
         view: &dyn Read,
@@ -72,7 +73,7 @@ impl LinkCache {
         {
             return Ok(Opened::Ready(cached.opened.clone()));
         }
-        // Without its tenant, the credential cannot be decrypted.
+        // Look up the tenant, because its id is needed to decrypt the credential.
         let partition = queue.shard.partition();
         let Some(tenant) = config::tenant_by_number(view, partition, queue.tenant)? else {
             return Ok(Opened::Invalid(Vec::new()));
@@ -113,7 +114,7 @@ impl LinkCache {
     }
 
     fn lock(&self) -> MutexGuard<'_, HashMap<QueueKey, CachedLink>> {
-        // Entries are complete or absent, so they stay valid after a panic.
+        // Ignore a poisoned lock. Each entry is either complete or absent, so the map stays valid after a panic.
         self.cached.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

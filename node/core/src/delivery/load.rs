@@ -1,5 +1,5 @@
-//! Measures a node's delivery rate, and how late its deliveries are for lack of CPU. The leader uses the rate to
-//! balance shards, and the lag slows down batch publishers.
+//! Measures a node's delivery rate and its lag, which is how late its deliveries are for lack of CPU. The leader uses
+//! the rates to balance shards. The lag is used to slow down clients that publish batches.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -13,19 +13,21 @@ const AVERAGE_OVER: Duration = Duration::from_secs(3);
 const BUSIEST: usize = 8;
 /// A delivery that starts within this time is not late.
 const ON_TIME: Duration = Duration::from_millis(100);
-/// The most that one late delivery adds to the lag, so that an old backlog does not block publishers.
+/// The maximum amount that one late delivery adds to the measured lag. Publishers are slowed down based on the lag, and
+/// an old backlog must not block them.
 const LATE_MAX: Duration = Duration::from_secs(5);
-/// Handing an exchange between threads takes less than this, unless the threads wait for a core.
+/// Handing a request between threads normally takes less than this. A longer overhead means that the threads are
+/// waiting for a CPU core.
 const OVERHEAD_MIN: Duration = Duration::from_micros(250);
-/// The lag is averaged over at least this many exchanges, so that a few late ones have little effect.
+/// The delivery lag is averaged over at least this many requests, so that a few late requests have little effect.
 const EXCHANGES_MIN: u32 = 100;
 
-/// The timings of one exchange.
+/// The timings of one request to a destination.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Timing {
-    /// How long its first delivery had been due when it started.
+    /// How long the request's first delivery had been due when the request started.
     pub(crate) late: Duration,
-    /// How long it waited for this node's threads, before it started and after it ended.
+    /// How long the request waited for this node's threads, before it started and after it ended.
     pub(crate) overhead: Duration,
     /// How long the request took.
     pub(crate) took: Duration,
@@ -64,18 +66,19 @@ pub(crate) struct LoadMeter {
 }
 
 impl LoadMeter {
-    /// Counts an exchange that delivered this many events.
+    /// Counts a request that delivered `delivered` events.
     pub(crate) fn add(&mut self, shard: ShardId, delivered: usize, timing: Timing) {
         *self.delivered.entry(shard).or_default() += delivered;
         self.exchanges += 1;
-        // If nearly all of the time is spent waiting for the receiver, more CPU would not shorten its backlog.
+        // Count lateness as lag only if the request spent significant time waiting for this node's threads. If nearly
+        // all of the time goes to the receiver, more CPU would not shorten the backlog.
         if delivered > 0 && timing.overhead >= OVERHEAD_MIN.max(timing.took / 4) {
             self.lag += timing.late.saturating_sub(ON_TIME).min(LATE_MAX);
         }
     }
 
-    /// Returns the current load. `elapsed` is the time since the last report, and `thread` has the times of the delivery
-    /// loop's thread. There is no lag while that thread finds a free core.
+    /// Returns the current load. `elapsed` is the time since the last report, and `thread` has the scheduler times of
+    /// the delivery loop's thread. The lag is reported as zero if that thread rarely had to wait for a CPU core.
     pub(crate) fn report(&mut self, elapsed: Duration, thread: Option<ThreadTimes>) -> DeliveryLoad {
         if let Some(now) = thread {
             let before = std::mem::replace(&mut self.thread, now);

@@ -10,18 +10,18 @@ use crate::delivery::load::Timing;
 use crate::delivery::pace::ExchangeResult;
 use crate::delivery::recorder::Recorded;
 
-/// Something that happened outside the loop.
+/// A message that another task sends to the delivery loop.
 #[derive(Debug)]
 pub(crate) enum Message {
-    /// An exchange has ended.
+    /// A request to a destination has ended.
     Ended {
         queue: QueueKey,
-        /// The number of the node's slots that it used.
+        /// The number of the node's concurrency slots that the request used.
         slots: usize,
         result: ExchangeResult,
         /// Deliveries to start again.
         returned: Vec<ReturnedDelivery>,
-        /// The number of events that it delivered.
+        /// The number of events that the request delivered.
         delivered: usize,
         timing: Timing,
         at: Instant,
@@ -38,17 +38,18 @@ pub(crate) enum Message {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ReturnedDelivery {
     pub(crate) seq: EventSeq,
-    /// The maximum batch size for its next attempt, if this batch was rejected.
+    /// The maximum batch size for the delivery's next attempt. It is set if the delivery's batch was rejected.
     pub(crate) batch_max: Option<usize>,
-    /// The rejection, which is recorded with its next attempt.
+    /// The rejection of the batch, which is recorded with the delivery's next attempt.
     pub(crate) refusal: Option<Refusal>,
-    /// The failed event with the same ordering key that will be retried first, and a maximum batch size. The size
-    /// applies only if this delivery was previously requeued behind a different event.
+    /// Set if the delivery is requeued because an earlier event with its ordering key failed. Holds that event, and a
+    /// maximum size for the next batch. The size applies only if a different event blocked this delivery the previous
+    /// time.
     pub(crate) behind: Option<(EventSeq, usize)>,
 }
 
 impl ReturnedDelivery {
-    /// A delivery whose next batch is not restricted.
+    /// Returns a delivery to requeue with no extra limit on the size of its next batch.
     pub(crate) fn unsent(seq: EventSeq) -> Self {
         Self {
             seq,
@@ -62,10 +63,10 @@ impl ReturnedDelivery {
 /// The deadlines of the loop's shutdown.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Shutdown {
-    /// From this time, the loop stops delivering for its shards, except for leaving shards that wait for a hanging
-    /// attempt.
+    /// From this time, the loop stops delivering for its shards. The exception is a shard whose handover is waiting for
+    /// a long-running attempt.
     pub(crate) drop_shards_at: Instant,
-    /// From this time, the loop starts no attempts at all, so that short attempts can finish before hanging ones are
-    /// abandoned.
+    /// From this time, the loop starts no attempts at all, so that short attempts can finish before the remaining ones
+    /// are abandoned.
     pub(crate) no_starts_at: Instant,
 }

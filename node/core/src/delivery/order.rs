@@ -29,7 +29,8 @@ pub(crate) fn passes_turn(due: &DueDelivery, attempt: &Attempt) -> bool {
     }
 }
 
-/// Returns the attempts to record, in the order of `batch`. The deliveries of the others are added to `returned`.
+/// Returns the attempts to record, in the order of `batch`. If an attempt must not be recorded, because an earlier
+/// event with its ordering key did not succeed, its delivery is added to `returned` instead.
 pub(crate) fn in_turn(
     batch: &[DueDelivery],
     attempts: Vec<Attempt>,
@@ -38,7 +39,8 @@ pub(crate) fn in_turn(
     let mut kept = Vec::with_capacity(attempts.len());
     let attempts = attempts.into_iter().map(|one| (one.delivery.seq, one));
     let mut attempts: HashMap<_, _> = attempts.collect();
-    // For each group that has stopped, the event whose transient failure stopped it, if there is one.
+    // The order groups in which an event has not succeeded, so that no later attempt is recorded. The value is that
+    // event if it failed transiently and will be retried.
     let mut stopped: HashMap<u64, Option<EventSeq>> = HashMap::new();
     let last_of_group: HashMap<_, _> = batch
         .iter()
@@ -76,8 +78,8 @@ pub(crate) fn in_turn(
                 behind: Some((*head, smaller(batch.len()))),
                 ..ReturnedDelivery::unsent(seq)
             }),
-            // No retry delays the next batch, so it must be smaller. At the same size, it would immediately fail again,
-            // once for each of its events.
+            // No retry delay precedes the next batch, so make that batch smaller. A batch of the same size could fail
+            // again immediately, once for each of its events.
             Some(None) => returned.push(ReturnedDelivery {
                 batch_max: Some(smaller(batch.len())),
                 ..ReturnedDelivery::unsent(seq)
@@ -87,8 +89,8 @@ pub(crate) fn in_turn(
     kept
 }
 
-/// Requeues a delivery to be sent alone, if this attempt would dead-letter it but a follower may have caused the
-/// failure.
+/// Requeues a delivery to be sent alone if this attempt would dead-letter it, but a later event with the same ordering
+/// key in the batch may have caused the failure.
 fn alone(due: &DueDelivery, attempt: &Attempt, events: usize) -> Option<ReturnedDelivery> {
     let (Verdict::DeadLetter(_), Outcome::Failed(failure)) = (&attempt.verdict, &attempt.outcome) else {
         return None;

@@ -28,15 +28,17 @@ const LOAD_TIME: Duration = Duration::from_millis(2);
 const SWEEP_TIME: Duration = Duration::from_secs(300);
 /// The maximum number of shards that one command releases.
 const RELEASE_MAX: usize = 256;
-/// The pause between two release proposals. The next constant limits the wait for this node to apply one.
+/// The pause between two proposals to release shards. `RELEASE_APPLY_WAIT` limits the wait for this node to apply such
+/// a proposal.
 const RELEASE_PAUSE: Duration = Duration::from_millis(100);
 const RELEASE_APPLY_WAIT: Duration = Duration::from_secs(1);
 
-/// How long a leaving shard keeps serving its other destinations while it waits for a hanging attempt. This is longer
-/// than the default attempt timeout. Without a limit, new hanging attempts could delay the release forever.
+/// How long a shard that is being handed over keeps delivering to its other destinations while it waits for a
+/// long-running attempt. This is longer than the default attempt timeout. Without a limit, new long-running attempts
+/// could delay the handover forever.
 const SERVE_LEAVING: Duration = Duration::from_secs(30);
 
-/// What a release needs: the runtime, the replica, and the channel to the delivery loop.
+/// The handles needed to release shards: the runtime, the replica, and the channel to the delivery loop.
 type ReleaseContext<'a> = (&'a Handle, &'a Replica, &'a UnboundedSender<Message>);
 
 /// This node's shards, and which of them must be loaded or released.
@@ -93,15 +95,15 @@ impl OwnedShards {
         self.reload = true;
     }
 
-    /// Notes that a proposal to release has succeeded or failed.
+    /// Notes that a proposal to release shards has succeeded or failed.
     pub(crate) fn released(&mut self) {
         self.releasing = false;
-        // Even after a failure, the next proposal waits.
+        // Pause before the next proposal, even if this one failed.
         self.release_at = Instant::now() + RELEASE_PAUSE;
         self.changed.extend(self.shards.leaving().map(|(shard, _)| shard));
     }
 
-    /// Drops a shard that an inspection found to belong to another node, until the assignment is read again.
+    /// Drops a shard that turned out to belong to another node, and schedules its assignment to be read again.
     pub(crate) fn not_ours(&mut self, queue: &mut Queue, shard: ShardId) {
         queue.drop_shard(shard);
         self.shards.forget(shard);
@@ -134,7 +136,7 @@ impl OwnedShards {
         self.shards.is_leaving(shard)
     }
 
-    /// Stops all deliveries, except for leaving shards that wait for a hanging attempt.
+    /// Stops all deliveries, except in shards whose handover is waiting for a long-running attempt.
     pub(crate) fn stop_all(&mut self, queue: &mut Queue) {
         if self.stopping {
             return;
@@ -146,8 +148,9 @@ impl OwnedShards {
         }
     }
 
-    /// Serves the other destinations of a leaving shard that is waiting for a hanging attempt. The shard cannot be
-    /// released until that attempt ends, so they would otherwise be stalled. If `quiet` is true, none are served.
+    /// Keeps delivering for shards whose handover is waiting for a long-running attempt. Such a shard cannot be
+    /// released until the attempt ends, so its other destinations would otherwise stall. If `quiet` is true, these
+    /// shards stop delivering too.
     pub(crate) fn serve_leaving(&mut self, queue: &mut Queue, now: Timestamp, quiet: bool) {
         for (shard, _) in self.shards.leaving() {
             let Some(requested) = self.requested.get_mut(&shard) else {
@@ -254,7 +257,7 @@ impl OwnedShards {
         }
     }
 
-    /// Loads the first due rows of shards that were gained or are read again.
+    /// Loads each destination's first due row into the queue, for shards that are newly owned or are being reread.
     pub(crate) fn load(&mut self, queue: &mut Queue, view: &View) -> Result<(), StoreError> {
         let until = Instant::now() + LOAD_TIME;
         while let Some(shard) = self.to_load.pop_front() {
@@ -271,7 +274,8 @@ impl OwnedShards {
         Ok(())
     }
 
-    /// Schedules the next shard to be read again.
+    /// Schedules the next shard to be reread from the state. All shards are reread periodically, in case a hint was
+    /// lost.
     pub(crate) fn sweep(&mut self) {
         let now = Instant::now();
         if now < self.sweep_at || !self.to_load.is_empty() || self.stopping {
@@ -283,7 +287,7 @@ impl OwnedShards {
         self.to_load.extend(self.swept);
     }
 
-    /// Releases the leaving shards that have no unrecorded deliveries.
+    /// Proposes to release the shards that are being handed over and whose attempts are all recorded.
     pub(crate) fn release(&mut self, queue: &Queue, (tasks, replica, messages): ReleaseContext<'_>) {
         if self.releasing || Instant::now() < self.release_at {
             return;

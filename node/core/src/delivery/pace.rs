@@ -8,11 +8,12 @@ use pushrail_model::limits::{FAILING_FOR, FAILURES_MAX};
 use pushrail_model::shard::ShardId;
 use pushrail_model::time::{Span, Timestamp};
 
-/// The initial pause between two probes. It doubles after each failed probe.
+/// The initial pause between two probes, the single events that are sent to a failing destination. The pause doubles
+/// after each failed probe.
 const PROBE_PAUSE_MIN: Span = Span::from_secs(1);
 const PROBE_PAUSE_MAX: Span = Span::from_secs(30);
 
-/// What an exchange shows about the health of its destination.
+/// What the result of a request shows about the health of its destination.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ExchangeResult {
     /// The destination works, even if it rejected some events.
@@ -41,11 +42,11 @@ struct Pace {
     limits: PaceLimits,
     /// The earliest time at which the rate limit allows more events.
     rate_allows_at: Timestamp,
-    /// The number of consecutive failed exchanges.
+    /// The number of consecutive failed requests.
     failures: u32,
     /// When the first of the consecutive failures occurred.
     failing_since: Timestamp,
-    /// The number of probes scheduled since then.
+    /// The number of probes scheduled since `failing_since`. A probe is a single event sent to a failing destination.
     probes: u32,
     next_probe_at: Timestamp,
 }
@@ -74,7 +75,7 @@ impl Paces {
         }
     }
 
-    /// Notes the result of an exchange.
+    /// Notes the result of a request to a destination.
     pub(crate) fn ended(&mut self, queue: QueueKey, result: ExchangeResult, now: Timestamp) {
         let Some(pace) = self.0.get_mut(&queue) else {
             return;
@@ -104,9 +105,9 @@ impl Paces {
         self.0.get(&queue).is_some_and(|pace| pace.probes > 0)
     }
 
-    /// Whether the next probe should be an event that was never attempted. The destination may be unable to accept the
-    /// events that failed, and they must not block the others. Such probes alternate with the event that has been due
-    /// the longest.
+    /// Whether the next probe of a failing destination should be an event that was never attempted. The destination may
+    /// reject only the events that have failed so far, and those must not block the rest. Probes therefore alternate
+    /// between a new event and the event that has been due the longest.
     pub(crate) fn probes_untried(&self, queue: QueueKey) -> bool {
         self.0.get(&queue).is_some_and(|pace| pace.probes % 2 == 1)
     }

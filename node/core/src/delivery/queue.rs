@@ -21,7 +21,8 @@ use crate::delivery::pace::{ExchangeResult, PaceLimits, Paces};
 use crate::delivery::round_robin::InFlight;
 use crate::delivery::unrecorded::{Unrecorded, UnrecordedDeliveries};
 
-/// The target for the total number of rows read ahead. Above it, each read is as short as possible.
+/// The target for the total number of rows read ahead across all destinations. Above this target, each read requests as
+/// few rows as possible.
 const AHEAD_TOTAL_WANTED: usize = 65_536;
 
 /// What the delivery loop does next.
@@ -40,7 +41,7 @@ pub(crate) enum Step {
     Start {
         /// The destination.
         queue: QueueKey,
-        /// Its row.
+        /// The delivery's row.
         row: Row,
     },
 }
@@ -48,9 +49,9 @@ pub(crate) enum Step {
 /// The limits on work in flight.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Bounds {
-    /// The maximum number of slots that attempts use at a time.
+    /// The number of concurrency slots on this node. A request uses one slot, or more if it carries a large batch.
     pub(crate) in_flight: usize,
-    /// The maximum number of unrecorded deliveries.
+    /// The maximum number of deliveries that have started but whose attempts are not yet recorded.
     pub(crate) unrecorded: usize,
 }
 
@@ -70,10 +71,12 @@ pub(crate) struct Queue {
     refused: HashMap<(QueueKey, EventSeq), RefusedDelivery>,
 }
 
-/// A delivery whose batch was rejected because of another event. The entry is kept until its own attempt is recorded.
+/// A delivery whose batch was rejected because of another event. The entry is kept until the delivery's own attempt is
+/// recorded.
 #[derive(Debug, Default)]
 struct RefusedDelivery {
-    /// The maximum batch size for its next attempt. It shrinks with each rejection until the rejected event is alone.
+    /// The maximum batch size for the delivery's next attempt. The size shrinks with each rejection, until the event
+    /// that causes the rejections is sent alone.
     batch_max: Option<usize>,
     refusals: Vec<Refusal>,
     /// The event with the same ordering key whose failure last caused this delivery to be requeued.
@@ -97,14 +100,14 @@ impl Queue {
         }
     }
 
-    /// Starts to schedule the rows of this shard.
+    /// Starts scheduling the deliveries of this shard.
     pub(crate) fn take_shard(&mut self, shard: ShardId) {
         self.shards.insert(shard);
     }
 
-    /// Notes that a row of this destination is due at `due`. The row may be below the cursor, because the leader sets
-    /// the times and this node's clock may be ahead. In that case, the cursor moves back, and unrecorded deliveries are
-    /// skipped when their rows are read again.
+    /// Notes that a delivery of this destination is due at `due`. The read cursor may already have passed that time,
+    /// because the leader sets due times and this node's clock may be ahead. In that case, the cursor moves back.
+    /// Deliveries that have already started are skipped when their rows are read again.
     pub(crate) fn note_due(&mut self, queue: QueueKey, due: Timestamp) {
         if !self.shards.contains(&queue.shard) {
             return;
@@ -129,7 +132,8 @@ impl Queue {
         self.update_state(queue, None);
     }
 
-    /// Resumes a destination that was changed. Inspecting its next row determines whether it must be held again.
+    /// Resumes a destination that was changed. If it is still paused or disabled, the check of its next delivery stops
+    /// it again.
     pub(crate) fn resume(&mut self, queue: QueueKey) {
         self.paces.forgive(queue);
         if let Some(backlog) = self.backlogs.get_mut(&queue) {
@@ -138,7 +142,7 @@ impl Queue {
         }
     }
 
-    /// Resumes all held destinations of a shard.
+    /// Resumes all destinations of a shard that were stopped with `hold`.
     pub(crate) fn resume_shard(&mut self, shard: ShardId) {
         let held: Vec<QueueKey> = self
             .in_shard(shard)
@@ -214,8 +218,8 @@ impl Queue {
         self.update_state(queue, Some(now));
     }
 
-    /// Notes that a [`Step::Start`] sent all these rows in one exchange. The destination allows `concurrency` exchanges
-    /// at a time, and this one uses `slots` of the node's slots.
+    /// Notes that a [`Step::Start`] sent all these rows in one request. The destination allows `concurrency` requests
+    /// at a time, and this request uses `slots` of the node's concurrency slots.
     pub(crate) fn started(
         &mut self,
         queue: QueueKey,
@@ -264,8 +268,8 @@ impl Queue {
         self.backlogs.get_mut(&queue)?.take_gathered(first)
     }
 
-    /// The largest batch that this delivery may be part of, given the destination's limit `batch` and the room for
-    /// unrecorded deliveries.
+    /// Returns the size of the largest batch that this delivery may be part of. The size is limited by the
+    /// destination's limit `batch`, by earlier rejections, and by how many more deliveries may be unrecorded.
     pub(crate) fn batch_max(&self, queue: QueueKey, seq: EventSeq, batch: usize) -> usize {
         let refused = self.refused.get(&(queue, seq));
         let narrowed = refused.and_then(|refused| refused.batch_max).unwrap_or(batch);
@@ -286,7 +290,8 @@ impl Queue {
         self.unrecorded.contains(queue, seq)
     }
 
-    /// Whether a row's delivery has started and is not recorded yet. If so, the row is read again once it is recorded.
+    /// Whether a row's delivery has started and is not recorded yet. If so, this also arranges for the row to be read
+    /// again after the attempt is recorded.
     pub(crate) fn is_started(&mut self, queue: QueueKey, row: Row) -> bool {
         self.unrecorded.note_row(queue, row.1, row.0)
     }
@@ -296,8 +301,9 @@ impl Queue {
         self.update_state(queue, Some(now));
     }
 
-    /// Holds a destination at this row, because a [`Step::Start`] could not start it. The destination is paused or
-    /// disabled, this node cannot decrypt its credential, or it has a hanging attempt in a leaving shard.
+    /// Puts this row back and stops starting deliveries for its destination, because a [`Step::Start`] could not start
+    /// it. The destination is paused or disabled, this node cannot decrypt its credential, or it has a long-running
+    /// attempt while its shard is being handed over.
     pub(crate) fn hold(&mut self, queue: QueueKey, row: Row) {
         self.put_back(queue, row);
         if let Some(backlog) = self.backlogs.get_mut(&queue) {
@@ -336,7 +342,7 @@ impl Queue {
         self.paces.sent(queue, events, limits, now);
     }
 
-    /// Notes the end of an exchange, which frees its slots. Its deliveries stay unrecorded until
+    /// Notes the end of a request, which frees its concurrency slots. Its deliveries stay unrecorded until
     /// [`Queue::recorded`].
     pub(crate) fn ended(&mut self, queue: QueueKey, slots: usize, result: ExchangeResult, now: Timestamp) {
         self.in_flight.remove(queue, slots);
@@ -354,14 +360,15 @@ impl Queue {
         }
         if let Some((head, batch_max)) = returned.behind {
             let before = self.refused.entry((queue, returned.seq)).or_default();
-            // During an outage, the same event keeps failing first. If that event succeeded and now another one fails,
-            // the batch itself is the cause.
+            // During an outage, the same event fails first every time, and a smaller batch would not help. If a
+            // different event fails this time, the batch itself is the likely cause, so make the next one smaller.
             if before.behind.replace(head).is_some_and(|earlier| earlier != head) {
                 before.batch_max = Some(batch_max);
             }
         }
         if let Some(Unrecorded { due, seen_again, .. }) = self.unrecorded.remove(queue, returned.seq) {
-            // A follower may have become due in the meantime.
+            // A delivery that was sent early, behind another with its ordering key, may have become due in the
+            // meantime. `seen_again` then has its due time.
             self.note_due(queue, due.min(seen_again.unwrap_or(NEVER)));
         }
     }
@@ -383,19 +390,19 @@ impl Queue {
         self.unrecorded.count_in(shard)
     }
 
-    /// Whether a shard has a hanging attempt.
+    /// Whether a shard has an attempt that started more than a second ago and is not recorded yet.
     pub(crate) fn hangs_in(&self, shard: ShardId, now: Timestamp) -> bool {
         self.unrecorded.hanging_in(shard, now).next().is_some()
     }
 
-    /// Whether this destination has a hanging attempt.
+    /// Whether this destination has an attempt that started more than a second ago and is not recorded yet.
     pub(crate) fn hangs(&self, queue: QueueKey, now: Timestamp) -> bool {
         self.unrecorded
             .hanging_in(queue.shard, now)
             .any(|hanging| hanging == queue)
     }
 
-    /// Whether so many deliveries are unrecorded that nothing more may start.
+    /// Whether the limit on unrecorded deliveries is reached, so that no more deliveries may start.
     pub(crate) fn waits_for_recorder(&self) -> bool {
         self.unrecorded.count() >= self.bounds.unrecorded
     }
@@ -405,12 +412,13 @@ impl Queue {
         self.unrecorded.count()
     }
 
-    /// The number of the node's slots that attempts in flight are using.
+    /// The number of the node's concurrency slots that attempts in flight are using.
     pub(crate) fn in_flight(&self) -> usize {
         self.in_flight.total()
     }
 
-    /// The earliest due time of a delivery that was not started; held destinations do not count.
+    /// Returns the earliest due time of a delivery that has not started. Destinations that are held (for example,
+    /// paused) are ignored.
     pub(crate) fn oldest_due(&self) -> Option<Timestamp> {
         self.states.first_head()
     }
@@ -425,13 +433,14 @@ impl Queue {
     }
 
     /// Updates a backlog's state after a change. If `now` is `None`, a ready backlog stays ready, so that frequent
-    /// hints do not cost a destination its turn.
+    /// hints do not cost a destination its position in the round-robin order.
     fn update_state(&mut self, queue: QueueKey, now: Option<Timestamp>) {
         let Some(backlog) = self.backlogs.get(&queue) else {
             return;
         };
         if backlog.head().is_none() {
-            // A hint recreates the backlog when it is needed. Unrecorded deliveries are tracked separately.
+            // Drop the empty backlog. A hint recreates it when it is needed, and unrecorded deliveries are tracked
+            // separately.
             self.forget(queue);
             return;
         }

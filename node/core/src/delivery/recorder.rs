@@ -30,10 +30,10 @@ use crate::metrics::{DELIVERIES_TOTAL, RETRIES_SCHEDULED_TOTAL};
 
 /// The approximate size of an attempt's fixed fields in a command.
 const ATTEMPT_BYTES: usize = 256;
-/// The limits of one proposal, which leave room for events in its entry.
+/// The size and count limits of one proposal of attempts. They leave room for published events in the same log entry.
 const PROPOSAL_BYTES_WANTED: usize = ENTRY_BYTES_WANTED / 2;
 const PROPOSAL_ATTEMPTS_MAX: usize = 1024;
-/// The maximum number of proposals in flight whose order does not matter.
+/// The maximum number of non-urgent proposals in flight. Their order does not matter.
 const PROPOSALS_MAX: usize = 4;
 /// The first and the longest delay before a failed proposal is repeated.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
@@ -62,13 +62,14 @@ enum Input {
 /// Sends completed attempts to the recorder, which runs until all handles are dropped.
 #[derive(Clone)]
 pub(crate) struct RecorderHandle {
-    // The queue's count of unrecorded deliveries bounds this channel by `delivery.unrecorded_max`. Sending fails only
-    // if the recorder was aborted: the process is exiting, and another node will repeat the attempts.
+    // This channel is bounded in practice, because the queue allows at most `delivery.unrecorded_max` unrecorded
+    // deliveries. Sending fails only if the recorder was aborted. The process is then exiting, and another node will
+    // repeat the attempts.
     inputs: UnboundedSender<Input>,
 }
 
 impl RecorderHandle {
-    /// Records the attempts of one exchange. Urgent attempts are recorded in the order of the calls.
+    /// Records the attempts of one request. Urgent attempts are recorded in the order of the calls.
     pub(crate) fn record(&self, attempts: Vec<CompletedAttempt>, urgency: Urgency) {
         self.inputs.send(Input::Attempts(attempts, urgency)).ok();
     }
@@ -122,7 +123,8 @@ async fn run(
             // `joined` propagates a panic. Otherwise these attempts would silently never be recorded.
             Some(task) = proposing.join_next() => {
                 let Some((urgency, (index, deliveries))) = joined(task) else { return };
-                // The next proposal does not need to wait until this node has applied this one.
+                // Allow the next proposal right away. It does not need to wait until this node has applied the current
+                // proposal.
                 pending.proposed(urgency);
                 let (replica, recorded) = (replica.clone(), recorded.clone());
                 applying.spawn(async move {
@@ -242,7 +244,8 @@ fn commands(attempts: &[CompletedAttempt]) -> Vec<Command> {
     of_commands.map(command).map(Command::RecordAttempts).collect()
 }
 
-/// Proposes the same attempts until they are applied. The state ignores duplicates.
+/// Proposes the attempts, and repeats the proposal until it succeeds. Repeating is safe, because the state machine
+/// ignores duplicates.
 async fn record(
     replica: &Replica,
     mut attempts: Vec<CompletedAttempt>,
@@ -275,7 +278,7 @@ async fn record(
     }
 }
 
-/// Returns `false` if the replica has stopped.
+/// Waits until this node has applied the entry at `index`. Returns `false` if the replica has stopped.
 async fn await_applied(replica: &Replica, index: LogIndex) -> bool {
     loop {
         match replica.await_applied(index, APPLY_WAIT).await {

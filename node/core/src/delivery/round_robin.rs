@@ -18,7 +18,7 @@ fn tenant_of(queue: QueueKey) -> TenantKey {
     (queue.shard.partition(), queue.tenant)
 }
 
-/// Slots in use: in total, by tenant and by destination.
+/// The node's concurrency slots that are in use: in total, by tenant and by destination.
 #[derive(Debug, Default)]
 pub(crate) struct InFlight {
     total: usize,
@@ -33,7 +33,7 @@ struct DestinationSlots {
 }
 
 impl InFlight {
-    /// Adds an exchange with a destination that allows `concurrency` exchanges at a time.
+    /// Counts a new request that uses `slots` slots. Its destination allows `concurrency` requests at a time.
     pub(crate) fn add(&mut self, queue: QueueKey, concurrency: usize, slots: usize) {
         self.total += slots;
         *self.tenants.entry(tenant_of(queue)).or_default() += slots;
@@ -45,7 +45,7 @@ impl InFlight {
         destination.concurrency = concurrency;
     }
 
-    /// Removes an exchange that has ended.
+    /// Frees the slots of a request that has ended.
     pub(crate) fn remove(&mut self, queue: QueueKey, slots: usize) {
         let tenant = tenant_of(queue);
         self.total -= slots;
@@ -63,13 +63,13 @@ impl InFlight {
         }
     }
 
-    /// All slots in use.
+    /// The total number of concurrency slots in use.
     pub(crate) fn total(&self) -> usize {
         self.total
     }
 
-    /// Whether a destination has reached its concurrency limit. The limit is known only while an exchange is in flight,
-    /// and an idle destination always has room for one.
+    /// Whether a destination has reached its concurrency limit. The limit is known only while a request is in flight,
+    /// which is enough, because an idle destination can always start one request.
     pub(crate) fn is_full(&self, queue: QueueKey) -> bool {
         self.destinations
             .get(&queue)
@@ -95,7 +95,7 @@ pub(crate) struct RoundRobin {
 }
 
 impl RoundRobin {
-    /// Adds a destination that has something to start. If it is already present, it keeps its turn.
+    /// Adds a destination that has a delivery to start. If the destination is already present, it keeps its position.
     pub(crate) fn join(&mut self, queue: QueueKey) {
         let tenant = tenant_of(queue);
         self.order.join(tenant);
@@ -114,10 +114,12 @@ impl RoundRobin {
         }
     }
 
-    /// Returns the next destination that may use another of the node's `slots`.
+    /// Returns the next destination in round-robin order that may start a request. `slots` is the node's concurrency
+    /// limit.
     pub(crate) fn next(&self, in_flight: &InFlight, slots: usize) -> Option<QueueKey> {
         let free = slots.saturating_sub(in_flight.total());
-        // Each skipped tenant uses at least as many slots as are free, so only a few tenants are skipped.
+        // This search is short. A tenant is skipped only if it uses at least as many slots as are free, and few tenants
+        // can do so at once.
         self.order
             .iter()
             .filter(|tenant| in_flight.of(**tenant) < free)
@@ -128,7 +130,7 @@ impl RoundRobin {
             })
     }
 
-    /// Moves a destination and its tenant to the end.
+    /// Moves a destination and its tenant to the end of the round-robin order.
     pub(crate) fn served(&mut self, queue: QueueKey) {
         let tenant = tenant_of(queue);
         self.order.move_back(tenant);
@@ -138,7 +140,7 @@ impl RoundRobin {
     }
 }
 
-/// Members in the order in which they joined.
+/// A set that iterates over its members in insertion order.
 #[derive(Debug)]
 struct Rotation<T> {
     by_number: BTreeMap<u64, T>,

@@ -8,7 +8,8 @@ use pushrail_model::outcome::{Cause, Outcome};
 
 use crate::delivery::attempt::{AttemptContext, Job};
 
-/// Whether one of these deliveries, which all failed with an unknown code, also did so in its last attempt or batch.
+/// Whether any of these deliveries, which have just failed with an unknown error code, also failed with an unknown
+/// cause in its previous attempt or batch.
 pub(super) async fn repeats(context: &AttemptContext, job: &Job, failed: &[&DueDelivery]) -> bool {
     let mut refusals = failed
         .iter()

@@ -7,20 +7,20 @@ use pushrail_model::ids::{DestinationNo, EventSeq, TenantNo};
 use pushrail_model::shard::ShardId;
 use pushrail_model::time::{Span, Timestamp};
 
-/// An attempt that takes longer than this counts as hanging. Most attempts are much faster, so a leaving shard is
-/// usually released quickly. A hanging attempt may run until its timeout, and the shard's other destinations do not
-/// have to wait for it.
+/// An attempt that takes longer than this counts as hanging. Most attempts are much faster, so a shard is usually
+/// handed over quickly. A hanging attempt may delay the handover until it times out, so the shard keeps delivering to
+/// its other destinations in the meantime.
 const HANGING: Span = Span::from_secs(1);
 
 /// A delivery that was started and is not recorded yet.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Unrecorded {
-    /// The due time of its row when it was started.
+    /// The delivery's due time when it was started.
     pub(crate) due: Timestamp,
-    /// When it was started.
+    /// When the delivery was started.
     pub(crate) started: Timestamp,
-    /// The due time of a row of this delivery that the queue encountered after it started. The row may be new, so it is
-    /// checked again once the attempt is recorded.
+    /// The due time with which the queue saw this delivery again after starting it. The delivery may have been
+    /// rescheduled, so it is checked again once the attempt is recorded.
     pub(crate) seen_again: Option<Timestamp>,
 }
 
@@ -29,7 +29,7 @@ pub(crate) struct Unrecorded {
 pub(crate) struct UnrecordedDeliveries {
     all: HashMap<(QueueKey, EventSeq), Unrecorded>,
     in_shard: HashMap<ShardId, usize>,
-    // The same deliveries, sorted by shard and start time.
+    // The deliveries in `all`, sorted by shard and start time.
     by_age: BTreeSet<(ShardId, Timestamp, QueueKey, EventSeq)>,
 }
 
@@ -50,7 +50,8 @@ impl UnrecordedDeliveries {
         self.by_age.insert((queue.shard, now, queue, seq));
     }
 
-    /// Returns the destinations of a shard with hanging attempts, once for each such attempt.
+    /// Returns the destinations in a shard whose attempts have been unrecorded for longer than `HANGING`. A destination
+    /// appears once for each such attempt.
     pub(crate) fn hanging_in(&self, shard: ShardId, now: Timestamp) -> impl Iterator<Item = QueueKey> + '_ {
         let first = QueueKey {
             shard,

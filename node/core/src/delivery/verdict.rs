@@ -52,10 +52,12 @@ fn retry(failure: &Failure, input: &VerdictInput<'_>) -> Verdict {
     let left = Span(policy.window.0.saturating_sub(input.window_used.0));
     let margin = Span(policy.window.0 / 10).min(MARGIN_MAX);
     let last = Span(left.0.saturating_sub(margin.0));
-    // A delay that the receiver requested is honored in full within the window, but never shortens the policy's delay.
-    // If it requested none, a failure that calls for slowing down waits at least the policy's minimum delay.
+    // A delay that the receiver requested is honored in full within the retry window, but never shortens the policy's
+    // delay. If the receiver requested no delay but the failure calls for slowing down, the retry waits at least the
+    // policy's minimum delay.
     let after = match input.retry_after {
-        // This happens only once, because `last` is zero after that attempt.
+        // The requested delay is too long for the retry window, so make one last attempt shortly before the window
+        // ends. This happens only once, because `last` is zero after that attempt.
         Some(asked) if asked > last && last > delay => last,
         Some(asked) => delay.max(asked),
         None if failure.slow_down => delay.max(policy.min_delay),
@@ -71,7 +73,7 @@ fn retry(failure: &Failure, input: &VerdictInput<'_>) -> Verdict {
     }
 }
 
-/// Returns whether a delivery has used up its window.
+/// Returns whether a delivery has used up its retry window.
 pub(crate) fn window_is_over(due: &DueDelivery, now: Timestamp) -> bool {
     window_used(&due.delivery, &due.destination, now) > due.destination.spec.retry.window
 }
@@ -201,7 +203,8 @@ mod tests {
                 None,
                 retry(secs(320), &standard),
             ),
-            // A requested delay replaces the minimum delay, and never shortens the policy's own.
+            // A delay that the receiver requests replaces the minimum delay, but never shortens the policy's regular
+            // delay.
             (
                 transient(true),
                 &standard,
@@ -356,7 +359,7 @@ mod tests {
             (secs(day), 86_390, day, None),
             (secs(day), 86_500, day, None),
             (secs(60), 27, 30, None),
-            // A delay that fits is kept.
+            // A requested delay that fits in the retry window is used unchanged.
             (secs(5), 86_391, day, Some(5)),
         ] {
             assert_eq!(

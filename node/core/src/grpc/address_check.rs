@@ -24,14 +24,15 @@ use crate::telemetry::chain;
 
 /// How long members may take to respond, because they may have just started.
 const PROBE_TIME: Duration = Duration::from_millis(1_500);
-/// Time limit of one attempt.
+/// The time limit for one try to reach a member.
 const ATTEMPT_TIME: Duration = Duration::from_millis(700);
-/// Time limit for a cluster status: a node whose address changed must find the leader first.
+/// The time limit for a cluster status request. It is longer than the other limits, because a node whose address
+/// changed must find the leader first.
 const STATUS_TIME: Duration = Duration::from_millis(2_500);
-/// Pause between two attempts.
+/// The pause between two tries to reach a member.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Returns the addresses at which a different node responds, or nothing does.
+/// Returns the members' client and HTTP addresses at which the wrong node responds, or no node responds.
 pub(super) async fn wrong_addresses(members: &BTreeMap<NodeId, NodeAddresses>) -> Vec<Unfit> {
     let asked = members.iter().map(|(&node, addresses)| async move {
         let (client, http) = tokio::join!(
@@ -100,7 +101,8 @@ async fn node_at_http_address(address: &str) -> Result<NodeId, String> {
     }
 }
 
-/// Makes one attempt; the outer error may be temporary.
+/// Requests `/healthz` once, and returns the id of the node that responded. The outer error may be transient and is
+/// worth retrying. The inner error is permanent.
 async fn probe_http(address: &str) -> Result<Result<NodeId, String>, String> {
     let stream = TcpStream::connect(address)
         .await
@@ -117,7 +119,7 @@ async fn probe_http(address: &str) -> Result<Result<NodeId, String>, String> {
         drop(sender);
         answer
     };
-    // A broken connection also fails the request.
+    // Ignore the connection's own result, because a broken connection also fails the request.
     let (answer, _) = tokio::join!(asked, connection);
     let answer = answer.map_err(|error| format!("it is not the HTTP port of a node: {}", chain(&error)))?;
     let named = answer

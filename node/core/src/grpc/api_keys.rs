@@ -39,7 +39,8 @@ impl api_keys_server::ApiKeys for ApiKeys {
         let created = self
             .operations
             .create_api_key(request.into_inner(), actor, deadline);
-        // A repeat would generate another secret.
+        // Report an error as for a write without a request id. Repeating this call is not safe, because it would
+        // generate another secret.
         let (key, secret, token) = created.await.map_err(status::keyed_write(""))?;
         Ok(Response::new(CreateApiKeyResponse {
             api_key: Some(message(&key, key.created)),

@@ -96,7 +96,7 @@ impl Attempts {
 type AttemptsPage = (Vec<Attempt>, Option<Vec<u8>>, Option<Timestamp>);
 
 impl Found {
-    /// Returns the page, or the error that names what does not exist.
+    /// Returns the page, or a not-found error if the requested destination or event does not exist.
     fn page(self, request: &ListAttemptsRequest) -> Result<AttemptsPage, ApiError> {
         match self {
             Self::Page {
@@ -196,7 +196,7 @@ impl Filter {
             if !event::may_have_gone(view, tenant.number, id)? {
                 return Ok(Found::NoEvent);
             }
-            // Attempts outlive their event, so search all of the tenant's attempts.
+            // The event may have been deleted. Its attempts can outlive it, so search all of the tenant's attempts.
             let filter = attempts::Filter {
                 event: Some(id.seq),
                 ..filter.clone()
@@ -240,7 +240,7 @@ fn size(record: &AttemptRecord) -> usize {
     record.attempt.observed.excerpt.len() + record.attempt.observed.detail.len() + 512
 }
 
-/// Converts records to messages with public ids; looks each delivery and destination up once.
+/// Converts attempt records to API messages with public ids. Each delivery and destination is looked up only once.
 fn messages(view: &dyn Read, records: &[AttemptRecord]) -> Result<Vec<Attempt>, StoreError> {
     let mut places: HashMap<DeliveryKey, u16> = HashMap::new();
     let mut names: HashMap<DestinationNo, String> = HashMap::new();
@@ -248,7 +248,8 @@ fn messages(view: &dyn Read, records: &[AttemptRecord]) -> Result<Vec<Attempt>, 
     for record in records {
         let key = record.attempt.delivery;
         if let std::collections::hash_map::Entry::Vacant(vacant) = places.entry(key) {
-            // An attempt outlives its delivery. Old records lack `place`, so it is read from the delivery.
+            // Prefer the `place` in the attempt's record, because an attempt can outlive its delivery. Old records lack
+            // the field, so for them it is read from the delivery.
             let place = match record.attempt.place {
                 Some(place) => place,
                 None => delivery::delivery(view, &key)?.map_or(0, |delivery| delivery.place),

@@ -40,7 +40,8 @@ pub(super) fn own_tenant<T>(request: &Request<T>) -> Option<TenantId> {
     request.extensions().get::<Caller>()?.tenant.clone()
 }
 
-/// Unwraps a request, and keeps its request id apart from those of earlier tenants with the caller's tenant's name.
+/// Unwraps a request. If the caller is limited to one tenant, this also scopes the request id, so that it cannot
+/// collide with an id used by a deleted tenant of the same name.
 pub(super) fn scoped<T>(
     operations: &Operations,
     request: Request<T>,

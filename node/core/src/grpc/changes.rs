@@ -44,7 +44,8 @@ impl changes_server::Changes for Changes {
 }
 
 impl Changes {
-    /// A caller who is limited to `own_tenant` gets no changes of earlier tenants with that name.
+    /// Returns a page of changes. A caller who is limited to `own_tenant` does not see the changes of deleted tenants
+    /// that had the same name.
     async fn list_page(
         &self,
         request: ListChangesRequest,
@@ -143,7 +144,7 @@ fn matches(request: &ListChangesRequest, change: &Change) -> bool {
         && (request.route.is_empty() || request.route == route)
 }
 
-/// Returns the changed destination and route; at least one of them is empty.
+/// Returns the ids of the destination and the route that a change affected. At least one of the two is empty.
 fn changed_objects(change: &Change) -> (&str, &str) {
     let object = change.details.object.as_str();
     match change.details.action {
@@ -185,7 +186,7 @@ fn changed_objects(change: &Change) -> (&str, &str) {
 /// Returns the changed member (0 if none) and the changed API key (empty if none).
 fn cluster_objects(change: &Change) -> (u64, String) {
     let object = &change.details.object;
-    // Only changes of the cluster have no tenant.
+    // Apart from changes to API keys, only changes to the cluster have no tenant. Their object is a node id.
     if matches!(
         change.details.action,
         Action::ApiKeyCreated | Action::ApiKeyRevoked
@@ -237,8 +238,9 @@ fn change_fact(fact: Action) -> ChangeFact {
     }
 }
 
-/// Returns a tag that is equal for all changes of one request. It does not reveal the request id: a repeat with
-/// that id would return a credential again. The HMAC uses the cluster's key, because short ids could be guessed.
+/// Returns a tag that is the same for all changes that one request made. The tag must not reveal the request id,
+/// because repeating the request with that id would return a credential again. The tag is therefore an HMAC with the
+/// cluster's key, since a plain hash of a short id could be guessed.
 fn request_tag(change: &Change, hash_key: u64) -> String {
     if change.request_id.is_empty() {
         return String::new();

@@ -143,7 +143,7 @@ impl Cluster {
             }
         }
         replica.init(members).await.map_err(not_formed)?;
-        // The cluster is formed: a later error must not deny that.
+        // The cluster has been formed at this point, so any later error must say that the change was applied.
         let view = replica.view();
         let row = query::cluster(&view).map_err(|error| applied_but(error.into()))?;
         let row = row.ok_or(ApiError::Unknown {
@@ -178,7 +178,7 @@ impl Cluster {
         }
         let mut response = ClusterStatusResponse {
             cluster: row.map(|row| name(row.cluster)).unwrap_or_default(),
-            // The last known leader is not reported until it confirms a majority.
+            // This is set below, and only if the leader has confirmed that a majority still follows it.
             leader_node: 0,
             term: here.term,
             committed_index: here.committed.0,
@@ -255,8 +255,8 @@ fn reported(
         addresses: Some(addresses(member.node, &member.addresses)),
         leader: member.node == leader,
         joining: !member.voter,
-        // A new leader does not know every member yet; a member that has not reported is known to be down once its
-        // lease must have expired.
+        // A new leader has not heard from every member yet. A member without a report is therefore shown as down only
+        // once its lease must have expired, and as unknown until then.
         live: member.lease_over.then_some(false),
         lag_entries: lag(0),
         shards_owned: shards.get(&member.node).copied().unwrap_or_default(),
@@ -268,7 +268,8 @@ fn reported(
         ..Member::default()
     };
     if let Some((report, ago)) = &member.report {
-        // A report makes a member live, with or without a lease: if clocks differ too far, no node gets one.
+        // A member with a recent report is live even if it has no lease, because no node gets a lease while the clocks
+        // differ too much.
         shown.live = Some(*ago < LEASE);
         shown.last_seen = convert::length(*ago);
         shown.applied_index = report.applied.0;
@@ -282,7 +283,8 @@ fn reported(
         shown.disk_reserve_bytes = report.disk.map(|disk| disk.reserve_bytes);
         let age = report.work.oldest_due_age;
         shown.oldest_due_age = convert::length(age).filter(|_| !age.is_zero());
-        // Counted from the last report: the leader never grants a longer lease, and none to a node that is behind.
+        // Estimate the remaining lease from the time of the member's last report. The leader never grants a longer
+        // lease than that, and grants no lease to a node that is behind.
         let lease = LEASE.saturating_sub(*ago);
         let holds = !member.lease_over && !report.behind && !lease.is_zero();
         shown.lease_remaining = convert::length(lease).filter(|_| holds);

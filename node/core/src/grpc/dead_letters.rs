@@ -38,7 +38,7 @@ use crate::operations::parse;
 use crate::operations::settings::validator::Validator;
 use crate::operations::status;
 
-/// Approximate bytes of a dead letter in a response, with a long detail.
+/// The approximate size in bytes of a dead letter in a response, assuming a long error message.
 const ROW_BYTES: usize = 1536;
 
 service!(

@@ -168,8 +168,9 @@ fn standing(number: i32) -> Result<Option<Standing>, ApiError> {
     })
 }
 
-/// Reads a page with one query, because each query must search for the bounds of its time range. A thousand deliveries
-/// are far smaller than the largest allowed response.
+/// Reads a whole page of deliveries with a single query, because every query must first search for the bounds of its
+/// time range. The page needs no size check, because a thousand deliveries are far smaller than the largest allowed
+/// response.
 fn page(
     view: &dyn Read,
     tenant: &Tenant,
@@ -188,7 +189,7 @@ fn page(
 
 type Messages = (Vec<v1::Delivery>, Option<Vec<u8>>);
 
-/// Converts deliveries to messages with public ids; looks each destination up once.
+/// Converts deliveries to API messages with public ids. Each destination is looked up only once.
 fn messages(view: &dyn Read, page: Page<Found>) -> Result<Messages, StoreError> {
     let mut names: HashMap<DestinationNo, String> = HashMap::new();
     let mut messages = Vec::with_capacity(page.rows.len());

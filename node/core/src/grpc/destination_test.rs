@@ -20,7 +20,7 @@ pub(super) async fn test(
     let destination = parse::id("destination", &request.destination)?;
     let freshness = match request.consistency {
         Some(_) => parse::freshness(request.consistency.as_ref())?,
-        // By default a test uses the latest settings: it usually follows a change.
+        // By default, read the latest settings, because a test usually follows a change to them.
         None => Freshness::Linearizable,
     };
     let event_type = match request.event_type.as_str() {

@@ -233,7 +233,8 @@ impl destinations_server::Destinations for Destinations {
 }
 
 impl Destinations {
-    /// Reads the destination's counters and owner after the write.
+    /// Builds the API message for a destination that was just written. Its counters and owner are read from a state
+    /// that includes the write.
     async fn with_counters(
         &self,
         tenant: &str,

@@ -113,7 +113,7 @@ impl Events {
         let tenant: TenantId = parse::id("tenant", &request.tenant)?;
         let id: EventId = parse::id("event", &request.event)?;
         let freshness = parse::freshness(request.consistency.as_ref())?;
-        // The state's clock advances only with writes, but the lease's clock keeps running.
+        // Take the current time from the lease, because the time stored in the state advances only with writes.
         let state_now = self.operations.replica().lease().state_now();
         let query = move |view: &dyn Read, tenant: &Tenant| input(view, tenant, id, state_now);
         let answered = self.operations.query_tenant(freshness, &tenant, query).await?;
@@ -131,7 +131,7 @@ impl Events {
     }
 }
 
-/// Whether an event can belong to a tenant: its id names its partition.
+/// Whether an event can belong to this tenant, which requires the partition in the event's id to be the tenant's.
 fn of_tenant(tenant: &Tenant, id: EventId) -> bool {
     Partition::of(&tenant.id) == id.partition
 }
@@ -149,7 +149,8 @@ fn not_found(id: EventId) -> ApiError {
     }
 }
 
-/// Returns the routes that routed an event, as they were then.
+/// Returns the tenant's routes, plus the earlier versions of any routes that have changed or been deleted since the
+/// event was routed.
 fn routes(
     view: &dyn Read,
     tenant: &Tenant,
@@ -164,7 +165,7 @@ fn routes(
     Ok(routes)
 }
 
-/// Reads everything that an explanation needs from one view.
+/// Reads the data for an event's explanation from a single view of the state.
 fn input(
     view: &dyn Read,
     tenant: &Tenant,

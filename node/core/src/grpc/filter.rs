@@ -11,7 +11,7 @@ use crate::convert;
 use crate::operations::error::ApiError;
 use crate::operations::parse;
 
-/// The largest status of HTTP, and of all other protocols here.
+/// The largest status code that a filter accepts. It covers HTTP and all other supported protocols.
 const STATUS_MAX: u32 = 999;
 
 /// Parses a cause; unspecified means any.
@@ -71,7 +71,7 @@ where
     }
 }
 
-/// Parses a time span; absent limits are open.
+/// Parses a time range. An omitted bound leaves that end of the range open.
 pub(super) fn span(
     since: Option<&Timestamp>,
     until: Option<&Timestamp>,
@@ -82,7 +82,7 @@ pub(super) fn span(
     )
 }
 
-/// Normalises the order for page tokens: unspecified equals the default.
+/// Replaces an unspecified sort order with the default, so that a page token is valid for both.
 pub(super) fn order(order: i32) -> i32 {
     match v1::Order::try_from(order) {
         Ok(v1::Order::Unspecified) => v1::Order::NewestFirst.into(),

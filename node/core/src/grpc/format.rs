@@ -49,7 +49,7 @@ fn newest(member: &MemberStatus) -> Option<u32> {
     (*ago < LEASE).then_some(report.format)
 }
 
-/// Returns why a member does not support a newer format, if it does not.
+/// Returns why a member prevents the data format from being raised, or `None` if it supports a newer format.
 fn outdated(member: &MemberStatus, present: u32) -> Option<Unfit> {
     let why = match newest(member) {
         Some(newest) if newest > present => return None,

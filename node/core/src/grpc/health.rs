@@ -30,17 +30,17 @@ use crate::grpc::{
 };
 use crate::readiness::Readiness;
 
-/// How often readiness is checked: well within a lease.
+/// How often readiness is checked. This is much shorter than a lease, so the loss of a lease is reported promptly.
 const INTERVAL: Duration = Duration::from_millis(100);
 
 /// What a service needs to serve.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Needs {
-    /// A majority: it writes, or needs the leader.
+    /// The service needs a majority of the nodes, because it writes or calls the leader.
     Quorum,
-    /// The cluster's state, which this node holds.
+    /// The service needs only this node's copy of the cluster's state.
     State,
-    /// Only this node.
+    /// The service needs only this node, and works without a cluster.
     Node,
 }
 
@@ -66,21 +66,21 @@ const SERVICES: [(&str, Needs); 16] = [
     (KindsServer::<kinds::Kinds>::NAME, Needs::Node),
     (ApiKeysServer::<api_keys::ApiKeys>::NAME, Needs::Quorum),
     (MaintenanceServer::<maintenance::Maintenance>::NAME, Needs::Quorum),
-    // It must serve before the cluster is formed, and while something is wrong.
+    // The cluster service must be available before the cluster is formed, and while the cluster is unhealthy.
     (ClusterServer::<cluster::Cluster>::NAME, Needs::Node),
     (NodesServer::<nodes::Nodes>::NAME, Needs::Node),
 ];
 
-/// What a node can serve.
+/// Which services a node can currently provide.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ServingLevel {
-    /// Everything.
+    /// All services are available.
     All,
-    /// What it can do without a quorum, from its own state.
+    /// Only the services that work from this node's own state, without a quorum, are available.
     NoQuorum,
-    /// What needs no state: the node belongs to no cluster yet.
+    /// The node belongs to no cluster yet, so only the services that need no state are available.
     NoCluster,
-    /// Nothing: callers should use other nodes.
+    /// No service is available, and callers should use other nodes.
     Nothing,
 }
 
@@ -115,14 +115,15 @@ pub(crate) struct Health {
 }
 
 impl Health {
-    /// Before `follow`, only services that need nothing but this node are serving.
+    /// Creates the health reporter. Until `follow` runs, only the services that work without a cluster are reported as
+    /// serving.
     pub(super) async fn new(reporter: HealthReporter) -> Self {
         let this = Self { reporter };
         this.report(ServingLevel::NoCluster).await;
         this
     }
 
-    /// Follows the node's readiness until it is dropped.
+    /// Keeps the reported health in line with the node's readiness, until the future is dropped.
     pub(crate) async fn follow(self, readiness: Readiness) {
         let mut tick = tokio::time::interval(INTERVAL);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -130,7 +131,7 @@ impl Health {
         loop {
             tick.tick().await;
             let (level, why) = ServingLevel::of(&readiness);
-            // Watchers get only changes.
+            // Report only changes, so that clients that watch the health get no redundant updates.
             if level == reported {
                 continue;
             }

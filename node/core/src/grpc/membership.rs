@@ -1,5 +1,5 @@
-//! Changes the members of a running cluster. A request is validated against the leader's view and then proposed. The
-//! steward task on the leader performs the change.
+//! Changes the members of a running cluster. A request is validated against the leader's view of the members and then
+//! proposed. A background task on the leader, the steward, then carries out the change.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +21,7 @@ use crate::operations::Operations;
 use crate::operations::error::{ApiError, FieldError};
 use crate::operations::settings::ANSWER_WITHIN;
 
-/// How often a change is checked again after a concurrent one.
+/// The maximum number of times that a membership change is validated and proposed if concurrent changes interfere.
 const ROUNDS: usize = 3;
 
 /// Changes the members; returns the token of a state with the change.
@@ -104,7 +104,7 @@ async fn check_addresses(
     }
 }
 
-/// The members as the leader sees them, and the requested ones.
+/// The current members as the leader sees them, and the membership changes that have been requested.
 struct Members {
     present: Vec<MemberStatus>,
     wishes: BTreeMap<NodeId, MemberWish>,
@@ -115,7 +115,7 @@ impl Members {
         self.wishes.get(&node).is_some_and(MemberWish::is_retired)
     }
 
-    /// Returns the current member that this node is to replace.
+    /// Returns the current member that `successor` is replacing, if there is one.
     fn replaced_by(&self, successor: NodeId) -> Option<NodeId> {
         let replaced = Some(Standing::Retired {
             successor: Some(successor),
@@ -136,7 +136,7 @@ impl Members {
         staying
     }
 
-    /// Whether the change was requested before.
+    /// Whether this change has already been requested, so that there is nothing to do.
     fn has(&self, change: &MemberChange) -> bool {
         let staying = self.staying();
         let stays = |node: &NodeId, addresses: &NodeAddresses| staying.get(node) == Some(addresses);
@@ -171,7 +171,8 @@ impl Members {
                     return Err(ApiError::invalid("member.node", self.no_member(*node)));
                 }
                 check_unique_addresses("member", *node, addresses, &staying)?;
-                // No member leaves, and the moved one has just responded.
+                // Skip the majority check. No member leaves, and the member with the new addresses is checked
+                // separately.
                 return Ok(());
             }
             MemberChange::Remove { node } => {
@@ -179,7 +180,8 @@ impl Members {
                     return Err(ApiError::invalid("node", self.no_member(*node)));
                 }
                 if let Some(replaced) = self.replaced_by(*node) {
-                    // The replaced member would still leave, without a successor.
+                    // Reject the removal of a successor. The member that it replaces would still leave, with no node to
+                    // take its place.
                     let why = format!(
                         "node {node} is replacing node {replaced}: replace node {replaced} with another \
                          node, or remove it first"
@@ -201,7 +203,7 @@ impl Members {
                         format!("node {node} is the member being replaced: give the new node a different id");
                     return Err(ApiError::invalid("successor.node", why));
                 }
-                // A new machine may reuse the addresses of the failed one.
+                // Remove the replaced member first, because its successor may reuse its addresses.
                 staying.remove(node);
                 self.check_joining("successor", *successor, addresses, &staying)?;
                 staying.insert(*successor, addresses.clone());
@@ -262,7 +264,8 @@ impl Members {
         newcomer: Option<NodeId>,
     ) -> Result<(), ApiError> {
         let silent = |member: &&MemberStatus| {
-            // A new leader does not know every member yet.
+            // A new leader has not heard from every member yet. A member without a report counts as unresponsive only
+            // once its lease has expired.
             let silent = member
                 .report
                 .as_ref()

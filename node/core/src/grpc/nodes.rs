@@ -74,7 +74,7 @@ impl Nodes {
         self.progress().await
     }
 
-    /// Reports what is still to be handed over, from this node's state.
+    /// Reports the shards and the leadership that this node has yet to hand over, according to its own state.
     async fn progress(&self) -> Result<DrainNodeResponse, ApiError> {
         let replica = self.operations.replica();
         let node = replica.node();
@@ -115,7 +115,7 @@ fn shards(count: usize) -> String {
     format!("{count} shard{s}")
 }
 
-/// Returns why a member cannot take over, if it cannot.
+/// Returns why a member cannot take over this node's work, or `None` if it can.
 fn unfit(member: &MemberStatus) -> Option<Unfit> {
     let why = match &member.report {
         Some((report, ago)) if *ago < LEASE => {

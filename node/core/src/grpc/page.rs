@@ -11,12 +11,14 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use crate::operations::error::ApiError;
 
-/// Version of the token's format; other versions are rejected.
+/// The version of the page token format. Tokens of other versions are rejected.
 const VERSION: u8 = 1;
-/// Approximate bytes of a page: even with one more row it stays below the 4 MiB limit of gRPC clients.
+/// The target size of a page in bytes. Even with one more row, a page stays below the 4 MiB message limit of gRPC
+/// clients.
 pub(super) const PAGE_BYTES_WANTED: usize = 2 * 1024 * 1024;
 
-/// Rows per read: a page of large responses is full long before a thousand rows.
+/// The number of rows fetched per read. A page is read in pieces, because large rows can fill it long before its row
+/// limit.
 const PIECE_ROWS: usize = 64;
 
 /// The requested page.
@@ -24,13 +26,14 @@ const PIECE_ROWS: usize = 64;
 pub(super) struct PageRequest {
     /// Largest number of rows.
     pub(super) rows: usize,
-    /// Where the previous page ended; only the list understands these bytes.
+    /// The position at which the previous page ended. Each list defines its own encoding of these bytes.
     pub(super) after: Option<Vec<u8>>,
     filter: u64,
 }
 
 impl PageRequest {
-    /// Parses size and token. `filter` is the list's name and every field that selects or orders rows.
+    /// Parses the page size and the page token. `filter` contains the list's name and every field that selects or
+    /// orders rows.
     pub(super) fn read(page_size: u32, page_token: &str, filter: &[&str]) -> Result<Self, ApiError> {
         let rows = match usize::try_from(page_size) {
             Ok(0) => limits::PAGE_DEFAULT,
@@ -39,7 +42,7 @@ impl PageRequest {
         };
         let mut text = String::new();
         for part in filter {
-            // Lengths distinguish filters whose joined parts are equal.
+            // Prefix each part with its length, so that different filters cannot join to the same string.
             text.push_str(&format!("{}:{part};", part.len()));
         }
         let filter = xxh3_64(text.as_bytes());
@@ -50,14 +53,15 @@ impl PageRequest {
         Ok(Self { rows, after, filter })
     }
 
-    /// Parses size and token; `filter` is the whole request without paging and consistency.
+    /// Parses the page size and the page token. `filter` is the list request with its paging and consistency fields
+    /// cleared.
     pub(super) fn of<R: Message>(
         page_size: u32,
         page_token: &str,
         name: &str,
         filter: &R,
     ) -> Result<Self, ApiError> {
-        // Unset fields leave no bytes, so tokens stay valid when fields are added.
+        // Protobuf does not encode unset fields, so page tokens stay valid when new fields are added to the request.
         let filter = URL_SAFE_NO_PAD.encode(filter.encode_to_vec());
         Self::read(page_size, page_token, &[name, &filter])
     }
@@ -87,8 +91,8 @@ fn open(token: &str, filter: u64) -> Option<Vec<u8>> {
     (*version == VERSION && *sum == check(filter, after)).then(|| after.to_vec())
 }
 
-/// A checksum of filter and position. It detects mistakes; forging one reveals nothing that the list would not
-/// show.
+/// Returns a checksum of a page token's filter and position. The checksum only detects mistakes. It need not prevent
+/// forgery, because a forged token reveals nothing that the list would not show anyway.
 fn check(filter: u64, after: &[u8]) -> [u8; 8] {
     xxh3_64_with_seed(after, filter).to_be_bytes()
 }
@@ -122,7 +126,8 @@ pub(super) fn read_page<T>(
     }
 }
 
-/// Cuts rows to a page's size and bytes, and returns whether there are more. Keeps at least one row, however large.
+/// Truncates `rows` to the row and byte limits of a page, and returns whether any rows were left out. The first row is
+/// always kept, however large it is.
 pub(super) fn fit_page<T>(mut rows: Vec<T>, count: usize, bytes: impl Fn(&T) -> usize) -> (Vec<T>, bool) {
     let mut keep = 0;
     let mut so_far = 0;

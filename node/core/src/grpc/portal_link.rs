@@ -12,9 +12,9 @@ use crate::operations::error::ApiError;
 use crate::operations::parse;
 
 const TTL_DEFAULT: Span = Span::from_secs(3600);
-/// A single session cannot be revoked, so its lifetime is limited.
+/// The maximum lifetime of a portal session. It is limited because an individual session cannot be revoked.
 const TTL_MAX: Span = Span::from_secs(24 * 3600);
-/// All origins must fit into one cookie.
+/// The maximum number of origins that may embed the portal. All of them must fit in one cookie.
 const ORIGINS_MAX: usize = 8;
 
 /// Creates a link that is signed with the caller's key.

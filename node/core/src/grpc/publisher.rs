@@ -101,7 +101,7 @@ impl Publisher {
     }
 }
 
-/// Checks a batch as a whole; each event is checked later.
+/// Checks the number of events in a batch and their total size. The individual events are validated later.
 fn check_batch(events: &[NewEvent]) -> Result<(), ApiError> {
     let max = limits::PUBLISH_BATCH_EVENTS_MAX;
     if events.is_empty() || events.len() > max {

@@ -153,7 +153,7 @@ impl Routes {
             .operations
             .query_tenant(freshness, &tenant, config::routes)
             .await?;
-        // A tenant has few enough routes to read them all.
+        // A tenant has few routes, so all of them are read and then paginated in memory.
         let after = page_request.after_text()?.unwrap_or_default();
         let rest: Vec<route::Route> = answered
             .value

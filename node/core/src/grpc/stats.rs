@@ -42,7 +42,7 @@ impl stats_server::Stats for Stats {
     }
 }
 
-/// The names that identify a row.
+/// The tenant, destination and destination type that identify a row of statistics.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Names {
     tenant: String,
@@ -153,7 +153,7 @@ impl Wanted {
                 "statistics are only kept for the last 30 days",
             ));
         }
-        // The response reports the range that was counted: whole minutes that are still retained.
+        // Adjust the time range to whole minutes that are still retained. The response reports this adjusted range.
         let minute = Span::from_secs(60).0;
         let since = Timestamp(since.max(kept).0 / minute * minute);
         let until = Timestamp(until.0.div_ceil(minute).saturating_mul(minute)).min(until.max(now));
@@ -177,7 +177,7 @@ impl Wanted {
             destination,
             kind: request.kind.clone(),
             by: request.by(),
-            // No older counters exist.
+            // Do not start before the retention period, because no older counters exist.
             since: since.max(until.min(now).minus(limits::MINUTES_KEPT.plus(Span::HOUR))),
             until,
             every,
@@ -222,7 +222,7 @@ impl Wanted {
         self.group(view, sums)
     }
 
-    /// Returns the start of the row that contains a minute.
+    /// Returns the start of the reporting interval that contains `minute`.
     fn begins(&self, minute: Timestamp) -> Timestamp {
         let first = Timestamp(self.since.0 / MINUTE.0 * MINUTE.0);
         match self.every {
@@ -277,7 +277,7 @@ impl Wanted {
     }
 }
 
-/// The names under which a destination is, or was, known.
+/// Looks up the tenant id, destination id and type of a destination, which may have been deleted.
 fn names(
     view: &dyn Read,
     (partition, tenant, destination): (Partition, TenantNo, DestinationNo),

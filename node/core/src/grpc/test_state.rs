@@ -28,7 +28,7 @@ const HOOK: DestinationNo = DestinationNo(1);
 
 pub(super) struct State {
     pub(super) store: MemoryStore,
-    /// Advances by a second with every command.
+    /// The state's clock, which advances by one second with every command.
     pub(super) time: Timestamp,
     index: u64,
 }

@@ -20,7 +20,7 @@ use crate::operations::status;
 
 const NDJSON: &str = "application/x-ndjson";
 
-/// Publishes all events of the body, or none if one of them cannot be read.
+/// Publishes the events in the body. If any event cannot be parsed, nothing is published.
 pub(super) async fn publish(
     operations: &HttpApi,
     tenant: &str,
@@ -85,7 +85,8 @@ pub(super) fn read(tenant: &str, key: Option<&str>, body: &[u8]) -> Result<Vec<N
     }
 }
 
-/// Checks a batch before its events are parsed. Each event gets a copy of the tenant.
+/// Checks the number of events and the length of the tenant id before a batch is parsed. This limits memory use,
+/// because each event gets its own copy of the tenant id.
 pub(super) fn check_size(tenant: &str, events: usize) -> Result<(), Problem> {
     let max = limits::PUBLISH_BATCH_EVENTS_MAX;
     if events > max {
@@ -107,7 +108,7 @@ fn check_length(field: &str, text: &str, max: usize) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Returns the same error as the service would.
+/// Returns the error for an invalid field, in the same form as the gRPC service would.
 fn invalid(field: &str, why: String) -> Problem {
     Problem::of(&status::write(ApiError::invalid(field, why)))
 }

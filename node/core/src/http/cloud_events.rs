@@ -16,11 +16,11 @@ use crate::http::batch;
 use crate::http::problem::Problem;
 use crate::http::publish::{JSON, moment};
 
-/// Attributes of a CloudEvent.
+/// The names of CloudEvent attributes.
 const VERSION: &str = "specversion";
 const ENCODING: &str = "datacontentencoding";
 
-/// A CloudEvent's fields, as they are written.
+/// A CloudEvent's fields, each with its unparsed JSON value.
 pub(super) type CloudEvent = BTreeMap<String, Box<RawValue>>;
 
 /// Parses the fields of a CloudEvent.
@@ -112,8 +112,8 @@ fn is_json(content_type: &str) -> bool {
     media.ends_with("/json") || media.ends_with("+json")
 }
 
-/// Builds the event. `source` and `id` form the idempotency key, and anything without its own field becomes an
-/// attribute.
+/// Builds an event from a CloudEvent's attributes. `source` and `id` form the idempotency key. CloudEvent attributes
+/// that have no matching event field become attributes of the event.
 fn of_context(
     mut context: BTreeMap<String, String>,
     content_type: String,
@@ -221,7 +221,7 @@ mod tests {
         };
         let encoded = r#""datacontentencoding":"Base64","datacontenttype":"application/json","data":"eyJh\r\nIjoxfQ==""#;
 
-        // The source is an attribute, too.
+        // The one remaining attribute is `source`.
         assert_eq!(taken("0.3", encoded).unwrap(), (r#"{"a":1}"#.into(), 1));
         let (payload, attributes) = taken("1.0", encoded).unwrap();
         assert_eq!((&payload[..6], attributes), (&b"\"eyJh\\"[..], 2));

@@ -10,9 +10,9 @@ use bytes::Bytes;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 
-/// Shorter responses fit into one packet, compressed or not.
+/// Responses shorter than this are not compressed, because they fit in one packet anyway.
 const BYTES_MIN: u64 = 1400;
-/// Longer responses are compressed on a blocking thread, so that they do not delay other calls.
+/// Responses of at least this size are compressed on a blocking thread, so that they do not delay other calls.
 const BYTES_AT_ONCE_MAX: usize = 64 * 1024;
 
 /// Whether a request accepts gzip (RFC 9110, 12.5.3).

@@ -15,7 +15,7 @@ fn members(count: usize) -> String {
     (0..count).map(|number| format!("\"{number:x}\":\"\",")).collect()
 }
 
-/// Requires that an error is short, however long the input that it quotes.
+/// Asserts that an error response is short, however long the input that it quotes.
 fn checked<T>(result: Result<T, Problem>) -> Option<T> {
     let check = |problem: Problem| assert!(problem.into_http().body().len() < 20_000);
     result.map_err(check).ok()
@@ -35,7 +35,7 @@ fn any_json_body_is_parsed_within_limits() {
 
 #[test]
 fn any_batch_of_lines_is_parsed_within_limits() {
-    // The tenant and the key are copied into each event.
+    // Include a long tenant id and a long idempotency key, because both are copied into each event.
     let samples = [
         format!("acme key {LINE}{LINE}"),
         format!("acme key [{LINE},{LINE}]"),
@@ -100,7 +100,7 @@ fn any_query_and_headers_of_an_event_are_parsed_within_limits() {
     Fuzzer::new(samples).memory(128 * 1024, 48).run_text(|head| {
         let mut lines = head.lines();
         let request = axum::http::Request::post(lines.next().unwrap_or_default());
-        // The server accepts 100 headers.
+        // The server accepts at most 100 headers, so the test passes no more.
         let headers = lines.filter_map(|line| line.split_once(':')).take(100);
         let request = headers.fold(request, |request, (name, value)| request.header(name, value));
         let Ok((parts, ())) = request.body(()).map(axum::http::Request::into_parts) else {

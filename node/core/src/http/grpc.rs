@@ -40,7 +40,7 @@ pub(crate) async fn call(
             headers.insert(name, value.clone());
         }
     }
-    // These hold the client's connection and address, and its admission if it has one.
+    // Copy the extensions, which hold the client's connection and address, and the result of any earlier authorization.
     request.extensions_mut().clone_from(&from.extensions);
     if let Some(session) = session {
         request.extensions_mut().insert(session);

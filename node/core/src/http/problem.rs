@@ -12,7 +12,7 @@ use tonic_types::StatusExt as _;
 use crate::operations::error::ApiError;
 use crate::operations::status::{self, FIELD_BYTES_MAX, MESSAGE_BYTES_MAX, TEXT_BYTES_MAX, clip};
 
-/// An error.
+/// An error response of the HTTP API.
 #[derive(Debug)]
 pub(crate) struct Problem(Box<Content>);
 
@@ -28,7 +28,7 @@ struct Content {
     /// Whether a write took effect, if that is not obvious: `no` or `unknown`.
     #[serde(skip_serializing_if = "Option::is_none")]
     accepted: Option<String>,
-    /// In seconds.
+    /// The value of the `Retry-After` header, in seconds.
     #[serde(skip)]
     retry_after: Option<u64>,
 }
@@ -100,7 +100,8 @@ impl Problem {
         Self::invalid(&field, &why)
     }
 
-    /// Creates the error for a body that could not be read. HTTP has dedicated statuses for two of these errors.
+    /// Creates the error for a body that could not be read. A body that is too large or too slow gets its dedicated
+    /// HTTP status, 413 or 408.
     pub(crate) fn of_body(error: ApiError) -> Self {
         let status = status::write(error.clone());
         let (code, reason) = if let ApiError::RequestTooLarge { .. } = error {

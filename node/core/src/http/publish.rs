@@ -126,7 +126,8 @@ pub(super) fn plain(
     let mut event = NewEvent::default();
     let mut named = BTreeSet::new();
     for (name, value) in form_urlencoded::parse(query) {
-        // An attribute has two spellings.
+        // An attribute can be written as `attribute[NAME]` or `attribute.NAME`. Normalize the spelling to detect
+        // duplicates.
         let spelled = attribute(&name).map_or_else(|| name.to_string(), |name| format!("attribute[{name}]"));
         if !named.insert(spelled) {
             return Err(Problem::invalid(&name, "must not be given more than once"));
@@ -153,7 +154,7 @@ pub(super) fn plain(
     if event.event_type.is_empty() {
         return Err(Problem::invalid("type", "required, such as ?type=order.paid"));
     }
-    // `curl -d` labels every body as a form.
+    // Treat the form content type like a missing one, because `curl -d` sends it for every body.
     let is_unsaid = matches!(media, "" | FORM);
     let is_json = || serde_json::from_slice::<&RawValue>(&body).is_ok();
     event.content_type = match is_unsaid {

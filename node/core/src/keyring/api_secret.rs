@@ -39,7 +39,7 @@ impl Secret {
         })
     }
 
-    /// The id of its key.
+    /// Returns the id of the API key that this secret belongs to.
     pub(crate) fn id(&self) -> &ApiKeyId {
         &self.id
     }
@@ -49,7 +49,8 @@ impl Secret {
         &self.text
     }
 
-    /// Returns the hash that is stored. A 192-bit random secret cannot be brute-forced, so one round is enough.
+    /// Returns the hash that is stored in place of the secret. A 192-bit random secret cannot be brute-forced, so a
+    /// single round of hashing is enough.
     pub(crate) fn hash(&self) -> u128 {
         hash(&self.text)
     }
@@ -60,7 +61,7 @@ impl Secret {
     }
 }
 
-/// The hash of a key's text.
+/// Returns the hash of an API key's secret.
 pub(crate) fn hash(text: &str) -> u128 {
     let digest = Sha256::digest(text.as_bytes());
     u128::from_be_bytes(digest.first_chunk().copied().unwrap_or_default())

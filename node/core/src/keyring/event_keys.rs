@@ -8,7 +8,8 @@ use pushrail_model::shard::Partition;
 use super::{Keyring, Locked};
 
 impl Keyring {
-    /// Seals an event's key. Invariant: unlike a credential, it is never stored unencrypted.
+    /// Encrypts a private event's key.
+    /// Invariant: unlike a credential, an event's key is never stored unencrypted.
     pub(crate) fn seal_event_key(
         &self,
         tenant: (Partition, TenantNo),
@@ -20,7 +21,7 @@ impl Keyring {
         self.seal_for(owner(tenant).as_bytes(), &key.0)
     }
 
-    /// Opens an event's key.
+    /// Decrypts a private event's key.
     pub(crate) fn open_event_key(
         &self,
         tenant: (Partition, TenantNo),
@@ -34,7 +35,7 @@ impl Keyring {
             .map_err(|_| Locked::Refused { key: String::new() })
     }
 
-    /// Whether the keyring has other keys besides the one that seals.
+    /// Whether the keyring has older keys in addition to the one that it encrypts with.
     pub(crate) fn is_rotating(&self) -> bool {
         self.keys.len() > 1
     }

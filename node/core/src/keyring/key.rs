@@ -8,11 +8,12 @@ use sha2::{Digest as _, Sha256};
 
 use super::NONCE_BYTES;
 
-/// Largest id in bytes: it precedes every sealed credential.
+/// The maximum length of a key's id in bytes. The id is kept short because it is stored with every encrypted
+/// credential.
 const ID_BYTES_MAX: usize = 32;
-/// Bytes of a key.
+/// The length of a key in bytes.
 pub(super) const KEY_BYTES: usize = 32;
-/// The input of a key's fingerprint.
+/// The constant from which a key's fingerprint is computed.
 const FINGERPRINT: &[u8] = b"pushrail key fingerprint 1";
 const FINGERPRINT_BYTES: usize = 4;
 /// The separator between a key's id and its fingerprint. No id contains it.
@@ -22,11 +23,11 @@ const MARK: char = '.';
 pub(super) struct Key {
     /// The id that the operator chose.
     pub(super) id: String,
-    /// The id and a fingerprint, as they precede sealed data. This distinguishes different keys that got the same
-    /// id on two nodes.
+    /// The key's id followed by its fingerprint. This name is stored in front of encrypted data. The fingerprint
+    /// distinguishes different keys that were given the same id on two nodes.
     pub(super) name: String,
     pub(super) cipher: XChaCha20Poly1305,
-    /// Derived from the key, for the signatures of the console's sessions.
+    /// A secret that is derived from the key and used to sign console sessions.
     pub(super) session_secret: u128,
 }
 
@@ -48,8 +49,8 @@ pub(super) fn read(entry: &str) -> Option<Key> {
     })
 }
 
-/// Returns digits that distinguish keys and reveal nothing else: the tag of an empty message, with a nonce that no
-/// credential has.
+/// Returns hex digits that distinguish keys without revealing anything else about them. The digits come from the
+/// authentication tag of an empty message, encrypted with a nonce that no credential uses.
 fn fingerprint(cipher: &XChaCha20Poly1305) -> Option<String> {
     let nothing = Payload {
         msg: &[],
@@ -63,7 +64,7 @@ fn fingerprint(cipher: &XChaCha20Poly1305) -> Option<String> {
     Some(digits.collect())
 }
 
-/// Returns the id in a name.
+/// Returns the id part of a key's name, without the fingerprint.
 pub(super) fn id_of(name: &str) -> &str {
     name.split_once(MARK).map_or(name, |(id, _)| id)
 }

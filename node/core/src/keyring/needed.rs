@@ -12,7 +12,7 @@ use super::{Keyring, name_of};
 /// Rows per read.
 const PAGE: usize = 1000;
 
-/// Returns the names of the keys that seal credentials or the keys of private events.
+/// Returns the names of the keys that encrypt the stored credentials and the keys of private events.
 pub fn needed_keys(view: &dyn Read) -> Result<BTreeSet<String>, StoreError> {
     let mut names = BTreeSet::new();
     let mut note = |sealed: &Bytes| names.extend(name_of(sealed).map(str::to_owned));

@@ -16,16 +16,16 @@ use crate::telemetry::LOG_LINES_DROPPED_TOTAL;
 /// The type of a metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MetricType {
-    /// Only rises.
+    /// A value that only increases.
     Counter,
-    /// Rises and falls.
+    /// A value that can increase and decrease.
     Gauge,
     /// Counts observations by size.
     Histogram,
 }
 
 impl MetricType {
-    /// Its name on the page.
+    /// Returns the type's name in `node/docs/metrics.md`.
     pub fn name(self) -> &'static str {
         match self {
             Self::Counter => "counter",
@@ -38,13 +38,13 @@ impl MetricType {
 /// A metric.
 #[derive(Clone, Copy, Debug)]
 pub struct Metric {
-    /// Its name.
+    /// The metric's name.
     pub name: &'static str,
-    /// Its type.
+    /// The metric's type.
     pub metric_type: MetricType,
-    /// Its labels, all from closed sets.
+    /// The metric's label names. Each label has a bounded set of values.
     pub labels: &'static [&'static str],
-    /// Its description.
+    /// The metric's description.
     pub what: &'static str,
 }
 
@@ -62,7 +62,7 @@ const fn metric(
     }
 }
 
-/// All metrics, in the order of the page.
+/// All metrics, in the order of `node/docs/metrics.md`.
 pub const ALL: &[Metric] = &[
     metric(
         DELIVERIES_TOTAL,

@@ -53,7 +53,7 @@ fn rows() -> Vec<String> {
         .collect()
 }
 
-/// The page with the table as it is now.
+/// Returns the documentation page with its table of metrics regenerated.
 fn updated(page: &str) -> String {
     let mut lines: Vec<String> = Vec::new();
     for line in page.lines() {

@@ -24,7 +24,8 @@ use crate::operations::settings::removed_since;
 #[derive(Clone, Debug)]
 pub(crate) struct NamedJob {
     pub(crate) job: Job,
-    /// Empty if the destination was removed, or if the job covers the whole tenant.
+    /// The id of the job's destination. It is empty if the destination was deleted, or if the job covers the whole
+    /// tenant.
     pub(crate) destination: String,
     /// The destination that a job over all destinations is currently processing.
     pub(crate) present_destination: String,
@@ -87,9 +88,9 @@ impl Operations {
         Ok((answers, proposed.token))
     }
 
-    /// Returns the keys of the deliveries. Events never move, so this node's state or the leader's knows them. There is
-    /// one key for each id, in order, and a repeated request gets the same keys. An unknown delivery gets the
-    /// destination 0, which does not exist.
+    /// Returns the storage key of each delivery id, in order. If this node does not know a delivery, the read is
+    /// repeated linearizably. A delivery's key never changes, so a repeated request gets the same keys. An unknown
+    /// delivery gets a key with destination number 0, which no destination has.
     pub(crate) async fn delivery_keys(
         &self,
         tenant: &TenantId,

@@ -32,11 +32,12 @@ use tracing::debug;
 use crate::operations::Operations;
 use crate::operations::error::{ApiError, ObjectType};
 
-/// Concurrent tests on one node, each of which holds a connection. One tenant gets at most half.
+/// The maximum number of concurrent destination tests on one node. Each test holds a connection. One tenant gets at
+/// most half.
 const TESTS_MAX: usize = 32;
 /// The maximum number of times that a test is sent if its driver process is replaced, or no spare process is free.
 const TRIES_MAX: usize = 5;
-/// Prefix of a test event's id; no other event has it.
+/// The prefix of a test event's id. No real event's id has this prefix.
 const ID_PREFIX: &str = "test_";
 /// Type of a test event, unless the caller names one.
 const EVENT_TYPE: &str = "pushrail.test";
@@ -48,7 +49,7 @@ pub(crate) struct DestinationTester {
 }
 
 impl DestinationTester {
-    /// Uses the node's time limit for an attempt.
+    /// Creates a tester whose requests have the same timeout as the node's attempts.
     pub(crate) fn new(attempt_timeout: Duration) -> Self {
         Self {
             attempt_timeout,
@@ -67,7 +68,8 @@ struct TestEvent<'a> {
 pub(crate) struct TestResult {
     /// The test event's id, as sent to the receiver.
     pub(crate) event_id: String,
-    /// The request; `None` if the destination type cannot show it, or if its settings could not be opened.
+    /// The request that was sent. It is `None` if the destination type cannot show its requests, or if the adapter
+    /// rejected the settings.
     pub(crate) request: Option<ShownRequest>,
     /// The response.
     pub(crate) reply: Reply,
@@ -75,7 +77,7 @@ pub(crate) struct TestResult {
     pub(crate) outcome: Outcome,
     /// How long the request took.
     pub(crate) took: Span,
-    /// The state that the destination was read from.
+    /// The consistency token of the state that the destination was read from.
     pub(crate) token: Token,
 }
 
@@ -107,7 +109,8 @@ impl Operations {
             object_type: ObjectType::Destination,
             id: id.to_string(),
         })?;
-        // Order: after the read, because an empty node may have received a restored state during it.
+        // Order: check this after the read, because an empty node may have received a restored cluster's state during
+        // the read.
         if self.replica().awaits_resume() {
             return Err(ApiError::Restored);
         }
@@ -145,8 +148,9 @@ impl Operations {
         })
     }
 
-    /// Makes the owner send at full speed again. Any change to a destination has that effect, so this replaces the
-    /// credential with itself. If the command is lost, the next successful probe has the same effect.
+    /// Makes the owner of a failing destination's shard send at full speed again. Any change to a destination has that
+    /// effect, so this proposes to replace the credential with itself. If the command is lost, the next successful
+    /// attempt has the same effect.
     fn end_pauses(&self, (partition, tenant): (Partition, TenantNo), destination: &Destination) {
         let same = Rewrap {
             partition,
@@ -176,7 +180,8 @@ impl Operations {
     ) -> (Option<ShownRequest>, Reply, Span) {
         let adapter = registry::adapter(&spec.kind);
         let signs = adapter.is_some_and(|adapter| adapter.spec().family == Family::Webhooks);
-        // For other types, a previous credential would hide that the current one is rejected.
+        // Only webhooks keep their previous credentials, which they use for signing. With other types, falling back to
+        // a previous credential would hide that the current one is rejected.
         let previous = if signs { previous } else { Vec::new() };
         let link = match registry::open_with(&spec, &previous, self.net()) {
             Ok(link) => link,
@@ -185,7 +190,7 @@ impl Operations {
         let details = Details::default();
         let dispatch = Dispatch {
             event_id: event.id.to_owned(),
-            // A placeholder: no destination type sends it to a receiver.
+            // This delivery id is a placeholder. No destination type sends it to the receiver.
             delivery: DeliveryId {
                 event: EventId {
                     partition: Partition::default(),

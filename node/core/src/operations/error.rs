@@ -10,9 +10,9 @@ use pushrail_raft::error::{ProposeError, ReadError, Unfit};
 /// An invalid field.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct FieldError {
-    /// Its path in the request.
+    /// The field's path in the request.
     pub(crate) field: String,
-    /// Why it is invalid.
+    /// Why the field is invalid.
     pub(crate) why: String,
 }
 
@@ -46,7 +46,7 @@ pub(crate) enum ObjectType {
 }
 
 impl ObjectType {
-    /// Its name in messages.
+    /// Returns the object type's name in error messages.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Tenant => "tenant",
@@ -61,7 +61,7 @@ impl ObjectType {
         }
     }
 
-    /// Finds the type by the name that the state uses.
+    /// Finds the object type that has this name in the state machine's rejections.
     fn of(word: &str) -> Option<Self> {
         let all = [
             Self::Tenant,
@@ -136,9 +136,9 @@ pub(crate) enum ApiError {
     Unknown { why: String },
     /// The change was applied, but could not be read back.
     ReadBackFailed { why: String },
-    /// The tenant's routes changed in every round.
+    /// The tenant's routes changed every time that the event was routed, so it was not accepted.
     RoutingUnsettled,
-    /// The change was applied, but the shard's owner has not confirmed that it uses it.
+    /// The change was applied, but the shard's owner has not yet confirmed that it is using the new settings.
     FencePending { why: String },
     /// No leader confirmed the read.
     NoLeader { why: String },
@@ -166,7 +166,7 @@ pub(crate) enum ApiError {
     NotAllowed { key: String, why: &'static str },
     /// The caller's API key is limited to one tenant, and the request is for another tenant or for several.
     ForeignTenant { own: String },
-    /// This node cannot tell which API keys were revoked.
+    /// This node holds no lease, so it cannot tell whether an API key was revoked.
     KeysUnconfirmed,
     /// The node is shutting down.
     Stopping,
@@ -221,7 +221,8 @@ impl ApiError {
     }
 }
 
-/// Describes a limit that was reached. The state machine stores `what`, so it can only be reworded here.
+/// Describes a limit that was reached. The wording of `what` is stored in the replicated state and must not change, so
+/// this function maps it to a clearer message.
 pub(super) fn describe_limit(what: &str, limit: u64) -> String {
     let rule = match what {
         "destinations of a tenant" => format!("a tenant can have at most {limit} destinations"),
@@ -240,7 +241,8 @@ pub(super) fn describe_limit(what: &str, limit: u64) -> String {
     format!("limit reached: {rule}")
 }
 
-/// Creates the error of a change that was applied but could not be read back. It must never say *not accepted*.
+/// Creates the error for a change that was applied but could not be read back. This error must never tell the caller
+/// that the change was not accepted.
 pub(crate) fn applied_but(error: ApiError) -> ApiError {
     ApiError::ReadBackFailed { why: error.cause() }
 }

@@ -15,7 +15,7 @@ use crate::operations::log::Log;
 use crate::operations::prepare::Prepared;
 use crate::operations::routing::{Filtered, Routing};
 
-/// Events with their filters, and the indexes of these events.
+/// One tenant's events: their positions in the caller's list, and each event with its filters.
 type Group = (Vec<usize>, Vec<(ScriptEvent, Vec<Arc<str>>)>);
 
 /// Returns the filter results for each event, in order. An error means that this node could not run them.
@@ -41,7 +41,8 @@ pub(super) async fn evaluate(
         }
     }
     let calls = groups.into_iter().map(|(tenant, (places, group))| async move {
-        // Events come back from the child a few at a time, and would otherwise travel in many small batches.
+        // Tell the replica that proposals are coming. The script process returns results a few at a time, so the events
+        // would otherwise be proposed in many small batches.
         let _announcement = log.announce();
         let answers = timeout_at(until, scripts.filter(tenant, group)).await;
         places.into_iter().zip(answers.unwrap_or_default())
@@ -51,7 +52,7 @@ pub(super) async fn evaluate(
         let answers = answers.into_iter().map(|answer| match answer {
             Ok(passes) => Ok(Ok(passes)),
             Err(ScriptError::Unavailable(why)) => Err(ApiError::NotAccepted { why }),
-            // The message may quote the private payload.
+            // For a private event, keep only the summary of the error, because the full message may quote the payload.
             Err(ScriptError::Failed { what, .. }) if is_private => Ok(Err(what)),
             Err(error) => Ok(Err(error.to_string())),
         });

@@ -1,6 +1,7 @@
-//! Waits for new entries to be applied, on behalf of callers that follow a list.
+//! Waits for new log entries to be applied, on behalf of callers that long-poll a list of events or attempts.
 //!
-//! Invariant: a caller never waits on a node that cannot receive new entries, because another node could serve it.
+//! Invariant: a caller never waits on a node that cannot receive new entries, because another node could serve the
+//! call.
 
 use std::time::Duration;
 
@@ -12,13 +13,16 @@ use tokio::time::{Instant, sleep_until};
 use crate::operations::Operations;
 use crate::operations::error::ApiError;
 
-/// Long polls on one node, each of which reads the state repeatedly. One tenant gets at most half.
+/// The maximum number of concurrent long polls on one node. Each of them reads the state repeatedly. One tenant gets at
+/// most half.
 pub(crate) const FOLLOWERS_MAX: usize = 512;
-/// The minimum time between a call's polls. Writes of other tenants also wake the call.
+/// The minimum time between two reads of a long poll. A minimum is needed because the writes of other tenants also wake
+/// the call.
 const LOOK_PAUSE: Duration = Duration::from_millis(50);
 /// The maximum time between polls, so that a call soon notices if this node is stopping or falling behind.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
-/// A node whose state is older than this is considered disconnected from its cluster. It is one lease plus a margin.
+/// A node whose state is older than this is considered disconnected from its cluster. The value is one lease period
+/// plus a margin.
 const AGE_MAX: Duration = Duration::from_secs(3);
 
 impl Operations {
@@ -50,7 +54,7 @@ impl Operations {
     }
 }
 
-/// Fails if the state is too old to wait on.
+/// Fails if this node's state is so stale that a long poll should move to another node.
 pub(crate) fn check_age(age: Option<Duration>) -> Result<(), ApiError> {
     match age {
         Some(age) if age <= AGE_MAX => Ok(()),

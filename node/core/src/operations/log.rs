@@ -19,7 +19,7 @@ pub(crate) trait Log: Sync {
     /// This node's current state.
     fn view(&self) -> Self::View;
 
-    /// The state's time, as far as this node knows.
+    /// Returns this node's estimate of the current time on the replicated state's clock.
     fn now(&self) -> Timestamp;
 
     /// Signals that a command is about to be proposed. The signal lasts until the result is dropped.
@@ -55,7 +55,7 @@ impl Log for Replica {
     }
 
     async fn propose(&self, command: Command) -> Result<Proposed, ProposeError> {
-        // Boxed: the futures of replication are large, and the compiler would lay them out inside every caller.
+        // Box the future, because it is large and would otherwise increase the size of every caller's future.
         Box::pin(Self::propose(self, command)).await
     }
 

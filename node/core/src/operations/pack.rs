@@ -9,9 +9,9 @@ use pushrail_model::event::NewEvent;
 use pushrail_model::limits;
 use pushrail_model::shard::Partition;
 
-/// Bytes of an event besides its payload and decisions: names, hashes, framing.
+/// The estimated size of an event apart from its payload and routing decisions. It covers names, hashes and framing.
 const ENVELOPE_BYTES: usize = 512;
-/// Bytes of a private event's key with its recipients, at most.
+/// The maximum size of a private event's key, including its recipients.
 const WORKING_KEY_BYTES: usize = 640;
 /// Bytes of one routing decision.
 const DECISION_BYTES: usize = 12;
@@ -26,7 +26,7 @@ struct Load {
 /// One command and the positions of its events.
 #[derive(Debug)]
 pub(crate) struct Packed {
-    /// Positions of its events in the caller's list, in order.
+    /// The positions of the command's events in the caller's list, in order.
     pub(crate) places: Vec<usize>,
     /// The command.
     pub(crate) command: AcceptEvents,

@@ -18,7 +18,7 @@ use crate::operations::settings::validator::too_long;
 
 /// The default content type of an event.
 const CONTENT_TYPE_DEFAULT: &str = "application/json";
-/// Characters of an invalid content type that the error shows.
+/// The maximum number of characters of an invalid content type that the error message quotes.
 const SHOWN_MAX: usize = 64;
 
 /// An event whose fields are all valid.
@@ -62,7 +62,8 @@ pub(crate) fn prepare(
     } else {
         incoming.content_type
     };
-    // It becomes an HTTP header: a line break could forge other headers.
+    // Allow only printable characters. The content type becomes an HTTP header, in which a line break could inject
+    // other headers.
     let visible = |byte: u8| (b' '..=b'~').contains(&byte);
     // HTTP/2 receivers reject a leading or trailing space as malformed (RFC 9113 section 8.2.1).
     let bare = content_type.trim_matches(' ') == content_type;
@@ -115,9 +116,9 @@ pub(crate) fn prepare(
     })
 }
 
-/// Hashes the fields that determine whether two events have the same content. The length of each part precedes it, so
-/// that different contents never produce the same input. Optional fields are hashed only if the event has some, because
-/// the hashes of older releases must still match.
+/// Hashes the fields that determine whether two events have the same content. Each part is prefixed with its length, so
+/// that different contents never produce the same input. The optional fields are hashed only if at least one is set,
+/// because the hashes stored by older releases must still match.
 fn content_hash(
     event_type: &EventType,
     content_type: &str,
@@ -138,7 +139,7 @@ fn content_hash(
             add(name.as_bytes());
             add(value.as_bytes());
         }
-        // No attribute name is this long.
+        // Mark the end of the attributes with a part that is longer than any attribute name.
         add(&[0; 65]);
         add(details.ordering_key.as_bytes());
         for at in [details.time, details.deliver_at, details.expires_at] {
@@ -201,7 +202,7 @@ mod tests {
     #[test]
     fn a_payload_is_kept_the_smaller_way_and_comes_back() {
         let text = vec![b'a'; 900];
-        // No pattern in it, so nothing to gain.
+        // These bytes have no pattern, so compression cannot shrink them.
         let noise: Vec<u8> = (0u32..900)
             .map(|n| u8::try_from(xxhash_rust::xxh3::xxh3_64(&n.to_le_bytes()) & 255).unwrap())
             .collect();

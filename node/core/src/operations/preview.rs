@@ -23,8 +23,8 @@ use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;
 use crate::transform;
 
-/// Concurrent previews and route tests on one node, each of which holds up to 8 MiB of recent events. One tenant gets
-/// at most half.
+/// The maximum number of concurrent previews and route tests on one node. Each holds up to 8 MiB of recent events. One
+/// tenant gets at most half.
 pub(super) const PREVIEWS_MAX: usize = 16;
 
 impl Operations {
@@ -160,7 +160,8 @@ impl Operations {
         Ok(answer)
     }
 
-    /// Reads the latest state, because a preview usually follows a change.
+    /// Returns the tenant's routes and recent events. The read is linearizable, because a preview usually follows a
+    /// change.
     async fn routes_and_events(
         &self,
         tenant: &TenantId,
@@ -192,7 +193,7 @@ impl Operations {
         })
     }
 
-    /// Whether any of these patterns with its filter selects each event.
+    /// Returns, for each event, whether any of these routes selects it. A route is given as its pattern and its filter.
     async fn select(
         &self,
         tenant: &TenantId,
@@ -208,7 +209,7 @@ impl Operations {
                 .iter()
                 .zip(&sources)
                 .filter(|((pattern, _), _)| type_matches(pattern, event));
-            // When filters run, an event has no id yet.
+            // Clear the id, because real filters run before an event has one.
             (
                 ScriptEvent {
                     id: String::new(),
@@ -233,7 +234,8 @@ impl Operations {
     }
 }
 
-/// Whether a filter is an object to match, as other products accept, or has an extra pair of quotes around it.
+/// Whether a filter is a literal instead of a condition. Users may write an object to match, as other products accept,
+/// or put an extra pair of quotes around the filter.
 fn is_literal(source: &str) -> bool {
     let source = source.trim();
     let quoted =

@@ -15,7 +15,7 @@ use crate::operations::Operations;
 use crate::operations::error::ApiError;
 
 impl Operations {
-    /// Checks a tenant's recipients.
+    /// Validates a tenant's recipients, the public keys to which its private payloads are encrypted.
     pub(super) fn recipients(&self, given: &[String]) -> Result<Vec<String>, ApiError> {
         let recipients = private::recipients(given).map_err(|why| ApiError::invalid("recipients", why))?;
         if !recipients.is_empty() && !self.inner.keyring.seals() {
@@ -25,8 +25,8 @@ impl Operations {
         Ok(recipients)
     }
 
-    /// Checks that a caller's key decrypts an event of its tenant, and encrypts the key for the cluster. Returns `None`
-    /// if the caller supplied no key.
+    /// Checks that a key supplied by the caller decrypts the event `id`, and encrypts that key with the cluster's
+    /// keyring. Returns `None` if the caller supplied no key.
     pub(crate) async fn brought_key(
         &self,
         tenant: &TenantId,

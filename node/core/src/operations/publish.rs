@@ -33,7 +33,7 @@ use crate::operations::{filters, private};
 
 /// The maximum number of times that an event is routed before publishing fails.
 const ROUNDS: usize = 3;
-/// The time limit for all rounds. Callers are guaranteed a response within 5 s.
+/// The time limit for a publish call, including any rerouting. Callers are guaranteed a response within 5 s.
 pub(crate) const ANSWER_WITHIN: Duration = Duration::from_millis(4_900);
 
 /// The receipt of an accepted event.
@@ -45,8 +45,8 @@ pub(crate) struct Accepted {
     pub(crate) token: Token,
 }
 
-/// The maximum total size of the events that one node is publishing at a time. One tenant gets at most half of it. That
-/// share is half of what an API key for all tenants may have in flight.
+/// The maximum total size of the events that one node is publishing at a time. One tenant gets at most half of this. A
+/// tenant's share is therefore half of the request memory that an API key for all tenants may use.
 pub(super) const PUBLISHING_BYTES_MAX: usize = 128 * 1024 * 1024;
 
 /// Estimates an event's memory while it is being published. The constant accounts for the rest of its request.
@@ -57,7 +57,8 @@ pub(super) fn bytes(event: &v1::NewEvent) -> usize {
 /// Returns how long a batch waits before it is published, so that deliveries get the CPU first. `lag` is how late
 /// deliveries start for lack of CPU. A single event never waits, and no batch waits so long that it could time out.
 pub(super) fn pause(lag: Duration, events: usize, until: Instant) -> Duration {
-    /// A batch of this many events waits as long as the lag.
+    /// A batch of this many events waits for the full duration of `lag`. Other batches wait in proportion to their
+    /// size.
     const EVENTS: u32 = 1000;
     let events = u32::try_from(events.saturating_sub(1)).unwrap_or(u32::MAX);
     let pause = lag.saturating_mul(events) / EVENTS;
@@ -127,7 +128,8 @@ impl<L: Log> Publisher<'_, L> {
             .collect()
     }
 
-    /// Routes and proposes the pending events. If routes changed meanwhile, returns the index of the last change.
+    /// Routes and proposes the pending events. If routes have changed in the meantime, returns the log index of the
+    /// last such change.
     async fn round(
         &self,
         waiting: &[(usize, Prepared)],
@@ -163,8 +165,8 @@ impl<L: Log> Publisher<'_, L> {
         moved
     }
 
-    /// Returns the routes of every tenant in `waiting`. An unknown tenant may be too new for this node, so the node
-    /// catches up with the leader once.
+    /// Returns the routes of every tenant in `waiting`. If a tenant is unknown, this node may not have applied its
+    /// creation yet, so the node catches up with the leader once and looks again.
     async fn tenants(
         &self,
         waiting: &[(usize, Prepared)],
@@ -282,7 +284,8 @@ impl<L: Log> Publisher<'_, L> {
     }
 }
 
-/// Assigns the results of one command to its events. Events whose routes changed stay pending.
+/// Assigns the results of one command to its events. Events whose routes have changed stay pending, and the log index
+/// of the last such change is returned.
 fn settle(
     places: &[usize],
     outcome: Result<(Response, Token), ApiError>,

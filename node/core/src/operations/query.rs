@@ -41,7 +41,8 @@ impl Operations {
         self.query_in_turn(freshness, deadline, None, query).await
     }
 
-    /// As [`Operations::query_by`]. A query of a tenant waits for that tenant's turn.
+    /// Like [`Operations::query_by`], but if `tenant` is given, the query first waits until that tenant is below its
+    /// limit on concurrent queries.
     async fn query_in_turn<T: Send + 'static>(
         &self,
         freshness: Freshness,
@@ -93,7 +94,8 @@ impl Operations {
                 Some(tenant) => self.inner.turns.take(tenant).await.map(Some),
                 None => Ok(None),
             };
-            // The query owns the turn, because it continues after its caller has cancelled.
+            // Move the tenant's query permit into the closure, because the query keeps running even if its caller is
+            // cancelled.
             move |view: &View| {
                 let _turn = turn?;
                 query(view).map_err(ApiError::from)
@@ -102,7 +104,7 @@ impl Operations {
         let reading = self.replica().read_prepared(freshness, deadline, prepare);
         let answered = Box::pin(reading).await;
         let answered = answered.map_err(|error| match error {
-            // Without a cluster there is no leader; the error names the cause.
+            // If the cluster has not been formed, report that instead of the missing leader, because it is the cause.
             ReadError::NoLeader { .. } if !self.replica().status().initialised => ApiError::NotFormed,
             ReadError::NoLeader { .. }
             | ReadError::Behind { .. }
@@ -168,11 +170,12 @@ impl Operations {
     }
 }
 
-/// Checks that the cluster's data format supports a command. Order: this comes before the proposal. The format only
-/// rises, so it still suffices when the command is applied.
+/// Checks that the cluster's data format supports a command.
+/// Order: call this before proposing the command. The data format never decreases, so the check still holds when the
+/// command is applied.
 pub(super) fn check_format(command: &Command, view: &dyn Read) -> Result<(), ApiError> {
     let needed = command.format();
-    // Every cluster has the first format.
+    // Every cluster supports the first data format, so there is no need to read the state.
     if needed == FIRST {
         return Ok(());
     }

@@ -15,7 +15,7 @@ use pushrail_model::time::{Span, Timestamp};
 
 use crate::operations::error::ApiError;
 
-/// The allowed burst, expressed as time at the quota's rate.
+/// The burst that a tenant may publish above its quota, expressed as time at the quota's rate.
 const BURST: Span = Span::from_secs(1);
 /// How long a tenant's count of waiting deliveries is cached.
 const WAITING_VALID: Span = Span::from_secs(1);
@@ -82,7 +82,7 @@ impl Quotas {
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, HashMap<TenantId, (u64, Timestamp)>> {
-        // Entries are complete or absent, so they stay valid after a panic.
+        // Ignore a poisoned lock. Each entry is either complete or absent, so the map stays valid after a panic.
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -11,9 +11,9 @@ use pushrail_model::ids::{DestinationNo, LogIndex, TenantId, TenantNo};
 use pushrail_model::route::{DecisionReason, Route, RoutingDecision};
 use pushrail_model::tenant::Tenant;
 
-/// The prefix of the event types of notices.
+/// The prefix of the event types of notices, which are the events that Pushrail publishes itself.
 pub(crate) const NOTICES: &str = "pushrail.";
-/// The maximum number of cached tenants. One with a few routes uses about half a kilobyte.
+/// The maximum number of tenants whose routes are cached. A tenant with a few routes uses about half a kilobyte.
 const TENANTS_MAX: usize = 32_768;
 
 /// The result of each of an event's filters, or the reason why it could not be evaluated.
@@ -64,8 +64,8 @@ impl Routing {
     }
 }
 
-/// Whether a route subscribes to notices. A route for all events does not, because it may have been created before
-/// notices were introduced.
+/// Whether a route subscribes to notices, which are Pushrail's own events. A route that matches all events does not
+/// subscribe, because it may have been created before notices existed.
 fn names_notices(route: &Route) -> bool {
     route.pattern.as_str().starts_with(NOTICES)
 }
@@ -148,7 +148,7 @@ impl RoutingTables {
         });
         let mut tenants = self.lock();
         if tenants.len() >= TENANTS_MAX && !tenants.contains_key(id) {
-            // The order of a hash map is random, so this evicts a random eighth.
+            // A hash map iterates in random order, so this evicts a random eighth of the entries.
             let mut position = 0_usize;
             tenants.retain(|_, _| {
                 position += 1;
@@ -160,7 +160,7 @@ impl RoutingTables {
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, HashMap<TenantId, Arc<Routing>>> {
-        // Entries are complete or absent, so they stay valid after a panic.
+        // Ignore a poisoned lock. Each entry is either complete or absent, so the map stays valid after a panic.
         self.tenants.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

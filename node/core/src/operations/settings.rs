@@ -27,9 +27,11 @@ use crate::operations::Operations;
 use crate::operations::error::{ApiError, applied_but};
 use crate::operations::query::check_format;
 
-/// Time for a whole call: proposal, fence and reading back.
+/// The time limit for a call that changes settings. It covers the proposal, the wait for the delivering nodes to apply
+/// it, and reading back the result.
 pub(crate) const ANSWER_WITHIN: Duration = Duration::from_millis(4_800);
-/// How long a change waits for the nodes that deliver: a little more than a lease and its margin.
+/// How long a change waits for the delivering nodes to confirm it. This is slightly longer than a lease plus its safety
+/// margin.
 const FENCE_WITHIN: Duration = Duration::from_millis(2_800);
 
 /// The part of a call's time that is reserved for reading back the result.
@@ -39,7 +41,7 @@ const READ_BACK: Duration = Duration::from_millis(200);
 #[derive(Debug, Default)]
 pub(crate) struct Removal {
     pub(crate) tenant: String,
-    /// The destination or route; empty for the tenant itself.
+    /// The id of the destination or route to remove. It is empty if the tenant itself is removed.
     pub(crate) object: String,
     pub(crate) version: u64,
     pub(crate) request_id: String,
@@ -52,7 +54,7 @@ impl Operations {
         self.propose_together(command, Vec::new(), deadline).await
     }
 
-    /// Proposes further commands in the same log entry, and returns the response to the first.
+    /// Proposes `command` and `followers` in the same log entry, and returns the response to `command`.
     async fn propose_together(
         &self,
         command: Command,
@@ -69,12 +71,14 @@ impl Operations {
         Ok(Box::pin(self.replica().propose_together(command, followers, deadline)).await?)
     }
 
-    /// Waits until every new attempt, on any node, uses this change of a destination.
+    /// Waits until the change to a destination is in effect, so that no node starts an attempt with the previous
+    /// settings.
     async fn fence(&self, proposed: &Proposed, deadline: Instant) -> Result<(), ApiError> {
         let Response::Destination { shard, .. } = proposed.response else {
             return Err(ApiError::unexpected(&proposed.response));
         };
-        // Little time is left for reading back, but usually this node has applied the change by then.
+        // Reserve only a little time for reading back the result, because this node has usually applied the change by
+        // then.
         let left = deadline.saturating_duration_since(Instant::now());
         let left = left - READ_BACK.min(left / 2);
         let within = left.min(FENCE_WITHIN);
@@ -91,7 +95,8 @@ pub(in crate::operations) fn removed_since() -> ApiError {
     }
 }
 
-/// Converts the error of reading back a change that was applied. It must never say *not accepted*.
+/// Converts an error from reading back a change that was applied. The result must never tell the caller that the change
+/// was not accepted.
 fn read_back(error: ApiError, what: &'static str) -> ApiError {
     if let ApiError::NotFound { .. } = error {
         return ApiError::Removed { what };

@@ -23,7 +23,7 @@ const RETRY_PUSHBACK: &str = "grpc-retry-pushback-ms";
 
 /// The maximum number of field violations that an error lists.
 const VIOLATIONS_MAX: usize = 20;
-/// Errors can quote the request, so their parts are cut at these lengths.
+/// The length limits for the parts of an error. They are needed because errors can quote the request.
 pub(crate) const FIELD_BYTES_MAX: usize = 256;
 pub(crate) const TEXT_BYTES_MAX: usize = 1024;
 pub(crate) const MESSAGE_BYTES_MAX: usize = 2048;
@@ -33,9 +33,9 @@ pub(crate) const MESSAGE_BYTES_MAX: usize = 2048;
 pub(crate) enum Call {
     /// The call changes nothing.
     Read,
-    /// The call may have taken effect, which the error reports. Repeating it is harmless.
+    /// A write that is safe to repeat. Its error says whether it may have taken effect.
     Write,
-    /// The call may have taken effect, and repeating it may apply it twice.
+    /// A write without an idempotency key or request id. It may have taken effect, and repeating it may apply it twice.
     UnkeyedWrite,
 }
 
@@ -65,7 +65,7 @@ fn status(error: &ApiError, call: Call) -> Status {
     let mut may_double = false;
     if call != Call::Read {
         let accepted = match error {
-            // An earlier copy of this request was accepted, and what it created has since been deleted.
+            // An earlier copy of this request was accepted, and the object that it created has since been deleted.
             ApiError::Removed { .. } => None,
             ApiError::Unknown { .. } | ApiError::ReadBackFailed { .. } | ApiError::FencePending { .. } => {
                 Some(Accepted::Unknown)
@@ -113,8 +113,8 @@ fn status(error: &ApiError, call: Call) -> Status {
         }
     }
     let mut details = ErrorDetails::new();
-    // Generic clients retry when they see `RetryInfo`, and ignore `accepted`, so it is omitted if a retry could apply
-    // the call twice. These errors have no other details.
+    // Omit the details if a retry could apply the call twice, because generic clients retry whenever they see
+    // `RetryInfo` and ignore `accepted`. `RetryInfo` is the only detail that these errors have.
     if !may_double {
         add_details(error, &mut details, &mut metadata);
     }

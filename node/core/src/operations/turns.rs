@@ -10,9 +10,9 @@ use tokio::time::timeout;
 
 use crate::operations::error::ApiError;
 
-/// Queries of one tenant that run at a time. Further ones wait.
+/// The maximum number of concurrent queries for one tenant. Further queries wait.
 const QUERIES_MAX: usize = 16;
-/// How long a query waits for its turn.
+/// How long a query waits if its tenant is at the limit on concurrent queries.
 const WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// The tenants that have queries in progress.
@@ -20,7 +20,7 @@ const WAIT_MAX: Duration = Duration::from_secs(2);
 pub(super) struct Turns(Mutex<HashMap<TenantId, Weak<Semaphore>>>);
 
 impl Turns {
-    /// Waits for a turn, which lasts until the permit is dropped.
+    /// Waits until the tenant may run another query. The query counts toward the limit until the permit is dropped.
     pub(super) async fn take(&self, tenant: &TenantId) -> Result<OwnedSemaphorePermit, ApiError> {
         let permit = timeout(WAIT_MAX, self.of(tenant).acquire_owned()).await;
         permit.ok().and_then(Result::ok).ok_or(ApiError::Busy {

@@ -11,7 +11,7 @@ use tracing::info;
 use crate::delivery::OtherMembers;
 use crate::serve::Running;
 
-/// The time for calls in progress when the node stops. It is longer than any response takes.
+/// How long calls in progress may take to finish when the node stops. This is longer than any response takes.
 const CALLS_LIMIT: Duration = Duration::from_secs(6);
 /// After this long without a lease, the node gives up on recording attempts. It is twice as long as an election takes.
 const QUORUM_LOST_TIME: Duration = Duration::from_secs(3);
@@ -23,7 +23,7 @@ impl Running {
     pub async fn stop(self) {
         let (limit, began) = (self.config.shutdown.limit, Instant::now());
         info!(node = %self.config.node_id, ?limit, "node stopping");
-        // Order: this comes first, so that a task that exits is not treated as a failure.
+        // Order: stop the supervisor first, so that it does not treat the tasks that now exit as failures.
         self.supervisor.stop();
         self.readiness.stop();
         self.health_follower.abort();
@@ -34,7 +34,8 @@ impl Running {
         } else {
             OtherMembers::None
         };
-        // Order: calls in progress and finished attempts still need the replica.
+        // Order: stop the gRPC port and delivery before the replica, because calls in progress and finished attempts
+        // still need it.
         let ((), _attempts) = tokio::join!(
             self.api_listener.stop(CALLS_LIMIT.min(limit)),
             self.delivery
@@ -43,7 +44,8 @@ impl Running {
         if other_members == OtherMembers::Some {
             await_other_nodes(&self.replica, limit.saturating_sub(began.elapsed())).await;
         }
-        // Order: HTTP calls need the replica too. The port serves health checks until this point.
+        // Order: stop the HTTP port before the replica too, because HTTP calls need the replica. The port stays open
+        // until now to serve health checks.
         self.http_listener.stop(CALLS_LIMIT.min(limit)).await;
         self.guard.flush().await;
         for task in &self.background {
@@ -54,7 +56,8 @@ impl Running {
     }
 }
 
-/// Keeps this node voting while other stopping nodes record their attempts. Without it, they might lose the majority.
+/// Keeps this node voting while other stopping nodes record their attempts. Without this node's vote, they might lose
+/// the majority.
 async fn await_other_nodes(replica: &Replica, limit: Duration) {
     replica.recorded();
     let others_record = async {
@@ -75,7 +78,7 @@ async fn await_other_nodes(replica: &Replica, limit: Duration) {
             sleep(POLL_INTERVAL).await;
         }
     };
-    // The wait has a time limit, and the other nodes have their own.
+    // Ignore a timeout. The other nodes have their own time limits for shutting down.
     timeout(limit, others_record).await.ok();
 }
 

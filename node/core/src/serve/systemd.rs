@@ -7,7 +7,7 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::time::Duration;
 
-/// A supervisor that does not read its socket must not block the node.
+/// The timeout for a notification, so that a supervisor that does not read its socket cannot block the node.
 const SEND_WITHIN: Duration = Duration::from_secs(5);
 
 /// Sends `state` to the socket that `NOTIFY_SOCKET` names, if it names one.

@@ -1,6 +1,6 @@
 //! Assigns unowned shards and moves others toward an even distribution. The balancer runs on the leader. `plan`
-//! computes where each shard should be, and `choose_moves` selects the moves that are possible now. Once the counts are
-//! even, `choose_swaps` spreads the slots and the load.
+//! computes where each shard should be, and `choose_moves` selects the moves that are possible now. Once the shard
+//! counts are even, `choose_swaps` spreads each slot's shards and the delivery load over the nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -58,7 +58,8 @@ pub(crate) async fn run(replica: Replica, clock: Arc<dyn Clock>) -> String {
         };
         let is_shard = |hint: &Hint| matches!(hint, Hint::Shard(_));
         if changes.take().is_none_or(|hints| hints.iter().any(is_shard)) {
-            // The rows are few and usually in memory, but the store may block.
+            // Read the assignment on a blocking thread. Its rows are few and usually in memory, but the store may
+            // block.
             let view = replica.view();
             assignment = match tokio::task::spawn_blocking(move || query::assignment::all(&view)).await {
                 Ok(Ok(rows)) => rows.into_iter().collect(),
@@ -99,7 +100,8 @@ async fn apply_moves(
             await_pending(replica, term).await;
         }
     }
-    // Order: the guard is dropped only when this node has applied the moves.
+    // Order: drop the guard only after this node has applied the moves. Until then, it keeps the previous owners from
+    // getting a lease.
     drop(giving);
 }
 
@@ -115,7 +117,8 @@ async fn await_pending(replica: &Replica, term: u64) {
     }
 }
 
-/// Returns `true` if the moves are applied here or are certainly not in the log.
+/// Proposes the moves. Returns `true` if the outcome is known: this node has applied them, or they are certainly not in
+/// the log.
 async fn propose(replica: &Replica, term: u64, moves: &[ShardMove]) -> bool {
     let given = moves
         .iter()
@@ -127,7 +130,7 @@ async fn propose(replica: &Replica, term: u64, moves: &[ShardMove]) -> bool {
     match replica.propose_leading(term, command).await {
         Ok(proposed) => {
             info!(given, asked = moves.len() - given, index = %proposed.index, "shards assigned");
-            // The next round must see the moves.
+            // Wait until this node has applied the moves, because the next round must see them.
             replica.await_applied(proposed.index, INTERVAL * 10).await.is_ok()
         }
         Err(error) => {
@@ -197,7 +200,8 @@ fn choose_moves(
         .map(|member| member.node)
         .collect();
     let is_member = |node: NodeId| members.iter().any(|member| member.node == node);
-    // Whether a node's lease has expired or it is no longer a member. This is known only once the leader is settled.
+    // Whether a node's lease has expired or the node is no longer a member. This is known only once every lease from a
+    // previous leader has expired or been renewed (`settled`).
     let has_lost_lease = |node: NodeId| conditions.settled && (over.contains(&node) || !is_member(node));
     // An unresponsive node that may still hold a lease keeps its shards.
     let silent = |node: NodeId| !over.contains(&node) && !live.contains(&node) && is_member(node);
@@ -269,7 +273,8 @@ fn choose_moves(
     moves
 }
 
-/// Returns swaps that spread the slots or, if those are spread, relieve an overloaded node.
+/// Returns shard swaps that spread each slot's shards evenly over the nodes. If the slots are already even, returns
+/// swaps that relieve an overloaded node.
 fn choose_swaps(
     live: &BTreeSet<NodeId>,
     members: &[MemberView],

@@ -59,7 +59,7 @@ impl NodeShards {
         }
     }
 
-    /// Forgets a shard, so that the next row counts as a change.
+    /// Forgets a shard, so that the next `observe` treats it as newly assigned.
     pub(crate) fn forget(&mut self, shard: ShardId) {
         self.held.remove(&shard);
     }

@@ -35,8 +35,8 @@ pub fn plan(live: &BTreeSet<NodeId>, at: &BTreeMap<ShardId, NodeId>) -> BTreeMap
         return BTreeMap::new();
     }
 
-    // Every node gets `base` shards of a partition, and some nodes get one extra. Giving the extra to a node that
-    // already has more than `base` saves a move.
+    // Every node gets `base` shards of a partition, and some nodes get one extra shard. Giving the extra shard to a
+    // node that already has more than `base` saves a move.
     let keeps: Vec<Vec<bool>> = partitions
         .values()
         .map(|shards_of| {
@@ -62,7 +62,8 @@ pub fn plan(live: &BTreeSet<NodeId>, at: &BTreeMap<ShardId, NodeId>) -> BTreeMap
         .collect()
 }
 
-/// Whether nothing needs to move, which is the usual case and is much cheaper to check than to plan.
+/// Whether the shards are already evenly distributed. This is the usual case, and checking it is much cheaper than
+/// computing a plan.
 fn is_even(partitions: &BTreeMap<Partition, PartitionShards>, nodes: usize) -> bool {
     let differ_by_one =
         |counts: &[usize]| counts.iter().max() <= counts.iter().min().map(|min| min + 1).as_ref();
@@ -114,7 +115,8 @@ impl PartitionShards {
             ));
         }
         let mut moves = Vec::with_capacity(surplus.len());
-        // First choose the pair whose node has the fewest shards of that slot, relative to the other nodes.
+        // Repeatedly pair a surplus shard with a node that needs one. Prefer the node that has the fewest shards of
+        // that shard's slot, relative to the other nodes.
         while let Some((_, of_surplus, of_lacking)) = (0..surplus.len())
             .flat_map(|shard| (0..lacking.len()).map(move |node| (shard, node)))
             .map(|(shard, node)| (slots.excess(surplus[shard], lacking[node], nodes), shard, node))

@@ -18,7 +18,8 @@ const DIFFERENCE_MIN: u32 = 100;
 /// How long a node must be overloaded before shards are swapped. After a swap, this also gives the reported rates time
 /// to adjust.
 const LASTS: Duration = Duration::from_secs(10);
-/// After a longer gap between two checks, it is unknown whether an overload has lasted.
+/// If the gap between two checks is longer than this, the overload timer restarts, because it is unknown whether the
+/// overload persisted.
 const GAP_MAX: Duration = Duration::from_secs(2);
 /// How long a shard stays on the node to which it was moved.
 const STAYS: Duration = Duration::from_secs(10 * 60);
@@ -29,12 +30,14 @@ pub(crate) struct Relief {
     overloaded: Option<(NodeId, Instant)>,
     checked: Option<Instant>,
     moved: BTreeMap<ShardId, Instant>,
-    /// The rate that each node must reach before it gets more busy shards. A node that cannot deliver looks idle.
+    /// The delivery rate that each node must reach after a swap before it gets more busy shards. Without this, a node
+    /// that cannot deliver would look idle and keep receiving them.
     expected: BTreeMap<NodeId, (u32, Instant)>,
 }
 
 impl Relief {
-    /// Returns the shards that must not move for other reasons: the busiest, and those that were just swapped.
+    /// Returns the shards that other balancing must not move: each node's busiest shards, and the shards that were
+    /// recently swapped.
     pub(crate) fn fixed(&self, loads: &BTreeMap<NodeId, DeliveryLoad>) -> BTreeSet<ShardId> {
         let busiest = loads.values().flat_map(|load| load.busiest.keys());
         busiest.chain(self.moved.keys()).copied().collect()
@@ -89,8 +92,8 @@ impl Relief {
                 });
                 shards.next().map(|(shard, _)| *shard)
             };
-            // Moving a shard that accounts for most of the difference would only move the overload, and a shard with a
-            // low rate is not worth moving.
+            // Select shards with a moderate rate. Moving a shard that accounts for most of the difference would only
+            // move the overload, and a shard with a low rate is not worth moving.
             let busy = loads[&heavy].busiest.iter().filter(|(shard, rate)| {
                 (difference / 20..=difference / 4 * 3).contains(rate)
                     && at.get(shard) == Some(&heavy)

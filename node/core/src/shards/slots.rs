@@ -9,10 +9,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use pushrail_model::ids::NodeId;
 use pushrail_model::shard::{SLOTS, ShardId};
 
-/// How much the nodes' numbers of shards in one slot may differ. A slot has 64 shards.
+/// The maximum difference between two nodes in how many shards of one slot they own. A slot has 64 shards, one in each
+/// partition.
 const DIFFERENCE_MAX: i32 = 3;
 
-/// Two shards of one partition that exchange their nodes, each with its next node.
+/// Two shards of one partition that exchange owners. Each shard is paired with its new owner.
 pub(crate) type Swap = [(ShardId, NodeId); 2];
 
 /// The number of shards of each slot that each node has.
@@ -44,7 +45,7 @@ impl SlotCounts {
         self.0.entry(node).or_default()[slot(shard)] -= 1;
     }
 
-    /// Whether the slot of `shard` is spread well enough.
+    /// Whether the shards in the slot of `shard` are spread evenly enough over the nodes.
     fn is_even(&self, shard: ShardId) -> bool {
         let counts = self.0.values().map(|counts| counts[slot(shard)]);
         counts.clone().max().unwrap_or(0) - counts.min().unwrap_or(0) <= DIFFERENCE_MAX
@@ -55,9 +56,10 @@ fn slot(shard: ShardId) -> usize {
     usize::from(shard.number() % u16::from(SLOTS))
 }
 
-/// Returns up to `swaps_max` swaps that spread the uneven slots better. No shard of `fixed` moves.
+/// Returns up to `swaps_max` swaps that distribute the shards of uneven slots more evenly. The shards in `fixed` are
+/// never moved.
 ///
-/// Each swap lowers the sum of the squared counts, so repeated calls end with no swaps.
+/// Each swap lowers the sum of the squared counts, so repeated calls eventually return no swaps.
 pub(crate) fn spread(
     at: &BTreeMap<ShardId, NodeId>,
     fixed: &BTreeSet<ShardId>,

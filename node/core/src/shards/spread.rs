@@ -4,9 +4,9 @@
 //! This is a minimum-cost flow problem from partitions to nodes. With 64 partitions and a few nodes, successive
 //! shortest paths (Bellman-Ford) are fast enough.
 
-/// Returns whether each node gets an extra shard of each partition. `keeps[p][n]` is true if giving an extra of
-/// partition `p` to node `n` saves a move. `extras[p]` is the number of extras of `p`, which is less than the number of
-/// nodes.
+/// Returns, for each partition and node, whether the node gets one of the partition's extra shards. `keeps[p][n]` is
+/// true if giving an extra shard of partition `p` to node `n` saves a move. `extras[p]` is the number of extra shards
+/// of `p`, which is less than the number of nodes.
 pub(crate) fn spread_extras(keeps: &[Vec<bool>], extras: &[usize], nodes: usize) -> Vec<Vec<bool>> {
     let total: usize = extras.iter().sum();
     let fair = total / nodes.max(1);
@@ -31,8 +31,8 @@ struct Flow<'a> {
     fair: usize,
 }
 
-/// The last step of the cheapest path to a node. It moves an extra of `partition` away from the node `from`, or assigns
-/// the new extra if `from` is `None`.
+/// The last step of the cheapest path to a node. The step moves an extra shard of `partition` away from the node
+/// `from`. If `from` is `None`, it assigns the new extra shard.
 #[derive(Clone, Copy)]
 struct Step {
     cost: i64,
@@ -63,7 +63,8 @@ impl Flow<'_> {
         }
     }
 
-    /// Returns the cost of one more extra for a node. It is zero up to the node's fair share, and high beyond that.
+    /// Returns the cost of giving a node one more extra shard. The cost is zero up to the node's fair share, and high
+    /// beyond that.
     fn load(&self, node: usize) -> i64 {
         let taken = self.taken.get(node).copied().unwrap_or(0);
         match taken {
@@ -73,7 +74,7 @@ impl Flow<'_> {
         }
     }
 
-    /// Assigns one extra of `partition` at the lowest cost, moving earlier ones if that is cheaper.
+    /// Assigns one extra shard of `partition` at the lowest cost. Earlier assignments are changed if that is cheaper.
     fn give_one(&mut self, partition: usize) {
         let steps = self.cheapest_steps(partition);
         let end = (0..self.taken.len())

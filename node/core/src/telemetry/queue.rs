@@ -11,7 +11,7 @@ use metrics::counter;
 
 use crate::telemetry::LOG_LINES_DROPPED_TOTAL;
 
-/// Largest size of the queue: some seconds of a node that logs every delivery.
+/// The maximum size of the queued log lines. This holds several seconds of output from a node that logs every delivery.
 const BYTES_MAX: usize = 4 * 1024 * 1024;
 /// Retry delay if stderr is non-blocking and full.
 const FULL: Duration = Duration::from_millis(10);
@@ -19,7 +19,7 @@ const FULL: Duration = Duration::from_millis(10);
 /// The lines that are still to be written.
 pub(super) struct LogQueue {
     waiting: Mutex<Waiting>,
-    // Signals a new line or a written one.
+    // Notified when a line is added to the queue or has been written.
     changed: Condvar,
     dropped: AtomicU64,
 }
@@ -89,7 +89,7 @@ impl LogQueue {
     /// Waits until everything is written, for at most `within`.
     pub(super) fn flush(&self, within: Duration) {
         let open = |waiting: &mut Waiting| waiting.writing || !waiting.lines.is_empty();
-        // The process ends in either case.
+        // Ignore a timeout, because the process exits either way.
         drop(self.changed.wait_timeout_while(self.lock(), within, open));
     }
 

@@ -1,6 +1,6 @@
 //! Keeps the `log.level` filters of released versions working. A filter names module paths, and some have moved.
 
-/// The paths in 0.1.0 of modules that write to the log, each with its current path.
+/// The modules that write to the log and have moved. Each pair is the path in version 0.1.0 and the current path.
 const MOVED: &[(&str, &str)] = &[
     ("pushrail_server", "pushrail_core"),
     ("pushrail_server::api", "pushrail_core::operations"),
@@ -39,8 +39,8 @@ const MOVED: &[(&str, &str)] = &[
 /// Returns the filter with an added directive for the current path of each moved module that it names.
 pub(super) fn with_current_paths(filter: &str) -> String {
     let mut directives: Vec<_> = filter.split(',').filter_map(|one| one.split_once('=')).collect();
-    // Order: of two directives for one path the later applies, so specific ones follow general ones, and the
-    // operator's own come last.
+    // Order: if two directives name the same path, the later one applies. Specific directives therefore follow general
+    // ones, and the operator's original filter comes last.
     directives.sort_by_key(|(target, _)| target.len());
     let added = directives
         .into_iter()
@@ -48,7 +48,7 @@ pub(super) fn with_current_paths(filter: &str) -> String {
     added.chain([filter.to_owned()]).collect()
 }
 
-/// Returns the paths outside `target` to which it, or a module within it, has moved.
+/// Returns the current paths of `target` and of the modules within it, if they have moved outside `target`.
 fn current_paths(target: &str) -> impl Iterator<Item = String> {
     let paths = MOVED
         .iter()

@@ -1,5 +1,6 @@
-//! Re-encrypts credentials that use a retiring key or are unencrypted, and deletes previous credentials that have
-//! expired. A new leader scans all destinations in batches. After that, it reads only those that change or expire.
+//! Re-encrypts credentials that are unencrypted or do not use the keyring's first key, and deletes previous credentials
+//! that have expired. A new leader scans all destinations in batches. After that, it reads only the destinations that
+//! change or have an expiring credential.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -27,13 +28,14 @@ const ROWS: usize = 1000;
 /// How long to wait for this node to apply a command.
 const APPLIED_WITHIN: Duration = Duration::from_secs(2);
 
-/// The destinations that remain to be checked.
+/// Tracks the destinations whose credentials remain to be checked for re-encryption or expiry.
 pub(crate) struct Credentials {
     keyring: Arc<Keyring>,
     changes: Changes,
     /// The term in which the last round succeeded.
     term: Option<u64>,
-    /// While all destinations are being scanned, the key after which the scan continues.
+    /// The progress of the scan of all destinations. It is `None` if no scan is running, and otherwise holds the key
+    /// after which the scan continues.
     scan: Option<Option<Vec<u8>>>,
     /// The destinations to check individually, sorted by when they are due.
     due: BTreeSet<(Timestamp, DestinationRef)>,
@@ -130,7 +132,7 @@ impl Credentials {
 /// Why a credential is rewritten.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Why {
-    /// It is not encrypted with the keyring's first key.
+    /// The credential is not encrypted with the keyring's first key.
     Key,
     /// A previous credential has expired.
     Time,

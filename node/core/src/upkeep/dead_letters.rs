@@ -6,7 +6,7 @@ use pushrail_model::change::Actor;
 
 use crate::upkeep::{Interrupted, RetentionRun};
 
-/// The actor in the change log; it has no address.
+/// The actor name under which the change log records expired dead letters. This actor has no address.
 const ACTOR: &str = "retention";
 
 /// Expires dead letters; returns their number.
@@ -33,7 +33,8 @@ pub(super) async fn expire(retention: &RetentionRun) -> Result<u64, Interrupted>
             expired += result.dropped;
             moved |= result.moved;
         }
-        // Nothing is left, or the state machine rejects the rest.
+        // Stop if no command changed anything. Either no expired dead letters are left, or the state machine rejects
+        // the remaining commands.
         if !moved {
             return Ok(expired);
         }

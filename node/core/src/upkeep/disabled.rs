@@ -11,7 +11,7 @@ use tracing::info;
 use crate::convert;
 use crate::upkeep::{Interrupted, RetentionRun};
 
-/// The actor in the change log; it has no address.
+/// The actor name under which the change log records that a destination was disabled. This actor has no address.
 const ACTOR: &str = "pushrail";
 
 /// Disables the destinations whose attempts have all failed for their configured period.
@@ -41,7 +41,8 @@ pub(super) async fn disable(retention: &RetentionRun) -> Result<(), Interrupted>
     Ok(())
 }
 
-/// Dead-letters the deliveries that a disabled destination has held for the retention period of dead letters.
+/// Dead-letters the deliveries that have waited at a disabled destination for as long as the retention period of dead
+/// letters.
 pub(super) async fn give_up_held(retention: &RetentionRun) -> Result<(), Interrupted> {
     let node = retention.replica.node();
     loop {
@@ -60,7 +61,8 @@ pub(super) async fn give_up_held(retention: &RetentionRun) -> Result<(), Interru
                     .count();
             }
         }
-        // Nothing is left, or the state machine rejects the rest.
+        // Stop if no command changed anything. Either no such deliveries are left, or the state machine rejects the
+        // remaining commands.
         if given_up == 0 {
             return Ok(());
         }

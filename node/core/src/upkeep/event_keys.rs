@@ -1,4 +1,4 @@
-//! Re-encrypts, in batches, the keys of private events that are encrypted with a retiring key of the keyring.
+//! Re-encrypts, in batches, the keys of private events that are not encrypted with the keyring's first key.
 
 use pushrail_machine::command::{Command, RewrapKeys, SealedKey};
 use pushrail_machine::query::working_keys;

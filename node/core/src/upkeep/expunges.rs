@@ -19,7 +19,7 @@ pub(super) async fn advance(replica: &Replica, term: u64) -> Result<(), String> 
         let proposed = replica
             .propose_leading(term, Command::AdvanceExpunge(step.clone()))
             .await;
-        // After a failure the next round tries again.
+        // Stop when the erasure is done or a step fails. After a failure, the next round tries again.
         if !proposed.is_ok_and(|proposed| matches!(proposed.response, Response::Advanced { done: false, .. }))
         {
             break;

@@ -53,7 +53,7 @@ pub(crate) async fn run(replica: Replica) -> String {
             continue;
         };
         let view = replica.view();
-        // The rows are few and usually in memory, but the store may block.
+        // Query on a blocking thread. The rows are few and usually in memory, but the store may block.
         let found = tokio::task::spawn_blocking(move || {
             let steps = next_steps(&view, &mut memory)?;
             Ok::<_, StoreError>((steps, memory))
@@ -68,7 +68,8 @@ pub(crate) async fn run(replica: Replica) -> String {
         };
         for step in steps {
             match replica.propose_leading(leadership.term, step).await {
-                // The next round should see the step; otherwise it proposes the same one, which changes nothing.
+                // Wait until the step is applied, so that the next round sees it. A timeout is harmless, because
+                // proposing the same step again changes nothing.
                 Ok(proposed) => {
                     if let Response::Job { number, state } = proposed.response
                         && state != JobState::Running
@@ -93,11 +94,13 @@ struct Memory {
     counted: bool,
     /// Whether all failed attempts have been indexed.
     indexed: bool,
-    /// For each destination, a row below which nothing is due, so that a round never reads finished deliveries.
+    /// For each destination, the position before which no delivery is due. Reads start there, so that a round never
+    /// rereads finished deliveries.
     heads: HashMap<QueueKey, (Timestamp, EventSeq)>,
-    /// The last job of the previous round; the next round starts after it, so that waiting jobs block no others.
+    /// The last job of the previous round. The next round starts after this job, so that waiting jobs do not block the
+    /// others.
     last: Option<JobPlace>,
-    /// The allowance of each job that has a rate limit.
+    /// The rate limiter of each job that has a rate limit.
     paces: HashMap<JobPlace, Pace>,
 }
 
@@ -176,8 +179,8 @@ fn next_steps(view: &dyn Read, memory: &mut Memory) -> Result<Vec<Command>, Stor
     Ok(steps)
 }
 
-/// Returns how many deliveries a step may add at the job's current destination. If that destination was deleted, the
-/// step still runs, so that it can end the job.
+/// Returns how many deliveries a job's next step may make due at its current destination. If that destination was
+/// deleted, the step is still allowed, so that it can end the job.
 fn room(
     view: &dyn Read,
     (partition, tenant): (Partition, TenantNo),
@@ -206,7 +209,8 @@ fn room(
         .unwrap_or((Timestamp::ZERO, EventSeq::ZERO));
     let now = query::clock(view)?;
     let due = due::after(view, queue, from, now, DUE_AHEAD_MAX + 1)?;
-    // Later deliveries become due no earlier than the state's current time.
+    // Remember where the next read can start. If nothing is due, that is the state's current time, because new
+    // deliveries cannot become due earlier.
     heads.insert(queue, due.first().copied().unwrap_or((now, EventSeq::ZERO)));
     let recent = query::health::recent(view, (partition, tenant), destination.number, now)?;
     let ahead = in_a_second(&destination.spec, recent).min(DUE_AHEAD_MAX);
@@ -214,7 +218,7 @@ fn room(
 }
 
 /// Estimates how many events a destination handles per second, from its rate limit and its recent attempts. If requests
-/// take longer than a second, the number of events that it handles concurrently is used instead.
+/// take longer than a second, the estimate is the number of events that the destination handles concurrently.
 fn in_a_second(spec: &DestinationSpec, recent: Counted) -> usize {
     let together = registry::adapter(&spec.kind).map_or(1, |adapter| adapter.spec().batch.events_max);
     let at_once = u64::from(convert::destination::concurrency(spec)) * together as u64;

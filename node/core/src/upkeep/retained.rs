@@ -11,7 +11,7 @@ use crate::upkeep::{Interrupted, RetentionRun};
 /// The maximum number of events that one query reads. Each takes one or a few rows.
 const EVENTS_MAX: usize = 4096;
 
-/// The position in the retained events of all tenants.
+/// A position in the scan of the events that were kept past their expiry, across all tenants.
 #[derive(Clone, Copy, Debug, Default)]
 struct Place {
     tenant: usize,

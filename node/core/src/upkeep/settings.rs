@@ -13,10 +13,11 @@ use crate::telemetry::chain;
 use crate::upkeep::credentials::Credentials;
 use crate::upkeep::{event_keys, expunges, removals};
 
-/// How often the leader checks for such work.
+/// How often the leader checks for unfinished changes to settings.
 const INTERVAL: Duration = Duration::from_millis(250);
 
-/// Runs until it is dropped. Returns only if the node cannot read its state, with the reason.
+/// Completes changes to settings until the future is dropped. Returns only if the node cannot read its state, with the
+/// reason.
 pub(super) async fn run(replica: Replica, keyring: Arc<Keyring>) -> String {
     let mut credentials = Credentials::new(Arc::clone(&keyring), replica.changes());
     let mut last_key = None;

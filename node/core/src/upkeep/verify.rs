@@ -16,7 +16,8 @@ const INTERVAL_MAX: Duration = Duration::from_secs(10 * 60);
 /// The minimum interval between two checks of the schedule.
 const INTERVAL_MIN: Duration = Duration::from_secs(1);
 
-/// Runs until it is dropped. Returns only if the state cannot be read, with the reason.
+/// Starts a state comparison at the interval `every`, until the future is dropped. Returns only if the state cannot be
+/// read, with the reason.
 pub(crate) async fn run(replica: Replica, every: Duration) -> String {
     if every.is_zero() {
         return std::future::pending().await;

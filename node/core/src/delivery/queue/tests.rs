@@ -63,7 +63,7 @@ impl World {
         }
     }
 
-    /// Adds a row whose hint names its event.
+    /// Adds a row, and notifies the queue with a hint that identifies the exact event.
     fn publish_only(&mut self, queue: QueueKey, row: Row) {
         self.rows.entry(queue).or_default().insert(row);
         self.queue.note_row(queue, row);

@@ -83,7 +83,8 @@ pub(super) async fn list(
         }
         let (attempts, next, _) = found.page(request)?;
         let is_at_end = next.is_none();
-        // Everything in this state has been read. Later attempts sort after this position on every node.
+        // Computes the position after all attempts in this view of the state. Attempts that are recorded later sort
+        // after this position on every node.
         let end = || follower.is_some().then(|| end.place(answered.token.index));
         let next = next.or_else(end);
         if !attempts.is_empty() || follower.is_none() || Instant::now() >= until {

@@ -86,13 +86,14 @@ pub(super) fn differences(change: &Change) -> Vec<FieldChange> {
     differ
 }
 
-/// Whether a field is new and empty. Such fields are omitted, so that old changes read as they did.
+/// Whether a field was added after the first release and is empty. Such fields are omitted, so that old changes are
+/// displayed as before.
 fn is_new_and_empty(field: &FieldChange) -> bool {
     let is_empty = |value: &Option<String>| value.as_deref().unwrap_or_default().is_empty();
     ADDED.contains(&field.field.as_str()) && is_empty(&field.before) && is_empty(&field.after)
 }
 
-/// Formats a limit. The result is empty if there is none.
+/// Formats a limit. The result is empty for 0, which means no limit.
 fn limit(limit: u64) -> String {
     match limit {
         0 => String::new(),
@@ -187,7 +188,7 @@ fn job(
         JobState::Cancelled => "cancelled",
         JobState::Paused => "paused",
     };
-    // The name that the API uses, too.
+    // Use the same name for a cause as the API does.
     let cause_name = |cause| {
         let name = convert::cause(cause).as_str_name();
         name.trim_start_matches("CAUSE_").to_lowercase()

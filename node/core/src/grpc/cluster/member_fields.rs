@@ -12,7 +12,7 @@ use crate::operations::error::{ApiError, FieldError};
 /// Largest number of members.
 pub(in crate::grpc) const MEMBERS_MAX: usize = 7;
 
-/// Checks the members of a new cluster; `node`, which got the request, must be one of them.
+/// Validates the members of a new cluster. `node`, which received the request, must be one of them.
 pub(super) fn members(
     asked: &[MemberAddresses],
     node: NodeId,
@@ -75,7 +75,7 @@ fn parse_members(asked: &[MemberAddresses]) -> (BTreeMap<NodeId, NodeAddresses>,
     (members, errors)
 }
 
-/// Checks a member to add or to move.
+/// Validates a member that is being added or whose addresses are being changed.
 pub(crate) fn member(
     name: &str,
     asked: Option<MemberAddresses>,
@@ -97,7 +97,7 @@ fn is_address(text: &str) -> bool {
         .is_some_and(|(host, port)| is_host(host) && port.parse::<u16>().is_ok_and(|port| port > 0))
 }
 
-/// Whether a string is a host name or an address, with IPv6 in brackets; no scheme, no path.
+/// Whether a string is a host name or an IP address, without a scheme or a path. An IPv6 address must be in brackets.
 fn is_host(text: &str) -> bool {
     let bare = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
     match bare {

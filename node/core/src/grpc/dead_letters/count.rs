@@ -39,7 +39,7 @@ pub(super) async fn count(
     };
     let page_request = PageRequest::of(0, &request.page_token, "deaths", &asked)?;
     let place = page_request.after.as_deref().map(Place::read).transpose()?;
-    // A delivery that becomes a dead letter right now belongs to the last part.
+    // The time range excludes its end, so add one microsecond to include a dead letter that is created right now.
     let now = operations.replica().lease().state_now().plus(Span(1));
     let query = move |view: &dyn Read, tenant: &Tenant| {
         let of = (Partition::of(&tenant.id), tenant.number);
@@ -80,7 +80,7 @@ pub(super) async fn count(
     })
 }
 
-/// Checks the number of parts; 0 is the default.
+/// Validates the number of parts that the time range is divided into. 0 selects the default.
 pub(in crate::grpc) fn parts(validator: &mut Validator, parts: u32) -> u32 {
     if parts > limits::COUNT_PARTS_MAX {
         let why = format!("must be at most {}, got {parts}", limits::COUNT_PARTS_MAX);
@@ -89,7 +89,8 @@ pub(in crate::grpc) fn parts(validator: &mut Validator, parts: u32) -> u32 {
     if parts == 0 { PARTS_DEFAULT } else { parts }
 }
 
-/// The position at which a count continues. All calls of one count cover the same time range.
+/// The position at which a paginated count continues. It includes the time range, so that all pages cover the same
+/// range.
 #[derive(Clone, Debug)]
 struct Place {
     since: Timestamp,

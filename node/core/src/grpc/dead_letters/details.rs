@@ -23,7 +23,7 @@ use crate::operations::Operations;
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;
 
-/// Attempts shown for one dead letter: all that a delivery remembers.
+/// The maximum number of attempts shown for one dead letter. This is as many as a delivery keeps references to.
 const ATTEMPTS_MAX: usize = limits::ATTEMPT_MARKS_MAX;
 
 /// Explains one dead letter.
@@ -169,7 +169,7 @@ pub(in crate::grpc) fn letter(
     };
     let event_type = match &letter.event_type {
         Some(details) => Some(details.clone()),
-        // Old dead letters do not record the type.
+        // Old dead letters do not record the event type, so read it from the event.
         None => event::event(view, key.tenant, event_id)?.map(|event| event.new.event_type),
     };
     let destination = config::destination_by_number(view, key.partition, key.tenant, key.destination)?;

@@ -30,7 +30,7 @@ use crate::operations::settings::validator::Validator;
 struct Chosen {
     key: DeliveryKey,
     id: DeliveryId,
-    /// Empty if it is not known.
+    /// The destination's id, or an empty string if it is not known.
     destination: String,
 }
 
@@ -119,8 +119,8 @@ pub(in crate::grpc) async fn retry(
     })
 }
 
-/// Returns the deliveries of an event. If this node does not have the event, it may be new, so the read is repeated
-/// linearizably.
+/// Returns the deliveries of an event. An event that this node does not have may be very recent, so the read is then
+/// repeated linearizably.
 async fn of_event(
     operations: &Operations,
     tenant: &TenantId,
@@ -162,7 +162,7 @@ async fn with_names(
     Ok(found.await?.value)
 }
 
-/// Adds the destinations' ids; looks each up once.
+/// Adds the destination's id to each delivery. Each destination is looked up only once.
 fn named(view: &dyn Read, chosen: Vec<(DeliveryKey, DeliveryId)>) -> Result<Vec<Chosen>, StoreError> {
     let mut names: HashMap<DestinationNo, String> = HashMap::new();
     let mut with_names = Vec::with_capacity(chosen.len());

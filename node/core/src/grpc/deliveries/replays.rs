@@ -30,7 +30,7 @@ use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;
 use crate::operations::settings::validator::Validator;
 
-/// Counts what a replay would send.
+/// Counts the deliveries that a replay would send.
 pub(super) async fn count(
     operations: &Operations,
     request: CountReplayRequest,
@@ -58,7 +58,7 @@ pub(super) async fn count(
             ..request.clone()
         },
     )?;
-    // All calls of one count end at the same time.
+    // The page token carries the end of the time range, so that all pages of one count use the same end.
     let (until, after) = match page_request.after.as_deref().map(<[u8]>::split_first_chunk::<8>) {
         Some(Some((until, after))) => (Timestamp(u64::from_be_bytes(*until)), Some(after.to_vec())),
         Some(None) => return Err(ApiError::PageToken),
@@ -127,7 +127,7 @@ pub(super) async fn start(
         let destination = destination.clone();
         let query =
             move |view: &dyn Read, tenant: &Tenant| window(view, tenant, destination.as_ref(), wanted);
-        // Whatever was acknowledged before this call is part of it.
+        // Read linearizably, so that the replay includes every event that was acknowledged before this call.
         let found = operations.query_tenant_by(Freshness::Linearizable, deadline, &tenant, query);
         let found = found.await?.value;
         found.ok_or_else(|| no_destination(&request.destination))?
@@ -152,7 +152,7 @@ pub(super) async fn start(
     })
 }
 
-/// Starts a job that sends all waiting deliveries of a destination.
+/// Starts a job that immediately retries all of a destination's deliveries that are waiting for a retry.
 pub(super) async fn retry_all(
     operations: &Operations,
     request: RetryAllDeliveriesRequest,
@@ -214,7 +214,8 @@ fn span(
     Some((since, until))
 }
 
-/// Looks up a destination. Returns `None` if it does not exist, and `Some(None)` if none was specified.
+/// Looks up a destination's number. Returns `None` if the destination does not exist, and `Some(None)` if no
+/// destination was specified.
 #[expect(
     clippy::option_option,
     reason = "an unspecified destination differs from a missing one"

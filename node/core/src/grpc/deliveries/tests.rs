@@ -9,7 +9,7 @@ use pushrail_model::time::Span;
 use super::*;
 use crate::grpc::test_state::State;
 
-/// Counts how often events are looked for.
+/// Wraps a state, and counts the scans of its events table.
 struct Counting<'a> {
     state: &'a dyn Read,
     looks: Cell<usize>,

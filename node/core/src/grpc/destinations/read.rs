@@ -100,7 +100,7 @@ impl Destinations {
         let (rows, filter) = (page_request.rows, filter.clone());
         let now = self.operations.replica().lease().state_now();
         let query = move |view: &dyn Read, tenant: &Tenant| {
-            // If few destinations match, the page ends after this many reads.
+            // Limit the number of destinations that are read. If few of them match the filter, the page ends early.
             let reads = limits::LIST_READS_MAX.max(rows + 1);
             let now = now.max(clock(view)?);
             let read = config::destinations(view, tenant, after.as_ref(), reads)?;
@@ -137,7 +137,7 @@ impl Destinations {
                 .iter()
                 .map(|(partition, number, one)| (*partition, *number, one));
             for (partition, number, one) in wanted(view, &filter, read, now)? {
-                // Destinations are sorted by tenant.
+                // Destinations are sorted by tenant, so the previous destination's tenant can usually be reused.
                 let same = owner
                     .take()
                     .filter(|(at, tenant)| (*at, tenant.number) == (partition, number));
@@ -161,8 +161,8 @@ impl Destinations {
     }
 }
 
-/// Returns the destinations that match the filter. When it selects unhealthy ones, only the counters of the healthy
-/// majority are read.
+/// Returns the destinations that match the filter. Filtering by health is cheap, because most destinations are healthy,
+/// and for those only the counters are read.
 fn wanted<'d>(
     view: &dyn Read,
     filter: &ListDestinationsRequest,

@@ -18,21 +18,23 @@ use pushrail_model::time::Timestamp;
 
 use crate::convert;
 
-/// Largest number of attempts in an explanation, which keeps it below the limit of gRPC clients.
+/// The maximum number of attempts in an event's explanation. This keeps the response below the message size limit of
+/// gRPC clients.
 pub(in crate::grpc) const ATTEMPTS_MAX: usize = 1000;
-/// Approximate bytes of responses in an explanation; with few attempts they are complete.
+/// The approximate total size of the receivers' responses in an event's explanation. Each attempt gets an equal share,
+/// so the responses are shown in full if there are few attempts.
 const EXCERPTS_BYTES_WANTED: usize = 2 * 1024 * 1024;
-/// Each response shows at least this many bytes, if it has them.
+/// A receiver's response is never truncated to fewer than this many bytes.
 const EXCERPT_BYTES_MIN: usize = 1024;
 
-/// Everything that an explanation needs.
+/// The data from which an event's explanation is built.
 pub(super) struct ExplainInput {
     pub(super) explained: Explained,
     /// The routes as they were when the event was routed.
     pub(super) routes: Vec<Route>,
     /// The context of each delivery's destination, in order.
     pub(super) contexts: Vec<DestinationContext>,
-    /// The state's time.
+    /// The current time on the replicated state's clock.
     pub(super) now: Timestamp,
 }
 
@@ -42,11 +44,11 @@ pub(in crate::grpc) struct DestinationContext {
     pub(in crate::grpc) ownership: Option<Ownership>,
     /// The tenant's retention.
     pub(in crate::grpc) retention: Retention,
-    /// Why this node cannot read its credential; empty if it can.
+    /// Why this node cannot decrypt the destination's credential, or an empty string if it can.
     pub(in crate::grpc) locked: String,
 }
 
-/// Explains an event; the caller adds the state that was read.
+/// Builds the explanation of an event. The caller fills in `applied` and `age`, which describe the state that was read.
 pub(super) fn explain(tenant: &TenantId, input: &ExplainInput) -> ExplainEventResponse {
     let event = &input.explained.event;
     let deliveries = &input.explained.deliveries;
@@ -143,7 +145,7 @@ pub(in crate::grpc) fn delivery(
     }
 }
 
-/// Returns the next step, from the state of the delivery and of its destination.
+/// Returns what happens next to a delivery, based on its state and the state of its destination.
 fn next(delivery: &Delivery, destination: &Destination, context: &DestinationContext) -> Step {
     let due = match delivery.state {
         DeliveryState::Scheduled { due } => due,
@@ -193,7 +195,7 @@ fn next(delivery: &Delivery, destination: &Destination, context: &DestinationCon
     }
     let attempt = next_step::Attempt {
         due: convert::moment(due),
-        // The first attempt is not a retry: after one attempt comes retry 1.
+        // The first attempt is not a retry, so the number of the next retry equals the number of attempts made.
         retry: delivery.attempts_made,
         retries_max: destination.spec.retry.retries_max(),
         locked: context.locked.clone(),

@@ -28,7 +28,7 @@ use crate::operations::parse;
 use crate::operations::settings::validator::check_texts;
 use crate::operations::{Operations, follow};
 
-/// What a page shows.
+/// The filter, order and size of a page of events, and whether it includes payloads.
 #[derive(Clone)]
 struct Selection {
     filter: events::Filter,
@@ -66,7 +66,8 @@ pub(super) async fn list(
             reached,
         } = answered.value;
         let is_at_end = page.next.is_none();
-        // Everything in this state has been read. Later events sort after this position on every node.
+        // Computes the position after all events in this view of the state. Events that are accepted later sort after
+        // this position on every node.
         let end = || follower.is_some().then(|| state_end.place(answered.token.index));
         let next = page.next.or_else(end);
         if !page.rows.is_empty() || follower.is_none() || Instant::now() >= until {
@@ -192,13 +193,13 @@ type Shown = Result<v1::Event, ApiError>;
 /// The result of one read of the state.
 struct Found {
     page: Page<Shown>,
-    /// Where the tenant's events end.
+    /// The position after the tenant's last event.
     end: End,
     /// When the last examined event was accepted, or `None` if all events were examined.
     reached: Option<Timestamp>,
 }
 
-/// Reads a page, which ends before it has too many bytes.
+/// Reads a page of events. The page ends early if it would exceed `PAGE_BYTES_WANTED`.
 fn page(
     view: &dyn Read,
     tenant: &Tenant,

@@ -21,7 +21,7 @@ use crate::operations::Operations;
 use crate::operations::error::{ApiError, ObjectType};
 use crate::telemetry::chain;
 
-/// Backups at a time: each keeps files on the disk that the state no longer needs.
+/// The maximum number of concurrent backups. Each backup keeps files on disk that the state no longer needs.
 const BACKUPS_MAX: usize = 4;
 /// A backup is abandoned if it is not read for this long.
 const IDLE_MAX: Duration = Duration::from_secs(60);
@@ -35,7 +35,7 @@ pub(super) struct Backups {
 
 struct Open {
     source: Arc<BackupSource>,
-    /// Signals each read; dropping it ends the backup.
+    /// Signals each read of the backup, which resets its idle timeout. Dropping the sender ends the backup.
     reads: watch::Sender<()>,
 }
 
@@ -50,13 +50,14 @@ impl Backups {
     pub(super) async fn start(&self, operations: &Operations) -> Result<v1::StartBackupResponse, ApiError> {
         let place = Arc::clone(&self.places)
             .try_acquire_owned()
-            // Not `Busy`: a client would try the next node, and would have to download all of its files.
+            // Do not return `Busy`. It would make the client try the next node, where it would have to download all
+            // files again.
             .map_err(|_| ApiError::LimitReached {
                 what: "backups at a time".to_owned(),
                 limit: BACKUPS_MAX as u64,
             })?;
         let replica = operations.replica().clone();
-        // Order: the node catches up first, so that the files hold all that was acknowledged.
+        // Order: the node catches up with the leader first, so that the backup contains every acknowledged write.
         let source = operations.query(Freshness::Linearizable, move |_| replica.backup_source());
         let source = Arc::new(source.await?.value);
         let files = source
@@ -85,7 +86,7 @@ impl Backups {
         tokio::spawn(async move {
             while let Ok(Ok(())) = timeout(IDLE_MAX, was_read.changed()).await {}
             this.lock().remove(&id);
-            // Removing the files waits for the disk.
+            // Dropping the source deletes its files, which can block on the disk.
             spawn_blocking(move || drop((source, place)));
         });
         Ok(started)
@@ -119,14 +120,15 @@ impl Backups {
                 "file",
                 format!("`{}` is not a file of this backup", request.file),
             )),
-            // An erasure removes all older checkpoints.
+            // The backup's files are gone, because erasing a payload deletes all checkpoints that were created earlier.
             Err(error) if error.kind() == io::ErrorKind::NotFound => Err(gone),
             Err(error) => Err(ApiError::Unreadable { why: chain(&error) }),
         };
         joined(spawn_blocking(read).await).ok_or(ApiError::Stopping)?
     }
 
-    /// Ends a backup. The caller's verification may outlast the files, so an unknown backup also updates the metric.
+    /// Ends a backup, and updates the backup metric if the caller stored it. The metric is updated even for an unknown
+    /// backup id, because the backup may have timed out here while the caller was verifying its copy.
     pub(super) fn finish(&self, request: &v1::FinishBackupRequest, now: Timestamp) {
         self.lock().remove(&request.backup);
         if request.stored {

@@ -10,7 +10,8 @@ use pushrail_model::time::Timestamp;
 
 use crate::convert;
 
-/// The maximum number of destinations per read and in the response, and of jobs that are counted.
+/// Limits three things: the destinations fetched per read, the destinations in the response, and the jobs that are
+/// counted.
 const ROWS: usize = 1000;
 
 pub(super) fn of(view: &dyn Read, now: Timestamp) -> Result<PreviewResumeResponse, StoreError> {

@@ -60,7 +60,8 @@ fn replace(node: u64, successor: u64, addresses: u64) -> MemberChange {
     }
 }
 
-/// The fields that are wrong; `QuorumAtRisk` names the silent nodes.
+/// Returns the invalid fields of a membership change. For a `QuorumAtRisk` error, returns the unresponsive nodes
+/// instead.
 fn errors(members: &Members, change: &MemberChange) -> Vec<String> {
     match members.check(change) {
         Ok(()) => Vec::new(),
@@ -95,7 +96,7 @@ fn numbers_and_addresses_are_those_of_one_node() {
     );
     assert_eq!(errors(&members, &remove(9)), ["node"]);
     assert_eq!(errors(&members, &replace(2, 2, 4)), ["successor.node"]);
-    // The machine that takes over may have the dead one's addresses.
+    // A successor may reuse the addresses of the member that it replaces.
     assert_eq!(errors(&members, &replace(2, 4, 2)), [""; 0]);
 }
 

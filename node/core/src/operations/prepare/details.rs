@@ -9,10 +9,10 @@ use crate::convert;
 use crate::operations::error::FieldError;
 use crate::operations::settings::validator::check_texts;
 
-/// The end of the year 9999, the last that calendars support.
+/// The latest accepted time: the end of the year 9999, which is the last year that date formats support.
 const LAST: Timestamp = Timestamp(253_402_300_799_999_999);
 
-/// Reads the optional fields; `now` is the state's time.
+/// Validates and returns an event's optional fields. `now` is the time on the replicated state's clock.
 pub(super) fn details(event: &NewEvent, now: Timestamp, errors: &mut Vec<FieldError>) -> Details {
     check_texts("attributes", &event.attributes, errors);
     let key = &event.ordering_key;

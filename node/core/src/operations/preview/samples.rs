@@ -65,7 +65,8 @@ pub(super) async fn chosen(
     })
 }
 
-/// Returns the tenant's recent readable events, newest first, and counts that include the unreadable ones.
+/// Returns the tenant's recent events whose payloads are readable, newest first. Also returns the number of all recent
+/// events, and of the unreadable ones.
 pub(super) fn recent(
     view: &dyn Read,
     tenant: &Tenant,

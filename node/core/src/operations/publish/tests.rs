@@ -30,9 +30,9 @@ struct Inner {
     seen: MemoryStore,
     index: u64,
     lags: bool,
-    /// Runs in the cluster just before the next command arrives.
+    /// Commands that other clients issue concurrently. One is applied just before each proposal.
     between: Vec<Command>,
-    /// Set without a quorum: proposals fail with this error.
+    /// If set, proposals fail with this error, which simulates the loss of the quorum.
     broken: Option<ProposeError>,
     proposals: usize,
 }
@@ -81,7 +81,7 @@ impl Cluster {
         self.inner.lock().unwrap()
     }
 
-    /// Something that others do.
+    /// Applies a command as if another client had issued it.
     fn change(&self, command: Command) {
         let mut inner = self.lock();
         inner.apply(command);
@@ -260,7 +260,7 @@ async fn each_event_of_a_batch_has_its_own_result_in_order() {
     let repeat = results[4].as_ref().unwrap();
     assert_eq!((repeat.event, repeat.duplicate), (first.event, true));
     assert_eq!(results[5], Err(ApiError::KeyConflict { event: first.event }));
-    // Two partitions, two commands.
+    // The events belong to two partitions, so they need two commands.
     assert_eq!(cluster.lock().proposals, 2);
 }
 

@@ -88,7 +88,8 @@ impl Operations {
             .await
             .map_err(|error| read_back(error, "API key"))?;
         let key = answered.value.ok_or(ApiError::Removed { what: "API key" })?;
-        // Wait so that the key works on every node immediately. A lagging node accepts it a moment later.
+        // Wait until all nodes know the key, so that it works everywhere immediately. A timeout is ignored, because a
+        // lagging node accepts the key a moment later.
         self.fence_everywhere(proposed.index, deadline).await.ok();
         Ok((key, secret, proposed.token))
     }

@@ -20,7 +20,8 @@ use crate::operations::settings::validator::Validator;
 pub(super) struct GivenCredential<'a> {
     pub(super) credential: &'a [u8],
     pub(super) request_id: &'a str,
-    /// Whether it has all fields; a rotation keeps those that it omits.
+    /// Whether the request gives the whole credential. This is false for a rotation, which keeps the fields that it
+    /// omits.
     pub(super) complete: bool,
 }
 
@@ -62,7 +63,8 @@ impl Operations {
         self.check_fields_format(&spec)
     }
 
-    /// Checks that every node that the data format admits can use these settings and this decrypted credential.
+    /// Checks that the cluster's data format supports these settings and this decrypted credential, so that every node
+    /// can use them.
     pub(super) fn check_fields_format(&self, spec: &DestinationSpec) -> Result<(), ApiError> {
         let Some(field) = registry::format_3_field(spec) else {
             return Ok(());
@@ -77,9 +79,11 @@ impl Operations {
         }
     }
 
-    /// Returns the fields of the current credential that this request set. Returns nothing if a later request
-    /// replaced it, even for a repeat: the newer values belong to another caller. Fails if the request id was used
-    /// with another credential, which the state cannot detect, because it keeps no hash of one.
+    /// Returns the fields of the current credential that this request set.
+    ///
+    /// Returns nothing if a later request has replaced the credential, even if this request is a repeat, because the
+    /// newer values belong to another caller. Fails if the request id was already used with a different credential. The
+    /// state machine cannot detect that case, because it stores no hash of credentials.
     pub(super) fn visible_credential(
         &self,
         proposed: &Proposed,
@@ -93,7 +97,8 @@ impl Operations {
         if version != destination.credential_version {
             return Ok(Bytes::new());
         }
-        // The credential was stored; only this node cannot show it.
+        // The credential has been stored, so an error here must say that the change was applied, although this node
+        // cannot decrypt it.
         let kept = self.open_credential(tenant, destination).map_err(applied_but)?;
         let mut validator = Validator::default();
         let shown = registry::brought_credential(&destination.spec.kind, given.credential, &kept);
@@ -106,8 +111,9 @@ impl Operations {
         })
     }
 
-    /// Returns the error of a change that this node cannot perform. If the change was already applied, the
-    /// error says so. `content` is the hash of the request without its credential, `given`.
+    /// Returns the error for a change that this node cannot perform. If an earlier copy of the request was already
+    /// applied, the error says so. `given` is the request's credential, and `content` is the hash of the rest of the
+    /// request.
     pub(super) async fn error_unless_applied(
         &self,
         error: ApiError,
@@ -129,7 +135,8 @@ impl Operations {
             },
             Ok(Some(_)) if given.is_empty() => applied_but(error),
             Ok(None) => error,
-            // This node can neither tell whether the change was made with this credential, nor make it.
+            // The outcome is unknown. This node cannot check whether an earlier request applied the change with this
+            // credential, and cannot apply the change itself.
             Ok(Some(_)) | Err(_) => ApiError::Unknown { why: error.cause() },
         }
     }

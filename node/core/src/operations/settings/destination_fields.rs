@@ -6,7 +6,8 @@ use pushrail_model::retry::RetryPolicy;
 
 use crate::operations::settings::validator::Validator;
 
-/// The fields of a request besides kind, settings and credential; absent ones do not change.
+/// The fields of a destination request other than the type, the settings and the credential. Fields that are `None` are
+/// left unchanged.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct DestinationFields<'a> {
     retry: Option<&'a v1::RetryPolicy>,

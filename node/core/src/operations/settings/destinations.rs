@@ -36,7 +36,7 @@ use crate::operations::settings::{Removal, read_back};
 /// A destination, with its credential if the caller may see it.
 pub(crate) struct DestinationWithCredential {
     pub(crate) destination: Destination,
-    /// A JSON object; empty if another credential has replaced it.
+    /// The credential as a JSON object. It is empty if a later request has replaced the credential.
     pub(crate) credential: Bytes,
     pub(crate) token: Token,
 }
@@ -75,7 +75,7 @@ impl Operations {
             ..DestinationSpec::default()
         };
         let plain = DestinationFields::from(&request).over(plain, &mut validator);
-        // An unknown kind has been reported above.
+        // Skip this check for an unknown destination type, which was already reported above.
         if registry::adapter(&plain.kind).is_some() {
             validator.adapter_result(registry::open(&plain, &self.inner.net).map(|_| ()));
         }
@@ -125,7 +125,7 @@ impl Operations {
         })
     }
 
-    /// Changes a destination. Returns once every node that may deliver uses the change.
+    /// Updates a destination. Returns once no node starts attempts with the previous settings.
     pub(crate) async fn update_destination(
         &self,
         mut request: UpdateDestinationRequest,
@@ -161,8 +161,8 @@ impl Operations {
         };
         let (spec, replacement) = match changed {
             Ok(changed) => changed,
-            // The state machine returns the original response to a repeated request, whatever happened to the
-            // destination.
+            // This request was already applied, so ignore the validation error. The state machine returns the original
+            // response to a repeated request, regardless of later changes to the destination.
             Err(_) if self.remembered(&change, deadline).await?.is_some() => (present.spec, None),
             Err(error) => return Err(error),
         };
@@ -206,7 +206,8 @@ impl Operations {
         present: &Destination,
         request: &UpdateDestinationRequest,
     ) -> Result<DestinationSpec, ApiError> {
-        // The caller saw another version, so errors of the combination would mislead.
+        // Check the version first. If the caller saw another version, validating its changes against the current one
+        // would produce misleading errors.
         if request.version != present.version {
             return Err(ApiError::VersionMoved {
                 present: present.version,
@@ -218,7 +219,8 @@ impl Operations {
             let patched = Settings::parse(&spec.settings)
                 .and_then(|present| Ok(present.patched(Settings::parse(settings.as_bytes())?)));
             if let Some(patched) = validator.adapter_result(patched.map_err(|invalid| vec![invalid])) {
-                // Keeps nulls, so that unknown field names are rejected even when they are unset.
+                // Validate the settings with their nulls, so that an unknown field is rejected even if the request sets
+                // it to null.
                 spec.settings = patched.to_json().into();
                 self.check_settings(tenant, present, &spec)?;
                 let kept = patched.without_nulls().to_json();
@@ -260,7 +262,7 @@ impl Operations {
         Ok((current, proposed.token))
     }
 
-    /// Removes a destination with its routes. Returns once no node starts an attempt any more.
+    /// Deletes a destination and its routes. Returns once no node starts attempts for it.
     pub(crate) async fn delete_destination(
         &self,
         removal: Removal,
@@ -320,13 +322,14 @@ impl Operations {
         let query = move |view: &dyn Read, tenant: &Tenant| config::destination(view, tenant, &id);
         let read = self.query_tenant_by(Freshness::AtLeast(proposed.token), deadline, tenant, query);
         let read = read.await.map_err(|error| read_back(error, "destination"))?.value;
-        // The id may belong to a newer object by now.
+        // If the number differs, the destination was deleted in the meantime and its id was reused.
         let current = read.filter(|destination| destination.number == number);
         current.ok_or(ApiError::Removed { what: "destination" })
     }
 }
 
-/// Normalises settings, so that a repeated request may format them differently. Invalid JSON is rejected later.
+/// Normalizes the JSON of settings, so that a repeated request is recognized even if it is formatted differently.
+/// Invalid JSON is returned unchanged and rejected later.
 fn as_kept(settings: &str) -> String {
     Settings::parse(settings.as_bytes()).map_or_else(|_| settings.to_owned(), |settings| settings.to_json())
 }

@@ -73,7 +73,7 @@ enum Lookup<T> {
 }
 
 impl Operations {
-    /// Returns what the state remembers of an earlier request with this id.
+    /// Returns the state's record of an earlier request with the same request id, if there is one.
     pub(super) async fn remembered(
         &self,
         change: &Change,

@@ -16,19 +16,21 @@ use xxhash_rust::xxh3::xxh3_128;
 
 use crate::operations::Operations;
 
-/// How long the deletion of a tenant waits for the removal of its destinations to finish.
+/// How long the deletion of a tenant waits for the background removal of its destinations to finish.
 const REMOVALS_WITHIN: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
-/// Unfinished removals that one poll reads.
+/// The maximum number of unfinished destination removals that one poll reads.
 const REMOVALS_READ_MAX: usize = 1024;
 
-/// Keeps only the changes that belong to this tenant. None of `rows` may be older than the tenant.
+/// Drops the changes that belong to a deleted tenant with the same name. The caller must already have excluded rows
+/// that are older than `tenant`.
 pub(crate) fn own_changes(
     view: &dyn Read,
     tenant: &Tenant,
     rows: Vec<(ChangeId, Change)>,
 ) -> Result<Vec<(ChangeId, Change)>, StoreError> {
-    // Several changes can have the time of the tenant's creation.
+    // Changes of an earlier tenant can have the same timestamp as this tenant's creation, so find the creation's record
+    // and compare by id.
     let is_creation = |change: &Change| change.details.action == Action::TenantCreated;
     let creation = last_change(
         view,
@@ -57,13 +59,14 @@ fn is_left_over(view: &dyn Read, tenant: &Tenant, change: &Change) -> Result<boo
     }
 }
 
-/// If an earlier tenant had this name, makes a request id differ from all that the earlier one used.
+/// Makes a request id specific to the current tenant if a deleted tenant had the same name. The id then cannot collide
+/// with any id that the deleted tenant used.
 pub(crate) fn scope_request_id(
     view: &dyn Read,
     name: &TenantId,
     request_id: &mut String,
 ) -> Result<(), StoreError> {
-    // An id that is too long is rejected later.
+    // Leave an id that is too long unchanged, so that validation rejects it later.
     if request_id.is_empty() || request_id.len() > limits::REQUEST_ID_BYTES_MAX {
         return Ok(());
     }
@@ -96,8 +99,9 @@ fn last_change(
 }
 
 impl Operations {
-    /// Waits briefly until the removal of a tenant's destinations is recorded. If that were recorded after the name is
-    /// used again, the new tenant's export would have a gap where that record is.
+    /// Waits briefly until the removal of a tenant's destinations is recorded in the change log. If such a record were
+    /// written after a new tenant took the name, it would be hidden from that tenant and leave a gap in its export of
+    /// the change log.
     pub(super) async fn await_removals(&self, name: &TenantId, deadline: Instant) -> Result<(), StoreError> {
         let now = Instant::now();
         let until = now + REMOVALS_WITHIN.min(deadline.saturating_duration_since(now) / 4);

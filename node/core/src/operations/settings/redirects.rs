@@ -1,8 +1,8 @@
-//! Updates a destination for the console and the portal, where a change that redirects a stored secret requires that
-//! secret again.
+//! Updates a destination on behalf of the console or the portal. In these, a change that would send a stored secret
+//! somewhere else requires the user to enter that secret again.
 //!
-//! Invariant: the new settings and the new credential are applied in one log entry, and previous credentials end with
-//! it. No attempt or test therefore combines the old secret with the new address.
+//! Invariant: the new settings and the new credential are applied in one log entry, and previous credentials expire
+//! with that entry. No attempt or test therefore combines the old secret with the new address.
 
 use pushrail_adapters::redirect::Redirect;
 use pushrail_adapters::registry;
@@ -22,7 +22,7 @@ use crate::operations::Operations;
 use crate::operations::error::ApiError;
 use crate::operations::settings::validator::Validator;
 
-/// Marks a call of the console or the portal. It is an extension of the request, so no other caller can set it.
+/// Marks a call as coming from the console or the portal. It is a request extension, so no external caller can set it.
 #[derive(Clone)]
 pub(crate) struct FromConsole {
     /// The credential fields that were entered along with an update of a destination, as a JSON object.
@@ -53,7 +53,8 @@ pub(super) struct Replacement {
 }
 
 impl Operations {
-    /// Applies the requested changes, and checks that each secret which they redirect was entered again.
+    /// Applies the requested changes. If they affect where or how a stored secret is sent, checks that the secret was
+    /// entered again.
     pub(super) fn changed_in_console(
         &self,
         tenant: &TenantId,
@@ -80,7 +81,9 @@ impl Operations {
         let only_signs =
             registry::adapter(&spec.kind).is_some_and(|one| one.spec().family == Family::Webhooks);
         let ends_previous = redirect.is_some() && !only_signs && !present.previous.is_empty();
-        // An overlap of zero also ends previous signing secrets, but the state rejects any other at the limit.
+        // Keep a webhook's previous signing secrets by rotating with the smallest nonzero overlap, because an overlap
+        // of zero would expire them. At the limit of previous credentials, the state machine accepts only an overlap of
+        // zero.
         let keeps_previous =
             only_signs && (1..limits::PREVIOUS_CREDENTIALS_MAX).contains(&present.previous.len());
         let replacement = (!entered.is_empty() || ends_previous).then_some(Replacement {
@@ -90,7 +93,8 @@ impl Operations {
         Ok((spec, replacement))
     }
 
-    /// Proposes an update together with a rotation that the state cannot reject once it has accepted the update.
+    /// Proposes an update and a credential rotation in one log entry. The rotation is built so that the state machine
+    /// cannot reject it once it has accepted the update.
     pub(super) async fn propose_with_credential(
         &self,
         update: UpdateDestination,
@@ -104,19 +108,20 @@ impl Operations {
             credential: replacement.sealed,
             overlap: replacement.overlap,
             version,
-            // Without an id it is never treated as a repeat.
+            // The rotation has no request id, so it is never treated as a repeated request.
             request_id: String::new(),
             actor: update.actor.clone(),
         });
-        // Order: the update comes first. After a rejected rotation it could match another caller's version, and apply
-        // to the old secret.
+        // Order: the update comes first. If the rotation came first and was rejected, the update could still match the
+        // version that another caller created, and the new settings would apply to the old secret.
         let update = Command::UpdateDestination(update);
         let proposed = self.propose_together(update, vec![rotation], deadline).await?;
         if let Response::Destination { .. } = proposed.response {
             return Ok(proposed);
         }
         let error = ApiError::unexpected(&proposed.response);
-        // If exactly one other change came first, the rotation matched its version.
+        // If exactly one other change was applied first, the update was rejected, but the rotation matched the new
+        // version and was applied.
         if error == (ApiError::VersionMoved { present: version }) {
             let why = "the credential was saved, but your other changes were not, because the destination \
                 was changed at the same time; reload the form";

@@ -5,7 +5,7 @@ use pushrail_model::retry::{RetryPolicy, Waits};
 
 use crate::operations::settings::validator::Validator;
 
-/// Returns the policy; fields that are absent in `asked` keep their values.
+/// Returns the `present` retry policy with the fields in `asked` applied. Fields that `asked` omits keep their values.
 pub(super) fn over(
     asked: Option<&v1::RetryPolicy>,
     present: RetryPolicy,
@@ -62,7 +62,8 @@ fn grown(asked: &v1::ExponentialWaits, present: Waits, validator: &mut Validator
         (Waits::Explicit(_), Some(first), Some(factor), Some(cap), Some(retries)) => {
             (first, factor, cap, retries)
         }
-        // A list of delays has no values for the omitted fields.
+        // The current policy is an explicit list of delays, so it has no values to fill in for the omitted exponential
+        // fields.
         (Waits::Explicit(_), ..) => {
             validator.reject(
                 "retry.exponential",

@@ -19,7 +19,7 @@ use crate::operations::settings::destinations::DestinationWithCredential;
 use crate::operations::settings::lookup::{Change, ObjectRef};
 use crate::operations::settings::validator::Validator;
 
-/// The maximum number of tries of a rotation if the destination is changed concurrently.
+/// The maximum number of times that a rotation is tried if the destination keeps changing concurrently.
 const TRIES: u32 = 4;
 
 impl Operations {
@@ -51,7 +51,8 @@ impl Operations {
         let mut tries = 0;
         let proposed = loop {
             let present = self.present_destination(&change, &id, deadline).await?;
-            // A repeated request gets its result, whatever the current version is.
+            // Skip the version check for a repeated request, which gets its original result regardless of the current
+            // version.
             if request.version != 0
                 && request.version != present.version
                 && self.remembered(&change, deadline).await?.is_none()
@@ -83,7 +84,8 @@ impl Operations {
                 id: id.clone(),
                 credential,
                 overlap,
-                // Fields kept from the current credential must not change in the meantime.
+                // Require the version that was read, so that the fields copied from the current credential cannot have
+                // changed in the meantime.
                 version: present.version,
                 request_id: change.request_id.clone(),
                 actor: Some(actor.clone()),
@@ -119,7 +121,8 @@ impl Operations {
         let mut validator = Validator::default();
         let next_credential = match self.open_credential(tenant, present) {
             Ok(before) => registry::follow_credential(kind, given, &before),
-            // If the key is lost, a rotation that keeps no field still works.
+            // This node cannot decrypt the current credential. The rotation still works if it keeps no field of that
+            // credential, which allows recovery from a lost key.
             Err(locked) => match validator.adapter_result(registry::kept_fields(kind, given)) {
                 Some(kept) if !kept.is_empty() => return Err(cannot_keep(locked, &kept)),
                 Some(_) | None => registry::fill_credential(kind, given),
@@ -139,7 +142,7 @@ impl Operations {
     }
 }
 
-/// Creates the error of a rotation that would keep fields of a credential that this node cannot read; another node
+/// Creates the error for a rotation that would keep fields of a credential that this node cannot decrypt. Another node
 /// may have the key.
 fn cannot_keep(locked: ApiError, kept: &[(&str, &str)]) -> ApiError {
     let ApiError::Locked { why } = locked else {

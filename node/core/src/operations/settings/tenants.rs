@@ -82,7 +82,8 @@ impl Operations {
         let present = self
             .present(&change, deadline, |_, tenant| Ok(Some(tenant.clone())))
             .await?;
-        // If the tenant changes meanwhile, so does its version, and the command changes nothing.
+        // It is safe to fill in values from `present`. If the tenant changes in the meantime, its version changes too,
+        // and the command is rejected.
         let current = match request.retention_reset {
             true => Retention::default(),
             false => present.retention,
@@ -141,7 +142,7 @@ impl Operations {
             })
             .await;
         let current = read.map_err(|error| read_back(error, "tenant"))?.value;
-        // The id belongs to a newer tenant by now.
+        // The tenant was deleted in the meantime, and a new tenant has its id.
         if current.number != number {
             return Err(ApiError::Removed { what: "tenant" });
         }

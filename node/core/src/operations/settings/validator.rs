@@ -44,8 +44,8 @@ impl Validator {
         }
     }
 
-    /// Parses the caller's id, or derives one from `parts`. They include the request id, so that a repeated request
-    /// creates the same object through any node.
+    /// Parses the id that the caller chose or, if it is empty, derives an id from `parts`. `parts` includes the request
+    /// id, so a repeated request creates the same object on any node.
     pub(crate) fn id_or_derived<T: FromStr<Err = InvalidId>>(
         &mut self,
         field: &str,
@@ -70,7 +70,7 @@ impl Validator {
         request_id
     }
 
-    /// Checks the version that the caller saw.
+    /// Checks that the request specifies the object version that the caller last saw.
     pub(crate) fn version(&mut self, version: u64) {
         if version == 0 {
             self.reject(
@@ -128,7 +128,7 @@ impl Validator {
         Some(after)
     }
 
-    /// Checks the number of attempts at a time; 0 is the default.
+    /// Validates a destination's limit on concurrent requests. 0 selects the default.
     pub(crate) fn concurrency(&mut self, concurrency: u32) -> u32 {
         if concurrency == 0 {
             return limits::DESTINATION_CONCURRENCY_DEFAULT;
@@ -236,7 +236,8 @@ impl Validator {
             Err(invalid) => {
                 for Invalid { field, why } in invalid {
                     let errors = FieldError { field, why };
-                    // Parsing a credential and opening it can find the same error.
+                    // Skip duplicates, because parsing a credential and building the adapter's client from it can
+                    // report the same error.
                     if !self.errors.contains(&errors) {
                         self.errors.push(errors);
                     }

@@ -90,7 +90,7 @@ async fn what_waits_for_a_paused_destination_outlives_its_retention_and_arrives_
     eventually("it is carried forward", || {
         let view = world.running.replica().view();
         let keeper = world.keepers()[0];
-        // The sweep has passed the event and retained it, so there is nothing left to delete.
+        // Wait until retention has examined the event and kept it, so that there is nothing left to delete.
         let over = upkeep::events::over(&view, &keeper, query::clock(&view).unwrap()).unwrap();
         let retained = upkeep::retained::count(&view, &keeper).unwrap();
         (over.is_none() && retained == 1).then_some(())

@@ -271,7 +271,7 @@ fn a_drained_node_serves_only_where_no_other_lives() {
 
     assert_eq!(eligible(&all, &members), BTreeSet::from([NodeId(2), NodeId(3)]));
 
-    // The others died.
+    // The other nodes have died, so only the drained node is live.
     let left = BTreeSet::from([NodeId(1)]);
     assert_eq!(eligible(&left, &members), left);
     members[0].report = Some(MemberReport {

@@ -3,16 +3,17 @@
 
 use std::time::{Duration, Instant};
 
-/// A waiting job accumulates at most this much allowance, which prevents a burst afterwards.
+/// A waiting job accumulates allowance for at most this long, which prevents a burst when it continues.
 const SAVED_MAX: Duration = Duration::from_secs(1);
 /// The target number of steps per second. It is low because each step is a log entry.
 const STEPS_PER_SECOND: u64 = 4;
-/// An allowance of this many deliveries is always enough for a step, whatever the rate.
+/// A job may always take a step once its rate limit allows this many deliveries, however high the rate is.
 const STEP_WANTED: u64 = 128;
-/// The cost of one delivery in units of allowance. It equals the number of microseconds in a second.
+/// The cost of one delivery in the units of `Pace::saved`. It equals the number of microseconds in a second, so a rate
+/// times a number of microseconds gives these units.
 const DELIVERY: u64 = 1_000_000;
 
-/// The allowance of one job, in millionths of a delivery.
+/// A token bucket that limits the rate of one job. Its allowance is measured in millionths of a delivery.
 #[derive(Debug)]
 pub(super) struct Pace {
     /// The limit in deliveries per second.
@@ -50,7 +51,7 @@ impl Pace {
         usize::try_from(allowed).unwrap_or(usize::MAX)
     }
 
-    /// Returns the smallest allowance that justifies a step at this rate.
+    /// Returns the smallest number of deliveries for which a step is worthwhile at this rate.
     fn wanted(&self) -> u64 {
         (self.rate / STEPS_PER_SECOND).clamp(1, STEP_WANTED)
     }

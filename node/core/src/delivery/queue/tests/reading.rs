@@ -41,7 +41,7 @@ fn a_due_time_below_the_cursor_lowers_it_and_nothing_starts_twice() {
     world.publish(queue, [row(1000, 1), row(1000, 2)]);
     assert_eq!(world.start(9).len(), 2);
 
-    // The leader's clock was behind this node's.
+    // Add a row with an earlier due time, as happens if the leader's clock is behind this node's.
     world.publish(queue, [row(998, 3)]);
 
     assert_eq!(world.start(9), [(queue, row(998, 3))]);
