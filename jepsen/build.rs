@@ -1,4 +1,5 @@
-//! Compiles the library that is preloaded into the nodes. It is embedded in the binary.
+//! Compiles `shim/shim.c`, the fault injection library that is preloaded into the nodes. The compiled library is
+//! embedded in the `pushrail-jepsen` binary.
 
 use std::env;
 use std::error::Error;

@@ -1,6 +1,6 @@
-// A library that is preloaded into a node to inject disk and wall clock faults without root. It records each file's
-// length at its last sync, so that a simulated power failure can discard later writes. `src/shim.rs` writes the
-// controls and reads the records.
+// A library that is preloaded into a node to inject disk and wall clock faults without root privileges. It also records
+// each file's length at its last sync, so that a simulated power failure can discard later writes. `src/shim.rs` turns
+// the faults on and off through a control file, and reads the recorded lengths.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
@@ -50,7 +50,7 @@ __attribute__((constructor)) static void begin(void) {
 
 static void record(const struct stat *file, uint64_t length) {
   uint64_t row[2] = {file->st_ino, length};
-  // Abort if the record cannot be written, because a power failure would then discard synced data.
+  // Abort if the length cannot be recorded, because a simulated power failure would then discard data that was synced.
   if (records >= 0 && REAL(write)(records, row, sizeof row) != (ssize_t)sizeof row)
     abort();
 }
@@ -67,7 +67,7 @@ static int synced(int fd, int (*real)(int)) {
     return -1;
   }
   int result = real(fd);
-  // Record the length from before the sync, because concurrent writes may not be on disk.
+  // Record the length from before the sync, because data that was written during the sync may not be on disk.
   if (file && result == 0)
     record(&before, before.st_size);
   return result;
@@ -76,7 +76,8 @@ static int synced(int fd, int (*real)(int)) {
 int fsync(int fd) { return synced(fd, REAL(fsync)); }
 int fdatasync(int fd) { return synced(fd, REAL(fdatasync)); }
 
-// Records a new or truncated file as empty, because it may reuse the inode number of a removed file.
+// Records a synced length of 0 for a new or truncated file. Otherwise, a file that reuses the inode number of a removed
+// file would inherit that file's recorded length.
 static int opened(int fd, int flags) {
   struct stat file;
   if (fd >= 0 && (flags & (O_CREAT | O_TRUNC)) && is_file(fd, &file) && file.st_size == 0)
@@ -106,7 +107,8 @@ OPEN(open64)
 OPENAT(openat)
 OPENAT(openat64)
 
-// Whether this write fails as on a full disk. Writes to stdout and stderr never fail.
+// Returns whether a write to `fd` should fail because a full disk is simulated, and sets `errno` if so. Writes to
+// stdout and stderr never fail.
 static int is_refused(int fd) {
   struct stat file;
   if (!controls->disk_is_full || fd <= STDERR_FILENO || fd == records || !is_file(fd, &file))

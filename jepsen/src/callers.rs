@@ -10,8 +10,8 @@ use tokio::sync::OnceCell;
 
 use crate::sockets::process_at;
 
-/// The client of a connection. Its process is looked up once, at the first request and outside the accept loop, because
-/// the lookup scans all of `/proc` and would delay other clients.
+/// The client of a connection. The client's process is looked up once, at the first request. The lookup scans all of
+/// `/proc`, so doing it in the accept loop would delay other clients.
 #[derive(Clone)]
 pub struct Caller {
     address: SocketAddr,
@@ -40,7 +40,7 @@ impl Listener for Prompt {
 
     async fn accept(&mut self) -> (TcpStream, SocketAddr) {
         let (stream, caller) = Listener::accept(&mut self.0).await;
-        // If the connection is already broken, its reader will notice.
+        // Ignore an error. It means that the connection is already broken, which the first read will report.
         drop(stream.set_nodelay(true));
         (stream, caller)
     }

@@ -10,7 +10,8 @@ use xxhash_rust::xxh3::xxh3_64;
 pub struct Chance(StdRng);
 
 impl Chance {
-    /// Creates the generator for one part of a run. Each part has its own, so that they do not affect each other.
+    /// Creates the generator for one part of a run, such as a workload. Each part has its own generator, so that one
+    /// part's random choices do not affect another's.
     pub fn new(seed: u64, part: &str) -> Self {
         Self(StdRng::seed_from_u64(seed ^ xxh3_64(part.as_bytes())))
     }

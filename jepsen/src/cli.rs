@@ -1,4 +1,4 @@
-//! The command line: parses the arguments, runs or checks a history, and prints the result.
+//! The command line: parses the arguments, performs a run or checks a recorded history, and prints the result.
 
 use std::fs;
 use std::io::Write as _;
@@ -187,7 +187,7 @@ fn print(history: &History, judgement: &Judgement, page: &Path) {
     drop(std::io::stdout().write_all(text.as_bytes()));
 }
 
-/// Describes how often each fault was injected, and which requested faults there was no time for.
+/// Describes how often each fault was injected, and lists the requested faults that were never injected.
 fn faults_made(history: &History) -> String {
     let times = |name: &String| history.faults.iter().filter(|fault| fault.fault == *name).count();
     let (made, missed): (Vec<&String>, Vec<&String>) =
@@ -219,7 +219,8 @@ fn list() {
     drop(std::io::stdout().write_all(text.as_bytes()));
 }
 
-/// Selects items by name. `all` and `none` are also accepted.
+/// Returns the workloads or faults in `known` that `names` selects. The special names `all` and `none` are also
+/// accepted.
 fn chosen<T: ?Sized>(
     names: &[String],
     what: &str,
@@ -258,7 +259,8 @@ fn directory(wanted: Option<PathBuf>, seed: u64) -> Result<PathBuf, String> {
     path.canonicalize().map_err(failed)
 }
 
-/// Returns the binaries for the nodes, and the shell-quoted flags that selected them.
+/// Returns the binaries for the nodes to run. Also returns the `--binary` and `--other-binary` flags, quoted for a
+/// shell, so that the report can show how to repeat the run.
 fn programs(given: [(&str, Option<PathBuf>); 2]) -> Result<(Vec<PathBuf>, Vec<String>), String> {
     let (mut programs, mut flags) = (Vec::new(), Vec::new());
     if let [(_, None), _] = given {

@@ -18,7 +18,7 @@ use crate::progress::{Look, Patience, Unmet, while_it_moves};
 /// The timeout for forming the cluster, which allows for a heavily loaded machine.
 const FORMED_WITHIN: Duration = Duration::from_secs(120);
 
-/// The clients' timeouts. A node responds within 5 s even without a quorum.
+/// The timeouts for API clients. They are just above 5 s, the time within which a node responds even without a quorum.
 const PATIENCE: ClientOptions = ClientOptions {
     connect: Duration::from_secs(1),
     answer: Duration::from_secs(6),
@@ -54,7 +54,7 @@ impl Target {
     }
 }
 
-/// A node to which a fault has exclusive access.
+/// A node that a fault has locked, so that no other fault can act on it at the same time.
 pub type Claimed = OwnedMutexGuard<Node>;
 
 /// The nodes of a run.
@@ -101,7 +101,8 @@ impl Cluster {
             };
             match client.init_cluster(request).await {
                 Ok(_) => Ok(Ok(())),
-                // Stop retrying if a node has exited, which means that its configuration or binary is wrong.
+                // Stop retrying if a node has exited. At this early stage, an exit means that the node's configuration
+                // or binary is wrong.
                 Err(error) => cluster.ended().map(Err).ok_or_else(|| error.to_string()),
             }
         })
@@ -184,7 +185,7 @@ impl Cluster {
         Some((id, members.get(&id)?.client.clone()))
     }
 
-    /// Returns a client that fails over to the next node if one does not respond.
+    /// Returns a client for the whole cluster, which tries the next node if a node does not respond.
     pub fn everyone(&self) -> Result<Client, String> {
         let addresses = self.list().into_values().map(|member| member.addresses.client);
         Client::with_options(addresses, ClientOptions::default()).map_err(|error| error.to_string())
@@ -223,7 +224,8 @@ impl Cluster {
         }
     }
 
-    /// Claims exclusive access to these nodes. Returns `None` if another fault has claimed one of them.
+    /// Locks these nodes for the exclusive use of one fault. Returns `None` if another fault has already locked any of
+    /// them.
     pub fn claim(&self, ids: &[u64]) -> Option<Vec<Claimed>> {
         let members = self.lock();
         let claims = ids.iter().map(|id| {
@@ -233,8 +235,8 @@ impl Cluster {
         claims.collect()
     }
 
-    /// Stops tracking unclaimed nodes that have exited on their own. Returns the IDs of those that failed, which
-    /// excludes nodes that exited because they were removed.
+    /// Stops tracking the nodes that have exited on their own, except those that a fault has locked. Returns the IDs of
+    /// the nodes that failed. A node that exited because it was removed from the cluster does not count as failed.
     pub fn give_up_failed(&self) -> Vec<u64> {
         let mut failed = Vec::new();
         for (id, member) in self.list() {
@@ -253,7 +255,7 @@ impl Cluster {
         failed
     }
 
-    /// Returns the last log message of a node that has exited on its own, if there is one.
+    /// If any node has exited on its own, returns its exit status and last log message.
     fn ended(&self) -> Option<String> {
         let mut members = self.list().into_values();
         members.find_map(|member| member.node.try_lock().ok()?.has_ended())
@@ -268,7 +270,8 @@ impl Cluster {
         }
     }
 
-    /// Waits until all nodes are members, live, and have applied nearly all that is committed.
+    /// Waits until every node is a live member and has applied nearly all committed entries, and every shard has an
+    /// owner.
     pub async fn is_level(&self) -> Result<(), Unmet> {
         let level = while_it_moves(self.patience(), |_| async {
             let (wanted, failed) = (self.ids(), self.failed().clone());
@@ -285,8 +288,8 @@ impl Cluster {
             let members = status.members.iter().filter_map(node_of);
             let members: Vec<u64> = members.filter(|node| !failed.contains(node)).collect();
             if behind.is_empty() && members == wanted && status.shards_unowned == 0 {
-                // The leader reports a node that has just died as live until its lease expires, so query each node
-                // directly.
+                // The leader reports a node that has just died as live until that node's lease expires. Query each node
+                // directly to confirm that it is running.
                 for (id, member) in self.list() {
                     let shown = has_applied(&member.client, &status.applied).await;
                     shown.map_err(|error| format!("node {id} does not show what it holds: {error}"))?;
@@ -314,7 +317,7 @@ impl Cluster {
         })
     }
 
-    /// Returns the nodes that have exited unexpectedly. They may still be members.
+    /// Returns the nodes that have exited unexpectedly. The cluster may still list them as members.
     fn failed(&self) -> MutexGuard<'_, BTreeSet<u64>> {
         self.failed.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -1,5 +1,6 @@
-//! Creates and restores a backup with the command line, as an operator would. The restored node has the live nodes'
-//! settings and can reach the receivers, which identify it as node [`RESTORED_NODE`].
+//! Creates and restores a backup with the command line, as an operator would. The restored node has the same
+//! configuration as the live nodes, so it could reach the receivers. If it does, they record its requests under the
+//! node ID [`RESTORED_NODE`].
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -20,8 +21,8 @@ use crate::recorder::hash;
 
 /// The timeout for a command, and for the start of the restored node.
 const WITHIN: Duration = Duration::from_secs(120);
-/// How long the restored node keeps running after it is read. A new leader assigns shards only after earlier leases
-/// expire.
+/// How long the restored node keeps running after its data has been read, to catch any request that it wrongly sends.
+/// The wait is needed because a new leader assigns shards only after earlier leases have expired.
 const WATCHED_FOR: Duration = Duration::from_secs(4);
 
 /// A backup directory and the node that is restored from it.
@@ -131,7 +132,8 @@ impl<'a> Drill<'a> {
         )))
     }
 
-    /// Returns a path under `data`, which is removed after a valid run.
+    /// Returns the path of `name` in the `data` directory. That directory is removed after a run in which every promise
+    /// was kept.
     fn path(&self, name: &str) -> String {
         self.directory.join("data").join(name).display().to_string()
     }
@@ -164,7 +166,8 @@ async fn events(client: &Client) -> Result<BTreeMap<String, String>, ClientError
     Ok(events)
 }
 
-/// Parses how many deliveries `cluster resume` would send. Its JSON may be surrounded by lines from stderr.
+/// Parses the output of `cluster resume --dry-run`, and returns how many deliveries a resume would send. The JSON in
+/// the output may be surrounded by lines from stderr.
 fn deliveries(printed: &str) -> Option<usize> {
     let json = printed.get(printed.find('{')?..=printed.rfind('}')?)?;
     let preview: serde_json::Value = serde_json::from_str(json).ok()?;

@@ -62,7 +62,7 @@ where
 }
 
 /// Checks that `probe` returns `Ok` for all of `span`, and panics at the first `Err`. Use this to show that something
-/// does *not* happen, and only if no event can mark the end of the wait.
+/// does *not* happen, and only if there is no condition that the test could wait for instead.
 pub async fn throughout<F, Fut>(what: &str, span: Duration, mut probe: F)
 where
     F: FnMut() -> Fut,

@@ -1,5 +1,5 @@
-//! The faults that can be injected, one per file. A fault picks its targets, lasts a few seconds, and then undoes
-//! itself.
+//! The faults that can be injected, one per file. Each fault picks its target nodes, stays active for a few seconds,
+//! and then undoes its effects.
 
 use std::io;
 use std::sync::Arc;
@@ -32,7 +32,8 @@ const STOPS_WITHIN: Duration = Duration::from_secs(40);
 /// The reason that no more faults can be injected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Broken {
-    /// The cluster did not finish something in time. Whether that is a violation is decided after publishing stops.
+    /// The cluster did not finish an operation in time. The checks at the end of the run decide whether a promise was
+    /// broken.
     Late(String),
     /// The test machine failed, which says nothing about the cluster.
     Machine(String),
@@ -47,12 +48,14 @@ pub trait Fault: Send + Sync {
     /// Returns a one-line description.
     fn about(&self) -> &'static str;
 
-    /// Whether this fault must run alone, because it needs a majority or the guarantees do not cover a second fault.
+    /// Whether no other fault may be active at the same time as this one. That is the case if this fault needs a
+    /// working majority, or if Pushrail's guarantees do not cover a second fault on top of it.
     fn is_alone(&self) -> bool {
         false
     }
 
-    /// Injects the fault once and undoes it. Does nothing if another fault has claimed the nodes that it needs.
+    /// Injects the fault once and then undoes it. Does nothing if another fault is using the nodes that this fault
+    /// needs.
     async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken>;
 }
 
@@ -75,7 +78,7 @@ pub fn all() -> Vec<Arc<dyn Fault>> {
     ]
 }
 
-/// The nodes that a fault has claimed.
+/// The nodes that a fault targets, locked for that fault's exclusive use.
 struct Struck {
     target: Target,
     ids: Vec<u64>,
@@ -83,7 +86,8 @@ struct Struck {
 }
 
 impl Struck {
-    /// Picks one of `targets` and claims its nodes. Returns `None` if another fault has claimed one of them.
+    /// Picks one of `targets` at random and locks the matching nodes. Returns `None` if another fault has already
+    /// locked any of them.
     async fn choose(world: &World, chance: &mut Chance, targets: &[Target]) -> Option<Self> {
         let target = chance.pick(targets)?;
         let ids = world.cluster.victims(target, chance).await;

@@ -1,5 +1,5 @@
 //! After the last fault, waits until the cluster is idle and then reads the outcome of all deliveries from every node.
-//! Earlier reads would soon be outdated and would prove nothing.
+//! Outcomes that were read while the cluster was still busy would soon be outdated, and would prove nothing.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -16,10 +16,11 @@ use crate::world::World;
 
 /// The extra time allowed for clearing the backlog, as a multiple of the run's length.
 const TIMES_LONGER: u32 = 2;
-/// The maximum number of times the nodes are read. They are read again if requests arrived meanwhile or their results
-/// differ.
+/// The maximum number of times that the nodes' data is read. The read is repeated if the receivers got requests during
+/// it, or if the nodes returned different data.
 const READINGS: u32 = 3;
-/// Progress lines mention a stall once it lasts this long, which is longer than the delay between two attempts.
+/// Progress lines report a lack of progress once it has lasted this long. The value is longer than any retry delay, so
+/// normal waits are not reported.
 const SAID_AFTER: Duration = Duration::from_secs(10);
 /// The page size for list requests.
 const PAGE: u32 = 1_000;
@@ -74,7 +75,7 @@ async fn settle(world: &World, time: Duration, rest: &mut Rest) -> Result<(), Un
     Ok(())
 }
 
-/// Waits until no deliveries are scheduled, as long as the cluster makes progress.
+/// Waits until no deliveries are scheduled. Gives up if the cluster stops making progress.
 async fn wait(world: &World, time: Duration) -> Result<(), Unmet> {
     let client = &world.cluster.everyone().map_err(Unmet::Unknown)?;
     let mut patience = world.cluster.patience();
@@ -177,7 +178,7 @@ async fn read(world: &World) -> Result<(Vec<Record>, Vec<Replica>), String> {
 struct Reading<'a> {
     client: Client,
     state: &'a str,
-    /// The records for the history, if this is the node that is recorded in full.
+    /// The records to write to the history. They are collected from only one node, and this is `None` for the others.
     records: Option<Vec<Record>>,
     rows: u64,
     hash: Xxh3Default,
@@ -247,7 +248,7 @@ impl Reading<'_> {
     }
 }
 
-/// Returns the consistency level at which a read sees everything acknowledged before it.
+/// Returns the consistency level at which a read sees every write that was acknowledged before the read began.
 pub(crate) fn linearizable() -> v1::Consistency {
     v1::Consistency {
         level: Some(v1::consistency::Level::Linearizable(

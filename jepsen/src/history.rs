@@ -14,10 +14,10 @@ pub type Micros = u64;
 /// The name of the history file in a run's directory.
 pub const FILE: &str = "history.jsonl";
 
-/// The node ID recorded for requests from a restored cluster. No member has this ID.
+/// The placeholder node ID under which requests from a restored cluster are recorded. No real member has this ID.
 pub const RESTORED_NODE: u64 = 1_000_000;
 
-/// A history cannot be read.
+/// An error that occurred while reading a history.
 #[derive(Debug, thiserror::Error)]
 pub enum HistoryError {
     /// The file cannot be read.
@@ -52,15 +52,15 @@ pub enum HistoryError {
 pub enum Record {
     /// The run's parameters.
     Run(Run),
-    /// A destination and what is routed to it.
+    /// A destination and the event types that are routed to it.
     Destination(Destination),
     /// A call that published an event.
     Publish(Publish),
-    /// An event that a receiver got.
+    /// An event that a receiver got in a request.
     Arrival(Arrival),
     /// A command for a destination or its dead letters.
     Order(Order),
-    /// A read.
+    /// A call that read an event or a destination.
     Read(Read),
     /// A backup that was restored alongside the live cluster.
     Restore(Restore),
@@ -97,19 +97,19 @@ pub struct Run {
     pub faults: Vec<String>,
     /// The start time, in microseconds since the Unix epoch.
     pub began_unix: u64,
-    /// The shell-quoted flags that selected the binaries, with their values.
+    /// The `--binary` and `--other-binary` flags of the run, with their values quoted for a shell.
     #[serde(default)]
     pub binaries: Vec<String>,
 }
 
-/// A destination and what is routed to it.
+/// A destination and the event types that are routed to it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Destination {
     /// The tenant.
     pub tenant: String,
     /// The destination's ID.
     pub destination: String,
-    /// The first segments of the event types that are routed to it.
+    /// The first segments of the event types that are routed to this destination, such as `order` for `order.paid`.
     pub families: Vec<String>,
 }
 
@@ -142,7 +142,7 @@ pub enum Answer {
     Accepted {
         /// The event's ID.
         event: String,
-        /// Whether the response marked the call as a duplicate of an earlier one with the same key.
+        /// Whether the response marked the call as a duplicate of an earlier call with the same idempotency key.
         duplicate: bool,
         /// The number of deliveries created for the event.
         deliveries: u32,
@@ -153,7 +153,7 @@ pub enum Answer {
     Unknown(String),
 }
 
-/// An event that a receiver got.
+/// An arrival: one event that a receiver got in a request.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Arrival {
     /// When the request was fully received.
@@ -170,7 +170,8 @@ pub struct Arrival {
     pub body: String,
     /// The number of events in the request.
     pub together: u32,
-    /// The indexes of the secrets that match the request's signature or, for a table, its password.
+    /// The indexes, in the destination's list of secrets, of the secrets that match the request's signature. For a
+    /// table destination, the request's password is matched instead.
     pub signed_by: Vec<usize>,
     /// The node whose process sent the request, if known.
     pub sender: Option<u64>,
@@ -184,12 +185,13 @@ impl Arrival {
         self.status.is_some_and(|status| (200..300).contains(&status))
     }
 
-    /// Whether the receiver permanently rejected this event, in a request that contained no other.
+    /// Whether the receiver permanently rejected this event in a request that contained no other event.
     pub fn is_refused(&self) -> bool {
         self.together == 1 && self.is_refusal()
     }
 
-    /// Whether the event was in a batch that was rejected because of an unidentified event in it.
+    /// Whether this event was part of a batch that the receiver rejected as a whole, without saying which event was at
+    /// fault.
     pub fn is_refused_together(&self) -> bool {
         self.together > 1 && self.is_refusal()
     }
@@ -220,12 +222,13 @@ pub enum What {
     Discard,
 }
 
-/// A command that was acknowledged or abandoned.
+/// A command that a workload sent for a destination or its dead letters. It is recorded once it is acknowledged, or
+/// once the workload gives up.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Order {
     /// When the first call began.
     pub began: Micros,
-    /// When the command was acknowledged or abandoned.
+    /// When the command was acknowledged, or when the workload gave up.
     pub ended: Micros,
     /// The tenant.
     pub tenant: String,
@@ -237,7 +240,7 @@ pub struct Order {
     pub acknowledged: bool,
     /// For a replay or discard, the affected deliveries.
     pub deliveries: Vec<String>,
-    /// For a rotation, the index of the new secret.
+    /// For a rotation, the index of the new secret in the destination's list of secrets.
     pub secret: Option<usize>,
 }
 
@@ -245,15 +248,15 @@ pub struct Order {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Level {
-    /// Whatever the node has applied.
+    /// The read returns the state that the called node has applied so far, which may be stale.
     Local,
-    /// At least as new as the token from the acknowledgement.
+    /// The read returns a state that is at least as new as the consistency token from the event's acknowledgement.
     AtLeast,
-    /// Includes everything acknowledged before the read.
+    /// The read sees every write that was acknowledged before it began.
     Linearizable,
 }
 
-/// A read.
+/// A call that read an event or a destination.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Read {
     /// When the call began.
@@ -274,16 +277,16 @@ pub struct Read {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Saw {
-    /// An event that was acknowledged before the read began.
+    /// The read asked for an event that had been acknowledged before the read began.
     Event {
         /// The event's ID.
         event: String,
-        /// The hash of its payload as published.
+        /// The hash of the event's payload as it was published.
         published: String,
         /// The hash of the payload that was read, or `None` if the node did not find the event.
         found: Option<String>,
     },
-    /// Whether a destination is paused.
+    /// The read asked whether a destination is paused.
     Destination {
         /// The destination's ID.
         destination: String,
@@ -319,7 +322,7 @@ pub enum NotRestored {
     /// A command failed, or the restored node exited.
     #[error("{0}")]
     Failed(String),
-    /// The machine was too slow, or there was no backup.
+    /// The restore could not be checked, because the machine was too slow or no backup had succeeded.
     #[error("{0}")]
     Unknown(String),
 }
@@ -335,11 +338,11 @@ pub struct Fault {
     pub fault: String,
     /// A description of what was done.
     pub text: String,
-    /// The running nodes that were cut off from every majority.
+    /// The nodes that kept running but that this fault cut off from the majority.
     pub cut_off: Vec<u64>,
     /// The nodes that were suspended.
     pub stopped: Vec<u64>,
-    /// A description of a required reaction that a node failed to show.
+    /// If a node did not react to the fault as required, a description of what it failed to do.
     pub unmet: Option<String>,
 }
 
@@ -371,13 +374,13 @@ pub struct Life {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum End {
-    /// Killed by the run.
+    /// The test harness killed the process.
     Killed,
-    /// Stopped gracefully by the run.
+    /// The test harness stopped the process gracefully.
     Stopped,
-    /// Exited with this code, as the injected fault required.
+    /// The process exited with this code, which the injected fault required.
     Demanded(i32),
-    /// Exited unexpectedly. Contains the exit status and the last error from its log.
+    /// The process exited unexpectedly. Contains the exit status and the last error from the node's log.
     Unasked(String),
 }
 
@@ -387,11 +390,11 @@ pub enum End {
 pub struct Rest {
     /// When the last fault had ended and publishing had stopped.
     pub healed: Micros,
-    /// When progress stopped, or `None` if the cluster was still working or its status was unknown.
+    /// When the cluster finished its work or got stuck. `None` if it was still working or its status was unknown.
     pub done: Option<Micros>,
-    /// The work that was still pending at that time.
+    /// The work that was still pending when the cluster got stuck. Empty if the cluster finished.
     pub waiting: Vec<String>,
-    /// The reason that the final outcomes are unknown, if they are.
+    /// Why the final outcomes of the deliveries are unknown, or `None` if they are known.
     #[serde(default)]
     pub untold: Option<String>,
     /// How long events were published and faults were injected.
@@ -403,7 +406,7 @@ pub struct Rest {
     /// The reason that the run ended early, if it did.
     #[serde(default)]
     pub broke_off: Option<String>,
-    /// The nodes whose data had to be read.
+    /// The nodes whose deliveries and attempts were to be read at the end of the run.
     #[serde(default)]
     pub nodes: Vec<u64>,
 }
@@ -450,13 +453,13 @@ pub struct Attempt {
     pub why: String,
     /// Whether the attempt changed its delivery's state.
     pub effective: bool,
-    /// The due time that it set for the next attempt, in microseconds since the Unix epoch.
+    /// When the next attempt is due, if this attempt scheduled a retry, in microseconds since the Unix epoch.
     pub next_due: Option<u64>,
     /// The delay before the next attempt.
     pub retry_after: Option<Micros>,
     /// The number of events in the request.
     pub together: u32,
-    /// The number of earlier batches with this event that were rejected because of some event in them.
+    /// The number of earlier batches that contained this event and that the receiver rejected as a whole.
     pub refusals: usize,
 }
 
@@ -467,7 +470,7 @@ pub struct Replica {
     pub node: u64,
     /// The total number of deliveries and attempts.
     pub rows: u64,
-    /// The hash of all these rows, in order.
+    /// The hash of all of the node's deliveries and attempts, in order.
     pub hash: String,
     /// The error, if the node could not be read completely.
     pub failed: Option<String>,
@@ -486,15 +489,15 @@ pub struct History {
     pub arrivals: Vec<Arrival>,
     /// The commands for destinations.
     pub orders: Vec<Order>,
-    /// Reads.
+    /// The calls that read an event or a destination.
     pub reads: Vec<Read>,
     /// Backups that were restored.
     pub restores: Vec<Restore>,
-    /// Faults.
+    /// The faults that were injected.
     pub faults: Vec<Fault>,
     /// The observed leader changes.
     pub leaders: Vec<Leader>,
-    /// Processes that ended.
+    /// The lifetimes of the node processes that ended during the run.
     pub lives: Vec<Life>,
     /// The outcome of waiting for the cluster to become idle, or `None` if the run was interrupted.
     pub rest: Option<Rest>,
@@ -542,14 +545,15 @@ impl History {
         began.then_some(history).ok_or(HistoryError::Empty { path: name })
     }
 
-    /// Whether the final outcomes were read from an idle cluster. Outcomes read before then may be outdated.
+    /// Whether the final outcomes of the deliveries were read from an idle cluster. Outcomes that were read from a busy
+    /// cluster may be outdated.
     pub fn is_told(&self) -> bool {
         let at_rest = self.rest.as_ref().is_some_and(|rest| rest.done.is_some());
         at_rest && self.replicas.iter().any(|replica| replica.failed.is_none())
     }
 
-    /// Returns the reason if the history is incomplete. It cannot be checked then, because calls in flight are not
-    /// recorded and their events would appear never to have been published.
+    /// Returns why the history is incomplete, or `None` if it is complete. An incomplete history cannot be checked: it
+    /// lacks the publish calls that were in flight, so their events would appear never to have been published.
     pub fn broke_off(&self) -> Option<&'static str> {
         match &self.rest {
             _ if self.is_cut => {

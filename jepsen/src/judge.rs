@@ -9,9 +9,11 @@ use crate::rules;
 const RECORDED_WITHIN: Micros = 10_000_000;
 /// The time that an attempt in progress may take to reach the receiver.
 pub const IN_FLIGHT: Micros = 500_000;
-/// The time that a resumed process may take to finish requests that it began before it was suspended.
+/// After a suspended process is resumed, the time that it may take to finish the requests that it began before the
+/// suspension.
 const WAKES: Micros = 1_000_000;
-/// How long after a process ends its requests may still be read. The node's next process needs longer to send anything.
+/// How long after a process ends a receiver may still read a request from it. A restarted node needs longer than this
+/// to send anything, so such a request cannot come from the next process.
 const READ_WITHIN: Micros = 1_000_000;
 /// The minimum number of events for a meaningful run.
 const EVENTS_MIN: usize = 10;
@@ -25,9 +27,9 @@ pub struct Evidence<'a> {
     pub history: &'a History,
     /// The first acknowledgement of each event, by its id.
     pub accepted: BTreeMap<&'a str, &'a Publish>,
-    /// The calls that published a payload, by its hash.
+    /// The publish calls for each payload, keyed by the payload's hash.
     pub bodies: HashMap<&'a str, Vec<&'a Publish>>,
-    /// The arrivals of each delivery, in order.
+    /// For each delivery, the requests in which the receiver got it, in order of arrival.
     pub arrivals: HashMap<Way<'a>, Vec<&'a Arrival>>,
     /// The recorded attempts of each delivery, in order.
     pub attempts: HashMap<Way<'a>, Vec<&'a Attempt>>,
@@ -101,7 +103,7 @@ impl<'a> Evidence<'a> {
         evidence
     }
 
-    /// Returns the arrivals of a delivery.
+    /// Returns the requests in which the receiver got a delivery, in order of arrival.
     pub fn arrivals_of<'s>(&'s self, way: Way<'s>) -> &'s [&'a Arrival] {
         self.arrivals.get(&way).map_or(&[], Vec::as_slice)
     }
@@ -111,8 +113,9 @@ impl<'a> Evidence<'a> {
         self.attempts.get(&way).map_or(&[], Vec::as_slice)
     }
 
-    /// Whether this arrival may legitimately have no recorded attempt. Either the sender ended before it could record
-    /// one, or the connection broke and one attempt arrived twice.
+    /// Whether the cluster may legitimately have no recorded attempt for this request. That is the case if the sending
+    /// node exited before it could record the attempt, or if the connection broke, which can make one attempt arrive
+    /// twice.
     pub fn may_lack_record(&self, arrival: &Arrival) -> bool {
         let (Some(sender), Some(_)) = (arrival.sender, arrival.status) else {
             return true;
@@ -124,7 +127,8 @@ impl<'a> Evidence<'a> {
         life.is_some_and(|life| !self.is_calm_between(arrival.at, life.ended))
     }
 
-    /// Whether the sender was suspended just before this arrival, so that the attempt may have begun much earlier.
+    /// Whether the sending node was suspended just before this request arrived. If so, the attempt may have begun much
+    /// earlier than its arrival.
     pub fn had_stopped(&self, arrival: &Arrival) -> bool {
         self.history.faults.iter().any(|fault| {
             let sender = arrival
@@ -201,7 +205,7 @@ impl Finding {
         }
     }
 
-    /// Whether the promise was kept, or `None` if the history does not show it.
+    /// Whether the promise was kept, or `None` if the history has too little evidence to decide.
     pub fn is_kept(&self) -> Option<bool> {
         if self.violations.is_empty() {
             (self.looked_at.is_some() && self.untold.is_empty()).then_some(true)
@@ -229,7 +233,7 @@ pub enum Verdict {
 
 /// The findings and the verdict for a history.
 pub struct Judgement {
-    /// Each promise, and what its rule found.
+    /// The statement of each promise, with the result of the rule that checks it.
     pub findings: Vec<(&'static str, Finding)>,
     /// The overall result.
     pub verdict: Verdict,

@@ -1,6 +1,6 @@
 //! Tests whether Pushrail keeps its promises, with real processes, real faults and a recorded history. The checker uses
-//! only the public API and what the receivers saw. [`run`] records a history, [`judge`] checks it, and [`report`]
-//! renders it.
+//! only the public API and the requests that the receivers got. [`run`] records a history, [`judge`] checks it, and
+//! [`report`] renders it.
 //!
 //! The cluster tests reuse some modules: [`process`], [`ports`], [`proxy`], [`sockets`], [`callers`], [`hostile`] and
 //! [`eventually`].

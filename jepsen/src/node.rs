@@ -14,7 +14,7 @@ use crate::proxy::Network;
 use crate::recorder::Recorder;
 use crate::shim::Shim;
 
-/// The number of final log lines to search for the reason that a process exited.
+/// How many lines at the end of a node's log are searched for the reason that its process exited.
 const LAST_LINES: usize = 20;
 
 /// The exit code of a node that the cluster has removed.
@@ -98,7 +98,7 @@ impl Node {
         program.clone_into(&mut self.program);
     }
 
-    /// Notes that the node's removal is being requested, so that its exit is expected.
+    /// Marks the node as being removed from the cluster, so that its exit is not reported as a failure.
     pub fn is_to_leave(&mut self) {
         self.is_removed = true;
     }
@@ -148,7 +148,7 @@ impl Node {
     /// Kills the process with SIGKILL.
     pub fn kill(&mut self) {
         if let Some((mut process, began)) = self.process.take() {
-            // A process that exited just before also counts as killed.
+            // A process that had just exited on its own is also recorded as killed.
             process.kill();
             self.ended(began, End::Killed);
         }
@@ -184,7 +184,8 @@ impl Node {
         }
     }
 
-    /// Waits for the process to exit as a fault requires. Returns whether it exited in time with one of `codes`.
+    /// Waits for the process to exit, for faults that require the node to exit. Returns whether it exited in time with
+    /// one of `codes`.
     pub async fn ends_with(&mut self, codes: &[i32], within: Duration) -> bool {
         let Some((process, began)) = &mut self.process else {
             return false;
@@ -200,8 +201,8 @@ impl Node {
         demanded.is_some()
     }
 
-    /// If the process has exited while no fault was waiting for it, records that in the history and returns how it
-    /// ended.
+    /// Checks whether the process has exited although no fault was waiting for that. If so, records the exit in the
+    /// history and returns how the process ended.
     pub fn end_unasked(&mut self) -> Option<End> {
         let (process, began) = self.process.as_mut()?;
         let (status, began) = (process.ended()?, *began);
@@ -261,7 +262,8 @@ mod tests {
     use super::*;
     use crate::eventually::eventually;
 
-    /// Applies `done` to a node whose process exits with code 77, and returns how that exit is classified.
+    /// Creates a node whose process exits with code 77, calls `done` on the node before starting it, and returns how
+    /// the exit is classified.
     async fn ends(done: impl FnOnce(&mut Node)) -> End {
         let directory = tempfile::tempdir().unwrap();
         let program = directory.path().join("leaves");

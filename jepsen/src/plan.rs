@@ -6,22 +6,24 @@ pub const TENANTS: [&str; 3] = ["acme", "globex", "initech"];
 /// The types of the published events.
 pub const EVENT_TYPES: [&str; 4] = ["order.paid", "order.sent", "invoice.sent", "refund.made"];
 
-/// The type of a few additional events, which table receivers reject.
+/// An event type that the table receivers reject. A small share of the published events has this type.
 pub const UNFIT: &str = "order.legacy";
 
-/// The number of retries per delivery. It is exhausted only if a receiver responds too late for minutes.
+/// The number of retries per delivery. A delivery uses them all up only if its receiver keeps responding too late for
+/// minutes.
 pub const RETRIES: usize = 50;
 
 /// How a receiver behaves when no fault affects it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Habit {
-    /// It accepts every event.
+    /// The receiver accepts every event.
     Takes,
-    /// It responds with 503 to the first request for one in four events.
+    /// For one in four events, the receiver responds to the first request with 503.
     Hesitates,
-    /// It permanently rejects one in four events, and accepts them when they are replayed.
+    /// The receiver permanently rejects one in four events, but accepts those events when they are replayed.
     Refuses,
-    /// It is a table that accepts batches. It rejects a whole batch if one event has the type [`UNFIT`].
+    /// The receiver is a table that accepts batches. It rejects a whole batch if any event in the batch has the type
+    /// [`UNFIT`].
     Inserts,
 }
 
@@ -30,11 +32,12 @@ pub enum Habit {
 pub struct Place {
     /// The destination's ID.
     pub destination: &'static str,
-    /// The first segments of the event types that are routed to it.
+    /// The first segments of the event types that are routed to this destination, such as `order` for `order.paid`.
     pub families: &'static [&'static str],
-    /// How its receiver behaves.
+    /// How the destination's receiver behaves.
     pub habit: Habit,
-    /// The delays before the first retries, in seconds. The last one repeats. All are short, so that a run can finish.
+    /// The delays before the first retries, in seconds. The last delay is used for all later retries. All delays are
+    /// short, so that the deliveries finish within a run.
     pub waits: &'static [u64],
 }
 
@@ -71,7 +74,8 @@ pub const PLACES: [Place; 5] = [
         habit: Habit::Takes,
         waits: &[1],
     },
-    // These retries become due while a partitioned node still knows of them but is no longer allowed to send them.
+    // The first retry waits 8 s, so it can become due during a partition. A node that is cut off then still knows of
+    // the retry, but must no longer send it.
     Place {
         destination: "invoices",
         families: &["invoice"],
@@ -92,14 +96,16 @@ pub const PLACES: [Place; 5] = [
     },
 ];
 
-/// Returns the destinations that every node supports. An older version may support only webhooks.
+/// Returns the destinations to create for each tenant. A run with two versions gets only webhooks, because the older
+/// version may support nothing else.
 pub fn places(two_versions: bool) -> Vec<Place> {
     let mut places = PLACES.to_vec();
     places.retain(|place| !two_versions || place.kind() == "webhook");
     places
 }
 
-/// Whether events of this type are routed to a destination with these families.
+/// Whether the first segment of `event_type` is in `families`, the list of first segments that are routed to a
+/// destination.
 pub fn is_routed<S: AsRef<str>>(event_type: &str, families: &[S]) -> bool {
     let family = event_type.split('.').next();
     families.iter().any(|one| Some(one.as_ref()) == family)

@@ -1,6 +1,6 @@
-//! Reserves free loopback ports across concurrent test processes. Each reservation is an abstract socket name, which
-//! leaves no file behind and is released when its process exits. All ports are below the ephemeral range, so that no
-//! outgoing connection takes one between its reservation and its use.
+//! Reserves free loopback ports across concurrent test processes. A port is reserved by binding an abstract Unix socket
+//! that is named after it. Such a socket leaves no file behind, and is released when its process exits. All ports are
+//! below the ephemeral range, so that no outgoing connection takes a port between its reservation and its use.
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -8,12 +8,13 @@ use std::ops::RangeInclusive;
 use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::net;
 
-/// The range is below the default ephemeral ports (32768 and up) and above the ports that services usually use.
+/// Ports are reserved from `FIRST` to `LAST`. This range is below the default ephemeral ports (32768 and up) and above
+/// the ports that services usually use.
 const FIRST: u16 = 18_000;
 const LAST: u16 = 32_000;
-/// The ports that are stored in the test data of released versions. They are never reserved at random.
+/// The ports that are stored in the test data from released versions. `Port::reserve` never picks them.
 const FIXED: RangeInclusive<u16> = 24_010..=24_032;
-/// The port of the destinations in that test data. It is never reserved at random either.
+/// The port that the destinations in the test data from released versions point to. `Port::reserve` never picks it.
 pub const RELEASED_RECEIVER: u16 = 21_080;
 
 /// A port on 127.0.0.1 that no other test harness uses until this is dropped.
@@ -36,7 +37,8 @@ impl Port {
             if is_fixed(number) {
                 continue;
             }
-            // Order: take the name before probing the port, so that two processes cannot both find it free.
+            // Order: bind the port's abstract socket name before checking that the port is free, so that two processes
+            // cannot both find it free.
             let held = hold(number);
             if held.is_ok() && TcpListener::bind((Ipv4Addr::LOCALHOST, number)).is_ok() {
                 return Self {
@@ -62,7 +64,7 @@ impl Port {
         }
     }
 
-    /// Wraps a port that another process has reserved for this one.
+    /// Wraps a port that another process has reserved on behalf of this process.
     pub fn given(number: u16) -> Self {
         Self { number, _held: None }
     }

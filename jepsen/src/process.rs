@@ -1,5 +1,5 @@
-//! Runs a child process with a log file. The process is killed when its handle is dropped or the harness dies, so that
-//! no test leaves a node behind.
+//! Runs a child process with a log file. The process is killed when its handle is dropped or the test harness dies, so
+//! that no test leaves a node running.
 
 use std::fs::{self, OpenOptions};
 use std::io;
@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use crate::eventually::poll;
 
-/// A signal that a harness sends.
+/// A signal that the test harness can send to a process.
 #[derive(Clone, Copy, Debug)]
 pub enum Signal {
     /// SIGTERM, which requests a graceful stop.
@@ -27,9 +27,10 @@ pub enum Signal {
 /// What happens to a process when the harness that started it exits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outlives {
-    /// The process is killed, however the harness exits.
+    /// The process is killed, no matter how the harness exits.
     Nothing,
-    /// The process keeps running if the harness is killed or detaches it. Dropping its handle still kills it.
+    /// The process keeps running if the harness is killed or detaches the process. Dropping the `Process` handle still
+    /// kills it.
     Harness,
 }
 
@@ -149,15 +150,16 @@ impl Drop for Process {
 
 type Order = (Command, Sender<io::Result<Child>>);
 
-/// Starts every process from one thread that lives as long as the harness. The parent-death signal is tied to the
-/// *thread* that created the child, and a runtime's worker thread may exit early.
+/// Spawns `command` from a dedicated thread that lives as long as the harness. The kernel sends the parent-death signal
+/// when the *thread* that created the child exits, so spawning from a runtime's worker thread could kill the child
+/// early.
 fn spawner(command: Command) -> io::Result<Child> {
     static SPAWNER: OnceLock<Mutex<Sender<Order>>> = OnceLock::new();
     let spawner = SPAWNER.get_or_init(|| {
         let (send, orders) = channel::<Order>();
         std::thread::spawn(move || {
             for (mut command, reply) in orders {
-                // If the caller is gone, the child's handle is dropped with the message.
+                // Sending fails only if the caller is gone. The child's handle is then dropped together with the reply.
                 drop(reply.send(command.spawn()));
             }
         });
@@ -187,10 +189,10 @@ pub fn beside(name: &str) -> Option<PathBuf> {
     near.find_map(|directory| Some(directory.join(name)).filter(|path| path.is_file()))
 }
 
-/// Reads a size from a process's status, such as `VmHWM` for its peak memory.
+/// Reads a size in KiB from `/proc/PID/status`, such as `VmHWM` for the process's peak memory.
 ///
 /// # Panics
-/// If the process has exited.
+/// Panics if the process has exited.
 pub fn status_kib(pid: u32, name: &str) -> u64 {
     let status = fs::read_to_string(format!("/proc/{pid}/status")).expect("a running process");
     let line = status.lines().find_map(|line| line.strip_prefix(name));

@@ -1,5 +1,6 @@
-//! Waits for a cluster as long as it makes progress, because a slow machine is not a violation. A cluster that responds
-//! but makes no progress is stuck. If it is still working or does not respond, the result is inconclusive.
+//! Waits for a cluster as long as it makes progress, because a slow machine does not break any promise. A cluster that
+//! responds but makes no progress counts as stuck. If the time limit is reached while the cluster is still working or
+//! not responding, the result is inconclusive.
 
 use std::fmt;
 use std::future::Future;
@@ -13,7 +14,7 @@ const LOOK: Duration = Duration::from_secs(30);
 /// How long to wait for a cluster.
 #[derive(Clone, Copy, Debug)]
 pub struct Patience {
-    /// The cluster is stuck after this long without progress. This is longer than any delay between two attempts.
+    /// The cluster counts as stuck after this long without progress. The value must be longer than any retry delay.
     pub still: Duration,
     /// The total time limit, even if there is progress.
     pub most: Duration,
@@ -25,8 +26,8 @@ impl Patience {
         still: Duration::from_secs(60),
         most: Duration::from_secs(600),
     };
-    /// The limits after a node has exited unexpectedly. That is already a violation, so further results only add
-    /// detail.
+    /// The shorter limits that apply after a node has exited unexpectedly. The exit has already broken a promise, so
+    /// waiting longer would only add detail.
     pub const FAILED: Self = Self {
         still: Duration::from_secs(10),
         most: Duration::from_secs(20),
@@ -41,7 +42,7 @@ pub enum Look<T, S> {
     Moves {
         /// A value that is compared with the previous poll's to detect progress.
         state: S,
-        /// A description of what is still missing.
+        /// A description of the work that the cluster has not finished yet.
         missing: String,
     },
 }
@@ -49,7 +50,7 @@ pub enum Look<T, S> {
 /// The reason that a wait ended before its condition held.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Unmet {
-    /// The cluster is stuck. Contains a description of what is missing.
+    /// The cluster is stuck. Contains a description of the unfinished work.
     Still(String),
     /// It is unknown whether the cluster would have finished.
     Unknown(String),
@@ -63,8 +64,8 @@ impl fmt::Display for Unmet {
     }
 }
 
-/// Polls until the condition holds or a limit is reached. `look` receives the time since the last progress, and returns
-/// `Err` if the cluster did not respond.
+/// Calls `look` repeatedly until it reports that the condition holds, or until a limit of `patience` is reached. `look`
+/// receives the time since the last progress, and returns `Err` if the cluster did not respond.
 pub async fn while_it_moves<T, S, F, Fut>(patience: Patience, mut look: F) -> Result<T, Unmet>
 where
     S: PartialEq,
@@ -111,9 +112,9 @@ where
 struct Tracker<S> {
     patience: Patience,
     state: Option<S>,
-    /// How long every poll has been answered with the same state.
+    /// How long the cluster has answered every poll with an unchanged state.
     still: Duration,
-    /// How long there has been no progress, including unanswered polls.
+    /// The time since the last progress. Unlike `still`, it includes polls that the cluster did not answer.
     silent: Duration,
     all: Duration,
 }
@@ -137,14 +138,15 @@ impl<S: PartialEq> Tracker<S> {
         }
     }
 
-    /// Records a poll that came `passed` after the previous one.
+    /// Records the result of a poll, which is `None` if the cluster did not respond. `passed` is the time since the
+    /// previous poll. Returns the limit that was reached, if any.
     fn add(&mut self, state: Option<S>, passed: Duration) -> Option<End> {
         self.all += passed;
         self.silent += passed;
         if state.is_none() {
             self.still = Duration::ZERO;
         } else if state == self.state {
-            // Cap the interval, so that a stall of the test machine is not blamed on the cluster.
+            // Cap the time that one poll adds, so that a stall of the test machine is not blamed on the cluster.
             self.still += passed.min(PAUSE * 2);
         } else {
             (self.state, self.still, self.silent) = (state, Duration::ZERO, Duration::ZERO);

@@ -1,6 +1,7 @@
 //! Simulates the network between the nodes. Each node is reached through its own proxy, which identifies the calling
-//! process from the kernel's socket table, so a link between two nodes can be cut in either direction or slowed down. A
-//! cut link behaves like an unplugged cable: nothing responds, and bytes are held until the link is restored.
+//! process from the kernel's socket table. The link between any two nodes can therefore be slowed down, or cut in
+//! either direction. A cut link behaves like an unplugged cable: nothing responds, and bytes are held back until the
+//! link is restored.
 
 use std::collections::{HashMap, HashSet};
 use std::net::SocketAddr;
@@ -27,7 +28,7 @@ struct Plan {
     pids: HashMap<u32, Id>,
 }
 
-/// All links of one cluster.
+/// The simulated network of one cluster, with all links between its nodes.
 pub struct Network {
     plan: Arc<Mutex<Plan>>,
     changed: watch::Sender<u64>,
@@ -166,7 +167,8 @@ impl Links {
     }
 
     async fn carry(mut self, near: TcpStream, caller: SocketAddr) {
-        // Use a blocking thread, because the lookup scans all of `/proc` and would delay other links.
+        // Look up the calling process on a blocking thread, because the lookup scans all of `/proc` and would delay
+        // other links.
         let Ok(here) = near.local_addr() else {
             return;
         };
@@ -216,7 +218,8 @@ impl Links {
         plan.slow.get(&(*from, self.to)).copied()
     }
 
-    /// Waits until the link is not cut. A process may be registered as a node only after it has connected.
+    /// Waits until the link from process `from` is not cut. The process's node is looked up on every check, because a
+    /// process may connect before it is registered as a node.
     async fn open(&mut self, from: Option<u32>) {
         let (plan, to) = (Arc::clone(&self.plan), self.to);
         let cut = || {
@@ -224,7 +227,8 @@ impl Links {
             let from = from.and_then(|pid| plan.pids.get(&pid));
             from.is_some_and(|from| plan.cut.contains(&(*from, to)))
         };
-        // The sender lives as long as the network, so the wait also ends when the network is dropped.
+        // Ignore the error, which means that the `Network` was dropped together with the channel's sender. The wait
+        // ends in that case too.
         drop(self.changed.wait_for(|_| !cut()).await);
     }
 }

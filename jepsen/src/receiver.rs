@@ -1,6 +1,6 @@
-//! The HTTP server that receives all events of a run. It behaves as the plan or an active fault specifies, and records
-//! every event with its response status. Each destination type has a file that parses its requests and builds
-//! responses.
+//! The HTTP server that receives all events of a run. It responds as `plan.rs` or an active fault specifies, and
+//! records every event with the response status. Each destination type has a submodule that parses its requests and
+//! builds its responses.
 
 use std::collections::{BTreeMap, HashSet};
 use std::io;
@@ -28,7 +28,8 @@ mod webhook;
 
 /// How long a hanging receiver waits, which is longer than any attempt's timeout.
 const HANG: Duration = Duration::from_secs(30);
-/// The body size limit, above that of any request. A batch has up to 4 MiB of payloads, plus JSON overhead.
+/// The limit on the size of a request body, chosen so that no request reaches it. A batch has up to 4 MiB of payloads,
+/// plus JSON overhead.
 const BODY_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// The fault that currently affects a destination's receivers.
@@ -180,7 +181,7 @@ impl Receiver {
         Some(state.secrets.len() - 1)
     }
 
-    /// Sets the behaviour of this destination's receivers for all tenants. `None` selects all destinations.
+    /// Sets the fault that affects the receivers of `destination`, for all tenants. `None` selects all destinations.
     pub fn set_mood(&self, destination: Option<&str>, mood: Mood) {
         for place in self.shared.places.values() {
             if destination.is_none_or(|destination| destination == place.destination) {
@@ -194,7 +195,8 @@ fn path(tenant: &str, destination: &str) -> String {
     format!("/{tenant}/{destination}")
 }
 
-/// A guard that records a request's arrivals when it ends, even if the sender disconnects and the handler is dropped.
+/// A guard that writes a request's events to the history when it is dropped. They are therefore recorded even if the
+/// sender disconnects and the handler is cancelled.
 struct Open {
     recorder: Recorder,
     arrivals: Vec<Arrival>,
@@ -218,7 +220,7 @@ async fn receive(
     headers: HeaderMap,
     body: Bytes,
 ) -> Response {
-    // Only `clickhouse` sends a GET, to read the table's columns.
+    // Only the `clickhouse` adapter sends a GET request, which it uses to read the table's columns.
     if method == Method::GET {
         return table::DESCRIPTION.into_response();
     }

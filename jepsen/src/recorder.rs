@@ -20,9 +20,9 @@ pub struct Recorder {
 
 #[derive(Debug)]
 struct Written {
-    // `None` once the last line is written.
+    // The history file, or `None` once its last line has been written.
     file: Option<BufWriter<File>>,
-    // The first write error. A history with missing records is unusable.
+    // The first write error. It fails the run, because a history with missing records cannot be checked.
     failed: Option<io::Error>,
 }
 

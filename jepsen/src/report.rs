@@ -121,7 +121,7 @@ fn ran(history: &History) -> String {
     match ran.map(|ran| ran / 1_000_000) {
         Some(ran) if ran < wanted => format!("{ran} of {wanted} s"),
         Some(ran) => format!("{ran} s"),
-        // The run was interrupted at an unknown time.
+        // The history does not say how long the run lasted, because the run was interrupted.
         None => format!("at most {wanted} s"),
     }
 }

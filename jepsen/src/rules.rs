@@ -1,5 +1,5 @@
-//! The rules that every history must satisfy. Each has its own file, with tests that it detects deliberately broken
-//! histories.
+//! The rules that every history must satisfy. Each rule has its own file, with tests which check that the rule detects
+//! deliberately broken histories.
 
 use crate::judge::{Evidence, Finding};
 
@@ -18,7 +18,7 @@ mod together;
 #[cfg(test)]
 pub(crate) mod sound_history;
 
-/// A promise, and how it is checked.
+/// One of Pushrail's promises, together with the check that a history keeps it.
 pub trait Rule {
     /// Returns a one-line statement of the promise.
     fn promise(&self) -> &'static str;

@@ -32,17 +32,18 @@ const LOOK: Duration = Duration::from_millis(250);
 const PROGRESS: Duration = Duration::from_secs(10);
 /// The range of the pause between faults, which lets the cluster run undisturbed for a while.
 const CALM: [Duration; 2] = [Duration::from_millis(500), Duration::from_millis(2_000)];
-/// The timeout for calls that are in flight after the last fault, which is longer than any client retries. The events
-/// of an unrecorded call would appear never to have been published.
+/// How long to wait for the clients' calls that are still in flight after the last fault. It is longer than any client
+/// keeps retrying. Every call must finish and be recorded, or its events would appear never to have been published.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(300);
-/// The same timeout after a node has exited unexpectedly, which is already a violation.
+/// How long to wait for the clients' calls in flight if a node has exited unexpectedly. The wait is short because the
+/// exit has already broken a promise.
 const FAILED_WITHIN: Duration = Duration::from_secs(20);
 
 /// The options of a run.
 pub struct Options {
     /// The number of nodes.
     pub nodes: u64,
-    /// The binaries, which are assigned to the nodes in turn. There is one, or two of different versions.
+    /// The binaries, which are assigned to the nodes in turn. There is either one binary, or two of different versions.
     pub programs: Vec<PathBuf>,
     /// The workloads to run.
     pub workloads: Vec<Arc<dyn Workload>>,
@@ -54,7 +55,7 @@ pub struct Options {
     pub rate: u32,
     /// The seed for all random choices.
     pub seed: u64,
-    /// The shell-quoted flags that selected the binaries.
+    /// The `--binary` and `--other-binary` flags of the run, with their values quoted for a shell.
     pub binaries: Vec<String>,
     /// An empty directory for the history.
     pub out: PathBuf,
@@ -169,8 +170,8 @@ async fn begin(options: &Options, recorder: &Recorder) -> Result<World, String> 
     Ok(world)
 }
 
-/// Returns the nodes' configuration. With a single version the log limit is low, so that the log is purged constantly
-/// and a node that was offline needs a snapshot.
+/// Returns the nodes' configuration. If all nodes run the same version, the Raft log is limited to few entries, so that
+/// it is purged constantly and a node that was offline needs a snapshot to catch up.
 fn settings(two_versions: bool) -> Vec<(String, String)> {
     let mut settings = vec![
         ("PUSHRAIL_DELIVERY__ALLOWED_NETWORKS", "127.0.0.0/8"),
@@ -186,8 +187,8 @@ fn settings(two_versions: bool) -> Vec<(String, String)> {
     owned.collect()
 }
 
-/// Injects faults, one or two at a time, until the time is up or a node fails. Every fault runs once before any
-/// repeats.
+/// Injects faults, one or two at a time, until the time is up or a node fails. Every fault runs once before any fault
+/// is repeated.
 async fn strike(world: &World, options: &Options) -> Result<(), Broken> {
     let mut chance = Chance::new(options.seed, "faults");
     let end = Instant::now() + options.time;

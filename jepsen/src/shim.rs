@@ -12,12 +12,12 @@ use crate::chance::Chance;
 
 const LIBRARY: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/shim.so"));
 
-/// The offsets of the fields in the control file, which must match `struct controls`.
+/// The offsets of the fields in the control file. They must match `struct controls` in `shim/shim.c`.
 const CLOCK: u64 = 0;
 const SYNCS_FAIL: u64 = 8;
 const DISK_IS_FULL: u64 = 12;
 const CONTROLS_BYTES: u64 = 16;
-/// The size of one row in the `synced` file: an inode and a length.
+/// The size of one row in the `synced` file, which holds a file's inode number and its length at a sync.
 const ROW_BYTES: usize = 16;
 
 /// The fault injection controls for one node's processes.
@@ -70,7 +70,7 @@ impl Shim {
         .into()
     }
 
-    /// Skews the wall clock. Zero for both values corrects it.
+    /// Sets the node's wall clock ahead or behind. Passing zero for both values restores the correct time.
     pub fn set_clock(&self, ahead: Duration, behind: Duration) -> io::Result<()> {
         let nanos = |length: Duration| i64::try_from(length.as_nanos()).unwrap_or(i64::MAX);
         let wrong = nanos(ahead) - nanos(behind);
@@ -88,7 +88,8 @@ impl Shim {
             .write_all_at(&u32::from(full).to_le_bytes(), DISK_IS_FULL)
     }
 
-    /// Discards the unsynced data from a killed node's files. A random prefix of it may remain, as after a torn write.
+    /// Discards the unsynced data from a killed node's files. A random prefix of each file's unsynced data may remain,
+    /// as after a torn write.
     pub fn cut_power(&self, data: &Path, chance: &mut Chance) -> io::Result<PowerCut> {
         let rows = fs::read(&self.synced)?;
         let number = |bytes: &[u8]| {
@@ -104,7 +105,8 @@ impl Shim {
         let mut cut = PowerCut::default();
         for path in files(data)? {
             let file = fs::metadata(&path)?;
-            // A file that was never opened through the library does not belong to the node.
+            // Skip a file that has no unsynced data. Also skip a file with no recorded length, because the node did not
+            // write it.
             let Some(kept) = synced.get(&file.ino()).copied().filter(|kept| *kept < file.len()) else {
                 continue;
             };

@@ -6,14 +6,15 @@ use std::fs;
 use std::net::SocketAddr;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 
-/// The maximum number of scans. The kernel's table can change while it is read, so a scan may miss a line.
+/// The maximum number of scans of `/proc` for one lookup. The kernel's socket table can change while it is read, so a
+/// single scan may miss a connection.
 const LOOKS: usize = 20;
 
-/// The inode that the kernel's table shows for a socket that was closed or whose process has exited.
+/// The inode that the kernel's socket table shows for a socket that was closed or whose process has exited.
 const LEFT: &str = "0";
 
-/// Runs one scan of `/proc` at a time, shared by all callers that asked before it began. Otherwise hundreds of new
-/// connections would start as many concurrent scans, and clients would time out.
+/// Runs one scan of `/proc` at a time, and shares the result with all callers that were waiting when the scan began.
+/// Otherwise, hundreds of new connections would start as many concurrent scans, and clients would time out.
 static LOOKS_TAKEN: Looks = Looks {
     state: Mutex::new(State {
         begun: 0,
@@ -44,7 +45,7 @@ pub fn process_at(near: SocketAddr, far: SocketAddr) -> Option<u32> {
     None
 }
 
-/// The shared state of the scans.
+/// Coordinates the scans of `/proc`, so that concurrent callers share one scan.
 struct Looks {
     state: Mutex<State>,
     ended: Condvar,
@@ -57,9 +58,9 @@ struct State {
 }
 
 impl Looks {
-    /// Returns a scan that began after this call. A caller waits for at most two scans, however many others call. With
-    /// a plain lock, a caller could starve until its client times out and reconnects, which would add yet another
-    /// lookup.
+    /// Returns the result of a scan of `/proc` that began after this call. A caller waits for at most two scans, no
+    /// matter how many other callers there are. With a plain lock, a caller could starve until its client timed out and
+    /// reconnected, which would add yet another lookup.
     fn next(&self) -> Arc<Look> {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let wanted = state.begun + 1;
@@ -85,7 +86,7 @@ impl Looks {
 
 /// A snapshot of all connections and their processes.
 struct Look {
-    /// The inode of the near socket, keyed by both addresses.
+    /// The inode of each connection's socket, keyed by the socket's local and remote address.
     sockets: HashMap<(String, String), String>,
     holders: HashMap<String, u32>,
 }
@@ -115,7 +116,8 @@ fn in_the_table(address: SocketAddr) -> Option<String> {
     Some(format!("{ip:08X}:{:04X}", address.port()))
 }
 
-/// Returns the process ID for each socket, keyed by the target of its file descriptor link.
+/// Returns the process that holds each socket. The keys are the targets of the links in `/proc/PID/fd`, such as
+/// `socket:[1234]`.
 fn holders() -> HashMap<String, u32> {
     let mut holders = HashMap::new();
     for entry in fs::read_dir("/proc").into_iter().flatten().flatten() {

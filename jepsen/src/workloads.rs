@@ -17,7 +17,7 @@ mod settings;
 
 pub(crate) use settings::secret;
 
-/// A pattern of client calls.
+/// A workload: a pattern of API calls that clients make throughout a run.
 #[async_trait]
 pub trait Workload: Send + Sync {
     /// Returns the workload's name on the command line.

@@ -12,7 +12,7 @@ use crate::plan::Place;
 use crate::receiver::Receiver;
 use crate::recorder::Recorder;
 
-/// The number of recently acknowledged events that are kept for reads.
+/// How many recently acknowledged events are remembered for the `reads` workload to read back.
 const KNOWN_MAX: usize = 2000;
 
 /// An event that was acknowledged.
@@ -22,7 +22,7 @@ pub struct Known {
     pub tenant: String,
     /// The event's ID.
     pub event: String,
-    /// The hash of its payload.
+    /// The hash of the event's payload.
     pub body: String,
     /// The consistency token of a state that includes the event.
     pub token: String,
@@ -71,7 +71,8 @@ impl World {
         }
     }
 
-    /// Records that a node exited unexpectedly. This is a violation, and further faults would only obscure its cause.
+    /// Records that a node exited unexpectedly. No more faults are injected after that, because the exit already breaks
+    /// a promise and further faults would only obscure its cause.
     pub fn fail(&self) {
         self.failed.store(true, Ordering::Relaxed);
     }
@@ -120,7 +121,7 @@ impl World {
         self.published.load(Ordering::Relaxed)
     }
 
-    /// Returns a random recently acknowledged event, with a bias toward the newest.
+    /// Returns a random event among those recently acknowledged, with a bias toward the newest.
     pub fn any_known(&self, chance: &mut Chance) -> Option<Known> {
         let all = self.known();
         let reach = if chance.one_in(2) { 20 } else { all.len() };
@@ -132,7 +133,7 @@ impl World {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Marks the start of a fault. Its record is written when the returned guard is dropped.
+    /// Marks the start of a fault. The fault is written to the history when the returned guard is dropped.
     pub fn begin_fault(&self, fault: &str, text: impl Into<String>) -> UnderWay {
         let text = text.into();
         say(&self.recorder, &format!("{fault}: {text}"));
@@ -156,7 +157,7 @@ pub struct UnderWay {
 }
 
 impl UnderWay {
-    /// Records that these nodes are cut off from every majority.
+    /// Records that the fault cuts these nodes off from the majority.
     pub fn cuts_off(mut self, nodes: &[u64]) -> Self {
         self.fault.cut_off = nodes.to_vec();
         self

@@ -1,5 +1,6 @@
-//! The `damage` fault, which corrupts a file of one stopped node. The node may detect this and exit, or never read
-//! those bytes. It is then wiped and rebuilt from the other nodes, as an operator would do.
+//! The `damage` fault, which corrupts a file of one stopped node. After its restart, the node may detect the damage and
+//! exit, or may never read the damaged bytes. Either way, the node is then wiped and rebuilt from the other nodes, as
+//! an operator would do.
 
 use std::fs::{self, OpenOptions};
 use std::io;
@@ -15,12 +16,12 @@ use crate::faults::{Broken, Fault, Struck, broken, level};
 use crate::shim::files;
 use crate::world::World;
 
-/// The exit codes of a node that finds corruption or another node's identity.
+/// The exit codes of a node that finds its data corrupt, or finds another node's identity in its data directory.
 const DAMAGED: [i32; 2] = [65, 1];
 /// How long a node is left running if it starts despite the damage.
 const RUNS: Duration = Duration::from_secs(5);
 
-/// Flips a bit in a file or truncates it.
+/// Flips a bit in one of a node's files, or truncates the file.
 pub(super) struct Damage;
 
 #[async_trait]
@@ -59,7 +60,8 @@ impl Fault for Damage {
             node.start().map_err(broken)?;
         }
         drop(struck);
-        // Wait for the node to catch up, because the guarantees do not cover a second loss before then.
+        // Wait for the wiped node to catch up. Until it has, Pushrail's guarantees do not cover the loss of a second
+        // node's data.
         level(world).await
     }
 }

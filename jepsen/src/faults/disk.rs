@@ -1,4 +1,5 @@
-//! The `disk` fault, which makes a node's disk fail. The node must stop immediately, even if it could do other work.
+//! The `disk` fault, which makes a node's disk fail. The node is expected to exit immediately, even if it could still
+//! do work that needs no disk.
 
 use std::time::Duration;
 
@@ -11,7 +12,7 @@ use crate::world::World;
 
 /// The exit code of a node whose disk has failed.
 const DISK_FAILED: i32 = 74;
-/// The time within which the node must exit.
+/// The time within which a node must exit after its disk has failed.
 const ENDS_WITHIN: Duration = Duration::from_secs(20);
 
 /// Simulates a full disk or failing fsyncs.

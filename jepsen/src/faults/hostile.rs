@@ -1,4 +1,5 @@
-//! The `hostile` fault: clients that stall or send expensive requests, and a tenant whose servers attack the drivers.
+//! The `hostile` fault. It runs clients that stall or send expensive requests, and adds a tenant whose destination
+//! servers send responses that are meant to crash the database drivers.
 
 use std::io;
 use std::net::SocketAddr;
@@ -16,11 +17,11 @@ use crate::hostile::callers;
 use crate::hostile::servers::{Behavior, Server};
 use crate::world::World;
 
-/// The tenant of the hostile servers. The rules ignore its events.
+/// The tenant that owns the destinations of the hostile servers. The checks ignore this tenant's events.
 const TENANT: &str = "mallory";
-/// The number of stalled connections of each kind on each port.
+/// How many connections are opened to each port for each way of stalling.
 const STALLED: usize = 5;
-/// The timeout for each step, because another fault may have stopped the node that it waits for.
+/// The timeout for each step of this fault. A step could otherwise hang on a node that another fault has suspended.
 const STEP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Runs hostile clients and servers.
@@ -37,7 +38,7 @@ impl Fault for Hostile {
     }
 
     async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken> {
-        // The other binary may be a release that does not survive this.
+        // Skip runs with two versions, because the older binary may be a release that does not survive this fault.
         if world.cluster.programs().len() > 1 {
             return Ok(());
         }
@@ -46,7 +47,8 @@ impl Fault for Hostile {
         let servers: io::Result<Vec<Server>> = servers.into_iter().collect();
         let servers = servers.map_err(|error| Broken::Machine(format!("start a hostile server: {error}")))?;
         let _under_way = world.begin_fault(self.name(), "callers at every port, and four servers");
-        // Errors are expected here, because other faults run at the same time. The rules judge the outcome.
+        // Ignore errors, which are expected because other faults run at the same time. The checks at the end of the run
+        // detect any harm.
         timeout(STEP_TIMEOUT, deliver_to(&client, &servers)).await.ok();
         let nodes = world.cluster.ids().into_iter();
         let nodes = nodes.filter_map(|id| world.cluster.addresses(id));
@@ -75,7 +77,7 @@ async fn deliver_to(client: &Client, servers: &[Server]) -> Result<(), ClientErr
         tenant: tenant(),
         ..Default::default()
     };
-    // The tenant already exists if this fault has run before.
+    // Ignore an error, because the tenant already exists if this fault has run before.
     client.create_tenant(request).await.ok();
     for server in servers {
         let (kind, settings, credential) = server.destination("");

@@ -13,9 +13,10 @@ use crate::faults::{Broken, Fault, broken, level};
 use crate::node::REMOVED;
 use crate::world::World;
 
-/// How long a change is retried. A leader under heavy load, as after a fault, may not get to it for a while.
+/// How long a membership change is retried. A leader under heavy load, for example after a fault, may take a while to
+/// process the request.
 const ASKED_FOR: Duration = Duration::from_secs(120);
-/// The timeout for a removed node to exit. It first hands over its shards, which is slow on a loaded machine.
+/// The timeout for a removed node to exit. The node first hands over its shards, which is slow on a loaded machine.
 const ENDS_WITHIN: Duration = Duration::from_secs(300);
 
 /// Adds, removes or replaces a member.
@@ -38,8 +39,8 @@ impl Fault for Members {
     async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken> {
         let cluster = &world.cluster;
         level(world).await?;
-        // The membership cannot change in a cluster with an older version, which keeps the old data format or reports
-        // none.
+        // Skip this fault if the cluster includes an older version. Such a cluster stays on the old data format or
+        // reports no format, and cannot change its membership.
         let status = cluster.status().await.unwrap_or_default();
         let newest = |member: &v1::Member| status.format > 0 && member.format == status.format;
         if !status.members.iter().all(newest) {
@@ -95,7 +96,7 @@ enum Change {
     Replace(v1::ReplaceMemberRequest),
 }
 
-/// Retries a change until it is accepted. The requests are idempotent.
+/// Retries a membership change until the cluster accepts it. Retrying is safe because the requests are idempotent.
 async fn ask(cluster: &Cluster, change: &Change) -> Result<(), Broken> {
     let client = cluster.everyone().map_err(Broken::Machine)?;
     let asked = poll(ASKED_FOR, || async {

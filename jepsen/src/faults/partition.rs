@@ -26,10 +26,12 @@ impl Fault for Partition {
         };
         let network = world.cluster.network();
         let all = world.cluster.ids();
-        // Isolate the leader most often, because a deposed leader that does not know it exposes the most bugs.
+        // Isolate the leader in half of the cases, because a leader that does not know it has been replaced exposes the
+        // most bugs.
         let (one, others) = match chance.below(4) {
             0 | 1 => {
-                // Wait for a stable leader, because a new one has not acknowledged anything yet.
+                // Wait until the same node has been the leader for a while. A newly elected leader has not acknowledged
+                // any events yet, so isolating it would test little.
                 let mut leader = world.cluster.victims(Target::Leader, chance).await;
                 for _ in 0..5 {
                     hold(chance, 1_000, 1_500).await;

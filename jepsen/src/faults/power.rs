@@ -27,7 +27,7 @@ impl Fault for Power {
         };
         let text = struck.who();
         let mut under_way = world.begin_fault(self.name(), text);
-        // Order: kill all nodes before discarding the unsynced data of any.
+        // Order: kill all target nodes before discarding any unsynced data, so that they lose power at the same time.
         for node in &mut struck.nodes {
             node.kill();
         }

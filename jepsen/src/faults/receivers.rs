@@ -8,7 +8,7 @@ use crate::plan::PLACES;
 use crate::receiver::Mood;
 use crate::world::World;
 
-/// Makes the receivers of one destination, or of all, misbehave.
+/// Makes the receivers of one destination, or of all destinations, misbehave.
 pub(super) struct Receivers;
 
 #[async_trait]

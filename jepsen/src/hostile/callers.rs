@@ -20,7 +20,8 @@ pub fn unfinished() -> [Vec<u8>; 4] {
     ]
 }
 
-/// Returns a request that declares `length` bytes and has this body. Each of `headers` ends with CRLF.
+/// Builds an HTTP request with this body and a `content-length` of `length`, which may differ from the body's real
+/// length. Each header in `headers` must end with CRLF.
 pub fn request(target: &str, headers: &str, length: usize, body: &[u8]) -> Vec<u8> {
     let head = format!("{target} HTTP/1.1\r\nhost: localhost\r\n{headers}content-length: {length}\r\n\r\n");
     [head.as_bytes(), body].concat()
@@ -49,7 +50,7 @@ pub async fn send(address: SocketAddr, bytes: &[u8]) -> io::Result<TcpStream> {
     Ok(stream)
 }
 
-/// Reads the head of a response, and returns its status and its text in lower case.
+/// Reads the status line and headers of a response. Returns the status code, and the text that was read in lower case.
 pub async fn response_head(stream: &mut TcpStream) -> io::Result<(u16, String)> {
     let mut head = Vec::new();
     while !head.ends_with(b"\r\n\r\n") {

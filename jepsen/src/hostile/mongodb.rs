@@ -1,4 +1,5 @@
-//! Implements enough of MongoDB's wire protocol for a driver to reach an insert: `OP_MSG` and a few BSON types.
+//! Implements just enough of MongoDB's wire protocol for a driver to connect and send an insert: `OP_MSG` and a few
+//! BSON types.
 
 use std::io;
 use std::sync::atomic::Ordering;
@@ -10,8 +11,8 @@ use tokio::sync::watch;
 use crate::hostile::servers::{Behavior, Counts, DEPTH};
 
 const OP_MSG: u32 = 2013;
-/// The offset of the command name after a request's length field. It skips the IDs, the opcode, the flags, the
-/// section's kind, the document's length and the first element's type.
+/// The offset of the command name in a request, counted from the end of the length field. The name follows the IDs, the
+/// opcode, the flags, the section's kind, the document's length and the first element's type.
 const COMMAND_NAME_OFFSET: usize = 12 + 4 + 1 + 4 + 1;
 const DOCUMENT: u8 = 3;
 const ARRAY: u8 = 4;

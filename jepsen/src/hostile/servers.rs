@@ -14,15 +14,15 @@ use tokio::task::{JoinHandle, JoinSet};
 use crate::hostile::mongodb;
 use crate::ports::Port;
 
-/// The depth of nested responses.
+/// The number of nesting levels in the deeply nested responses.
 pub(super) const DEPTH: usize = 10_000;
 
-/// What a server does.
+/// The protocol that a mock server speaks, and how it responds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Behavior {
     /// MongoDB confirms every insert.
     MongoSound,
-    /// MongoDB delays its responses to inserts until it gets another behaviour.
+    /// MongoDB withholds its responses to inserts until the test switches the server to another behaviour.
     MongoWaiting,
     /// MongoDB responds to an insert with a deeply nested document.
     MongoNested,
@@ -30,13 +30,13 @@ pub enum Behavior {
     MongoMembers(Vec<String>),
     /// PostgreSQL responds to the startup message with an endless error.
     PostgresEndless,
-    /// MySQL greets with an endless packet.
+    /// MySQL sends an endless packet as its greeting.
     MySqlEndless,
-    /// RabbitMQ greets with a deeply nested table.
+    /// RabbitMQ sends a deeply nested table in its greeting.
     RabbitNested,
 }
 
-/// A server on loopback, which stops when this is dropped.
+/// A mock server on a loopback port. The server stops when this value is dropped.
 pub struct Server {
     port: Port,
     behavior: watch::Sender<Behavior>,
@@ -54,7 +54,7 @@ pub struct Counts {
 }
 
 impl Behavior {
-    /// The behaviours that must result in a failed attempt.
+    /// The behaviours that attack the driver. An attempt to deliver to such a server must fail.
     pub const HOSTILE: [Self; 4] = [
         Self::MongoNested,
         Self::PostgresEndless,
@@ -143,7 +143,8 @@ async fn serve(
             }
         }
         Behavior::MySqlEndless => {
-            // A packet of the maximum length is continued by the next one.
+            // In MySQL's protocol, a packet of the maximum length continues in the next packet, so this message never
+            // ends.
             let chunk = vec![10; 0xff_ffff];
             for sequence in (0..=u8::MAX).cycle() {
                 stream.write_all(&[0xff, 0xff, 0xff, sequence]).await?;

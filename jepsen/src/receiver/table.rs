@@ -1,5 +1,5 @@
-//! Handles requests of the `clickhouse` type, which have one row per event. Like a real server, it accepts all rows or
-//! none, and a duplicate row is not an error because the table merges duplicates.
+//! Handles requests from `clickhouse` destinations, which have one row per event. Like a real server, this receiver
+//! accepts all rows of a request or none. A duplicate row is not an error, because the table merges duplicates.
 
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse as _, Response};
@@ -22,8 +22,8 @@ pub(super) struct Row {
     pub(super) payload: String,
 }
 
-/// Parses a request's rows. An invalid line becomes a payload without an event ID, which is reported as never
-/// published.
+/// Parses a request's rows. An invalid line becomes a row without an event ID, which the checks then report as an event
+/// that was never published.
 pub(super) fn rows(body: &[u8]) -> Vec<Row> {
     let body = String::from_utf8_lossy(body);
     let rows = body.lines().map(|line| {
@@ -35,7 +35,7 @@ pub(super) fn rows(body: &[u8]) -> Vec<Row> {
     rows.collect()
 }
 
-/// Returns the indexes of the passwords that match the request's.
+/// Returns the indexes of the entries in `passwords` that match the password in the request's headers.
 pub(super) fn signed_by(passwords: &[String], headers: &HeaderMap) -> Vec<usize> {
     let given = headers.get("x-clickhouse-key").map(|key| key.as_bytes());
     let known = passwords.iter().enumerate();
@@ -43,7 +43,8 @@ pub(super) fn signed_by(passwords: &[String], headers: &HeaderMap) -> Vec<usize>
     right.map(|(number, _)| number).collect()
 }
 
-/// Returns the server's response. A rejection does not identify the invalid row.
+/// Returns the response to an insert of `rows`. If any row has the rejected event type, the whole insert fails, and the
+/// error does not say which row caused it.
 pub(super) fn answer(rows: &[Row]) -> Response {
     if rows.iter().any(|row| row.event_type == UNFIT) {
         let code = [("x-clickhouse-exception-code", "27")];

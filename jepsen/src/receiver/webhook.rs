@@ -1,14 +1,14 @@
-//! Handles requests of the `webhook` type, which have one event. The signature is checked by the independent reference
-//! verifier.
+//! Handles requests from `webhook` destinations, which have one event each. Signatures are checked with the Standard
+//! Webhooks reference library, which is independent of Pushrail's code.
 
 use axum::http::{HeaderMap, StatusCode};
 use standardwebhooks::Webhook;
 
 use crate::plan::Habit;
 
-/// The number of newest secrets to check, because older ones no longer sign.
+/// How many of the newest secrets a signature is checked against. Pushrail no longer signs with older secrets.
 const SECRETS_CHECKED: usize = 4;
-/// One in this many events gets the receiver's special response.
+/// A receiver that fails or rejects some events does so for one in this many.
 const SPECIAL: u64 = 4;
 
 /// Returns the request's event ID.
@@ -26,7 +26,8 @@ pub(super) fn signed_by(secrets: &[String], headers: &HeaderMap, body: &[u8]) ->
     right.map(|(number, _)| number).collect()
 }
 
-/// Returns the status with which a receiver responds to an event, depending on whether it has `seen` it before.
+/// Returns the response status for an event. `seen` says whether the receiver has got this event before, in which case
+/// the event is accepted.
 pub(super) fn answer(habit: Habit, event: &str, seen: bool) -> StatusCode {
     let special = xxhash_rust::xxh3::xxh3_64(event.as_bytes()).is_multiple_of(SPECIAL) && !seen;
     match habit {

@@ -6,11 +6,12 @@ use crate::history::{Answer, Fault, History, Micros};
 use crate::judge::count;
 use crate::report::{add, escape, length};
 
-/// A pause that begins within this time after a fault ends is still attributed to it.
+/// A pause in acknowledgements that begins within this time after a fault ends is still attributed to that fault.
 const SETTLES: Micros = 5_000_000;
 /// A gap between acknowledgements is normal up to this multiple of the publishing interval.
 const BETWEEN: Micros = 3;
-/// Two faults that begin within this time count as simultaneous and share their pauses.
+/// Two faults that begin within this time of each other count as simultaneous, and a pause in acknowledgements is
+/// attributed to both.
 const AT_ONCE: Micros = 200_000;
 
 /// Appends the table of pauses to the page.
@@ -65,14 +66,15 @@ fn acknowledged(history: &History) -> Vec<Micros> {
         .filter(|publish| matches!(publish.answer, Answer::Accepted { .. }));
     let mut times: Vec<Micros> = accepted.map(|publish| publish.ended).collect();
     times.sort_unstable();
-    // A pause that lasts until the end of the run also counts.
+    // Add the time at which publishing ended, so that a pause that lasts until the end of the run is counted too.
     let end = history.rest.as_ref().and_then(|rest| rest.ended);
     times.extend(end.filter(|end| times.last().is_some_and(|last| last < end)));
     times
 }
 
 /// Returns the longest gap between acknowledgements that began between `from` and `until`, or `None` if an earlier gap
-/// covered the whole interval. A gap may begin up to `usual` before `from`.
+/// covered the whole interval. A gap also counts if it began up to `usual`, the normal time between acknowledgements,
+/// before `from`.
 fn longest(times: &[Micros], usual: Micros, from: Micros, until: Micros) -> Option<Micros> {
     let gaps = times.windows(2).filter_map(|pair| {
         let [begins, ends] = pair else { return None };

@@ -70,7 +70,7 @@ pub(super) fn picture(history: &History) -> String {
         let [before, now] = pair else { continue };
         if before.node != now.node {
             let x = across(now.at);
-            // If two changes are close together, the second has only a tooltip.
+            // If two leader changes are too close together for both labels, the second change gets only a tooltip.
             let name = if x - named > NAMES_APART {
                 now.node.to_string()
             } else {
@@ -249,7 +249,7 @@ fn panel(svg: &mut String, panel: Panel, name: &str, lines: &[Line<'_>], across:
     }
 }
 
-/// Returns an SVG path through all values, with gaps for missing ones.
+/// Returns an SVG path through all values, with a gap wherever a value is missing.
 fn path(values: &Values, across: impl Fn(Micros) -> f64, up: impl Fn(f64) -> f64) -> String {
     let mut path = String::new();
     let mut goes_on = false;
@@ -269,7 +269,8 @@ fn path(values: &Values, across: impl Fn(Micros) -> f64, up: impl Fn(f64) -> f64
     path
 }
 
-/// Rounds up to an axis limit that is a round number and has a round half.
+/// Rounds `number` up to a limit for the vertical axis. The limit and its half are both round numbers, because both are
+/// shown as labels.
 fn round_up(number: f64) -> f64 {
     let scale = 10_f64.powf(number.log10().floor());
     let steps = [1.0, 2.0, 3.0, 4.0, 5.0, 6.0, 8.0, 10.0];
@@ -295,7 +296,7 @@ fn lanes(faults: &[Fault]) -> Vec<Vec<&Fault>> {
     lanes
 }
 
-/// Returns the seconds between ticks on the time axis, so that there are about ten.
+/// Returns the seconds between ticks on the time axis, chosen so that the axis has about ten ticks.
 fn step(seconds: u64) -> u64 {
     let steps = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 1800];
     steps

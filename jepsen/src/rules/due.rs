@@ -1,13 +1,14 @@
-//! Checks that no attempt is made before it is due, by both the cluster's records and the receivers' clock.
+//! Checks that no attempt is made before it is due, according to both the cluster's records and the receivers' clock.
 
 use crate::history::{Arrival, Attempt, Micros};
 use crate::judge::{Evidence, Finding, Violation};
 use crate::rules::Rule;
 
-/// The fraction by which a delay may appear too short, because the cluster adjusts its clock rate if the nodes' clocks
-/// differ.
+/// The fraction by which a retry delay may appear too short on the receivers' clock. The tolerance is needed because
+/// the cluster adjusts the speed of its own clock if the nodes' wall clocks differ.
 const TOLERANCE: f64 = 0.2;
-/// The allowance for the time between a response and its record.
+/// An extra tolerance for retry delays, which covers the time between a receiver's response and the recording of the
+/// attempt.
 const SLACK: Micros = 100_000;
 
 /// The maximum delay before a leader change appears in the history.
@@ -30,8 +31,9 @@ impl Rule for NotBeforeDue {
             let arrivals: Vec<_> = arrivals
                 .filter(|arrival| !arrival.is_refused_together())
                 .collect();
-            // Requests can be matched to records only if each has one. Equal counts are not enough: one attempt may
-            // have been sent twice over a broken connection, while another missed its rejection.
+            // The receiver's requests can be paired with the recorded attempts only if they correspond one to one, so
+            // compare their batch sizes in order. Equal counts are not enough: one attempt may have been sent twice
+            // over a broken connection, while another attempt never got the response that rejected its batch.
             let sizes = arrivals.iter().map(|arrival| arrival.together.max(1));
             let are_paired = sizes.eq(attempts.iter().map(|attempt| attempt.together.max(1)));
             for (place, pair) in attempts.windows(2).enumerate() {
@@ -58,8 +60,9 @@ impl Rule for NotBeforeDue {
     }
 }
 
-/// Whether the run had a clock fault and the leader changed in or near this interval. A node that has followed no
-/// leader since its start takes the time from the wall clocks, which may be ahead.
+/// Whether the run had a clock fault and the leader changed in or near this interval. The cluster's time may then have
+/// jumped: a new leader that has followed no other leader since it started takes the time from the wall clocks, which
+/// may be ahead.
 fn has_new_leader(evidence: &Evidence<'_>, from: Micros, to: Micros) -> bool {
     if !evidence.history.faults.iter().any(|fault| fault.fault == "clock") {
         return false;

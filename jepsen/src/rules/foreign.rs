@@ -5,7 +5,7 @@ use crate::judge::{Evidence, Finding, IN_FLIGHT, Violation};
 use crate::plan::is_routed;
 use crate::rules::Rule;
 
-/// The rule that nothing arrives unless it was published.
+/// The rule that a receiver gets no event that was not published.
 pub(super) struct NothingForeign;
 
 impl Rule for NothingForeign {
@@ -79,7 +79,8 @@ fn foreign(evidence: &Evidence<'_>, arrival: &Arrival) -> Option<String> {
     }
 }
 
-/// Returns the secret from the last rotation that was acknowledged before this request was sent.
+/// Returns the index of the secret that must have signed this request: the secret from the last rotation that was
+/// acknowledged before the request was sent.
 fn newest_secret(evidence: &Evidence<'_>, arrival: &Arrival) -> Option<usize> {
     let rotations = evidence.history.orders.iter().filter(|order| {
         let here = order.tenant == arrival.tenant && order.destination == arrival.destination;

@@ -67,7 +67,8 @@ fn lost(evidence: &Evidence<'_>, event: &str, publish: &Publish, destination: &s
         "dead" | "discarded" if !is_refused && !has_no_retries(evidence, way) => "was never refused there",
         "dead" if delivery.reason.is_empty() => "has no reason for that",
         "discarded" if !evidence.discarded.contains(delivery.delivery.as_str()) => "was given up by nobody",
-        // No destination is removed during a run, and no retention period is that short.
+        // A delivery cannot legitimately be cancelled or expire, because no destination is removed during a run and
+        // every retention period is longer than a run.
         "cancelled" | "expired" => "had no cause for that",
         "delivered" | "dead" | "discarded" => return None,
         // The cluster was idle when it was read, so no delivery may still be pending.
@@ -79,7 +80,7 @@ fn lost(evidence: &Evidence<'_>, event: &str, publish: &Publish, destination: &s
     ))
 }
 
-/// Whether the records show that all retries failed.
+/// Whether the recorded attempts show that the delivery used up all of its retries and still failed.
 fn has_no_retries(evidence: &Evidence<'_>, way: Way<'_>) -> bool {
     let last = evidence.attempts_of(way).last();
     last.is_some_and(|last| {

@@ -27,7 +27,8 @@ impl Rule for Once {
                 keys.entry((&publish.tenant, key)).or_default().insert(event);
             }
         }
-        // An arrival may belong to an event that no response mentioned.
+        // Also check the events that reached a receiver, because a key may have created an event whose ID no publish
+        // response returned.
         for arrival in &evidence.history.arrivals {
             let calls = evidence.bodies.get(arrival.body.as_str()).into_iter().flatten();
             for key in calls.filter_map(|call| call.key.as_deref()) {

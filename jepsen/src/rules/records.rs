@@ -20,7 +20,8 @@ impl Rule for Records {
         for (way, arrivals) in &evidence.arrivals {
             let attempts = evidence.attempts_of(*way);
             let recorded: usize = attempts.iter().map(|attempt| 1 + attempt.refusals).sum();
-            // Requests cannot be matched to records individually, so count only those that must have a record.
+            // Requests cannot be paired with recorded attempts one by one, so compare their numbers. Count only the
+            // requests that the cluster must have recorded.
             let certain: Vec<_> = arrivals
                 .iter()
                 .filter(|arrival| {
@@ -60,8 +61,9 @@ impl Rule for Records {
     }
 }
 
-/// Whether the record of a rejected batch was legitimately lost. The shard's owner records such a batch with each
-/// event's next attempt, so it is lost if another node makes that attempt or has already delivered the event.
+/// Whether the cluster may legitimately have no record of the rejected batch `refused`. The shard's owner records a
+/// rejected batch together with each event's next attempt. The record is therefore lost if another node makes that
+/// attempt, or has already delivered the event.
 fn went_with_its_owner(refused: &Arrival, arrivals: &[&Arrival]) -> bool {
     let later = arrivals.iter().filter(|arrival| arrival.at > refused.at);
     let mut until_attempt = later.scan(false, |over, arrival| {
@@ -75,7 +77,8 @@ fn went_with_its_owner(refused: &Arrival, arrivals: &[&Arrival]) -> bool {
             || taken.any(|arrival| arrival.at < refused.at && arrival.sender != refused.sender))
 }
 
-/// Describes any batch in an event's records that no receiver saw.
+/// Returns a description of a batch that the event's recorded attempts mention but that the receiver never got, if
+/// there is one.
 fn untrue((_, destination, event): Way<'_>, attempts: &[&Attempt], arrivals: &[&Arrival]) -> Option<String> {
     let recorded: usize = attempts.iter().map(|attempt| attempt.refusals).sum();
     let refused = arrivals.iter().filter(|arrival| arrival.is_refused_together());
@@ -103,7 +106,7 @@ mod tests {
     use crate::history::{End, Fault, Life};
     use crate::rules::sound_history::{History, breaks, refused_before};
 
-    /// Adds a rejected batch for the first event, but omits it from the event's record.
+    /// Adds a rejected batch that contains the first event, but leaves the batch out of the event's recorded attempt.
     fn forget_the_batch(history: &mut History) {
         refused_before(history);
         history.attempts[0].refusals = 0;
@@ -122,8 +125,8 @@ mod tests {
         assert!(broken(forget)[0].contains("evt_1"));
     }
 
-    /// Returns the violations if the first event has no record and its node was killed at the time that `at` derives
-    /// from the arrival.
+    /// Returns the violations for a history in which the first event has no recorded attempt and its sender was killed.
+    /// `at` computes the time of the kill from the time at which the event arrived.
     fn killed(at: impl Fn(u64) -> u64) -> Vec<String> {
         broken(|history| {
             forget(history);

@@ -4,7 +4,8 @@ use crate::history::{Arrival, Fault, History, Micros};
 use crate::judge::{Evidence, Finding, Violation, Way, count};
 use crate::rules::Rule;
 
-/// How long a node without a majority may still start attempts: its lease plus a margin for a loaded machine.
+/// How long a node that is cut off from the majority may still start attempts: the length of its lease, plus a margin
+/// for a loaded machine.
 const LEASE: Micros = 3_000_000;
 /// A delivery that arrived up to this long after a fault ended may still be repeated because of that fault.
 const IN_FLIGHT: Micros = 10_000_000;
@@ -35,7 +36,8 @@ impl Rule for Repeats {
             let mut unexplained: Vec<_> = pairs
                 .filter(|(first, second)| !faults.iter().any(|fault| explains(fault, first, second)))
                 .collect();
-            // Records cannot be matched to requests individually, so each unanswered attempt explains one repeat.
+            // A recorded attempt that got no response may still have reached the receiver, so each such attempt excuses
+            // one duplicate. They are only counted, because attempts cannot be paired with requests one by one.
             let explained = unanswered(evidence, *way).min(unexplained.len());
             late += explained;
             for (first, second) in unexplained.split_off(explained) {
@@ -97,7 +99,8 @@ fn explains(fault: &Fault, first: &Arrival, second: &Arrival) -> bool {
     fault.began <= second.at && fault.ended + IN_FLIGHT >= first.at
 }
 
-/// Counts the recorded attempts that got no response, which the receiver may still have accepted.
+/// Counts a delivery's recorded attempts that got no response. The receiver may still have accepted the event in such
+/// an attempt.
 fn unanswered(evidence: &Evidence<'_>, way: Way<'_>) -> usize {
     let attempts = evidence.attempts_of(way).iter();
     attempts

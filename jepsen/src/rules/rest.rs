@@ -5,8 +5,8 @@ use crate::history::{End, History};
 use crate::judge::{Evidence, Finding, Violation};
 use crate::rules::Rule;
 
-/// The rule that all due work completes and all replicas hold the same data. There is no time limit while there is
-/// progress.
+/// The rule that all due deliveries finish and all nodes end up with the same data. Slowness alone is not a violation,
+/// as long as the cluster makes progress.
 pub(super) struct Rest;
 
 impl Rule for Rest {
@@ -124,7 +124,8 @@ mod tests {
         let slow = |history: &mut History| {
             let rest = history.rest.as_mut().unwrap();
             (rest.done, rest.untold) = (None, Some("after 600 s it was still at it".to_owned()));
-            // Data read from a busy cluster reflects different moments.
+            // Add inconsistencies that must not count as violations, because data from a busy cluster is read at
+            // different moments.
             history.replicas[1].hash = "other".to_owned();
             history.attempts.pop();
             history.deliveries[0].state = "scheduled".to_owned();

@@ -4,7 +4,8 @@ use crate::history::{Micros, NotRestored, RESTORED_NODE, Restored};
 use crate::judge::{Evidence, Finding, Violation, count};
 use crate::rules::Rule;
 
-/// The rule that each restore succeeds, has all earlier events byte for byte, and contacts no receiver.
+/// The rule that each restore succeeds, that the restored cluster has every event from before the backup byte for byte,
+/// and that it contacts no receiver.
 pub(super) struct Restores;
 
 impl Rule for Restores {

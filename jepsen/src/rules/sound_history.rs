@@ -91,7 +91,8 @@ pub(crate) fn sound() -> History {
     history
 }
 
-/// Adds an earlier, recorded arrival of the first event in a batch that was rejected because of another event.
+/// Adds an earlier request in which the first event was part of a batch that was rejected because of another event. The
+/// event's attempt record includes that batch.
 pub(super) fn refused_before(history: &mut History) {
     let mut batch = history.arrivals[0].clone();
     batch.at -= 2_000;

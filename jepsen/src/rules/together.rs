@@ -54,7 +54,7 @@ mod tests {
         })
     }
 
-    /// Adds a recorded attempt for the first event that was rejected.
+    /// Adds a recorded attempt in which the receiver rejected the first event.
     fn uses_up_an_attempt(history: &mut History) {
         let mut refused = history.attempts[0].clone();
         (refused.delivered, refused.status) = (false, Some(500));

@@ -1,5 +1,6 @@
-//! The `backups` workload. It backs up through random nodes into one directory, and restores each backup alongside the
-//! live cluster. A backup may fail during a fault, but the previous one must then still be intact.
+//! The `backups` workload. It creates backups through random nodes, always in the same directory, and restores each
+//! backup alongside the live cluster. A backup may fail during a fault, but the previous backup must then still be
+//! intact.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,9 +16,10 @@ use crate::history::{Micros, NotRestored, Record, Restore};
 use crate::workloads::Workload;
 use crate::world::{World, say};
 
-/// The range of the pause between backups. A fifth of the elapsed time is added, because each restore reads all events.
+/// The range of the pause between backups. A fifth of the run's elapsed time is added to each pause, because each
+/// restore reads all events and so takes longer as the run continues.
 const PAUSE: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(4)];
-/// The timeout for a final backup, if none succeeded during the faults.
+/// The timeout for the backup that is made at the end of the run if no backup succeeded during the faults.
 const BACKED_UP_WITHIN: Duration = Duration::from_secs(60);
 
 /// Creates and restores backups.
@@ -34,7 +36,7 @@ impl Workload for Backups {
     }
 
     async fn run(&self, world: Arc<World>, mut chance: Chance, stop: CancellationToken) {
-        // Skip runs with two versions, because the older one may not support backups.
+        // Skip runs with two versions, because the older version may not support backups.
         let [program] = world.cluster.programs() else {
             return;
         };

@@ -62,8 +62,9 @@ impl Workload for Letters {
     }
 }
 
-/// Replays or discards one page of dead letters. Returns the affected deliveries and whether the command was
-/// acknowledged. If it was not, all deliveries of the page are returned.
+/// Replays or discards one page of dead letters. Returns the affected deliveries, and whether the command was
+/// acknowledged. Without an acknowledgement, any delivery of the page may have been affected, so all of them are
+/// returned.
 async fn order(client: &Client, tenant: &str, destination: &str, what: What) -> (Vec<String>, bool) {
     let request = v1::ListDeadLettersRequest {
         tenant: tenant.to_owned(),
@@ -71,7 +72,7 @@ async fn order(client: &Client, tenant: &str, destination: &str, what: What) -> 
         page_size: LETTERS,
         ..Default::default()
     };
-    // If the node does not respond, the dead letters remain for a later try.
+    // Treat an error as an empty list. The dead letters remain, and a later call picks them up.
     let found = client.list_dead_letters(request).await.unwrap_or_default();
     let deliveries: Vec<String> = found
         .dead_letters

@@ -19,11 +19,12 @@ use crate::world::{Known, World};
 
 /// The maximum number of calls in flight. Calls accumulate while there is no leader.
 const OPEN_MAX: usize = 2_000;
-/// How long an event is retried.
+/// How long the publishing of one event is retried.
 const GIVES_UP: Duration = Duration::from_secs(120);
-/// The delay between two tries.
+/// The delay before a failed publish call is retried.
 const PAUSE: Duration = Duration::from_millis(200);
-/// One in this many events has the type that tables reject, so that most batches contain at most one.
+/// One in this many events has the type that the table receivers reject. The share is small, so that most batches
+/// contain at most one such event.
 const UNFIT_IN: u32 = 50;
 
 /// Publishes events.
@@ -85,8 +86,8 @@ fn event(number: u64, chance: &mut Chance) -> v1::NewEvent {
     }
 }
 
-/// Retries an event until it is accepted. An event without a key is not retried after an unknown outcome, because that
-/// could create a duplicate.
+/// Publishes an event, and retries until it is accepted. An event without an idempotency key is not retried after an
+/// unknown outcome, because the retry could create a duplicate.
 async fn publish(world: Arc<World>, event: v1::NewEvent, mut chance: Chance) {
     let keyed = !event.idempotency_key.is_empty();
     let began = Instant::now();
@@ -105,7 +106,7 @@ async fn publish(world: Arc<World>, event: v1::NewEvent, mut chance: Chance) {
     }
 }
 
-/// Makes and records one call to a random node.
+/// Publishes an event through a random node, once, and records the call in the history.
 async fn call(world: &World, event: &v1::NewEvent, chance: &mut Chance) -> Option<Answer> {
     let (node, client) = world.cluster.any(chance)?;
     let request = v1::PublishRequest {

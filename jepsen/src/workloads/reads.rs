@@ -16,7 +16,8 @@ use crate::recorder::hash;
 use crate::workloads::Workload;
 use crate::world::{Known, World};
 
-/// The number of concurrent readers. There are several because some will be blocked on a node that is down.
+/// The number of concurrent readers. Several are needed so that reads continue while some readers wait for a node that
+/// is down.
 const READERS: usize = 6;
 /// The pause between two reads of one reader.
 const PAUSE: Duration = Duration::from_millis(100);

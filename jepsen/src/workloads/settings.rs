@@ -18,8 +18,8 @@ use crate::world::World;
 const PAUSE: Duration = Duration::from_millis(200);
 /// How long a command is retried, which is longer than the cluster is ever without a majority.
 const GIVES_UP: Duration = Duration::from_secs(120);
-/// How long the previous secret keeps signing after a rotation. This is longer than the response with the new secret
-/// can take.
+/// How long Pushrail keeps signing with the previous secret after a rotation. The receiver learns the new secret from
+/// the rotation's response, so the overlap must be longer than that response can take.
 const OVERLAP_SECONDS: i64 = 60;
 
 /// Pauses and resumes destinations, and rotates their secrets.
@@ -52,7 +52,7 @@ impl Workload for Settings {
 
 async fn rest(chance: &mut Chance, stop: &CancellationToken, least: u64, most: u64) {
     let rest = chance.between(Duration::from_millis(least), Duration::from_millis(most));
-    // Continue after either the timeout or the stop signal.
+    // Sleep, but wake up early if the workload is stopped.
     timeout(rest, stop.cancelled()).await.ok();
 }
 
@@ -67,7 +67,7 @@ async fn order(world: &World, tenant: &str, what: What) {
             };
             match call(&client, tenant, what, &request_id).await {
                 Ok(secret) => return Some(secret),
-                // Too many earlier secrets are still active to add another.
+                // The rotation was rejected because too many previous secrets are still valid, so give up.
                 Err(error) if is_refused(&error) => return None,
                 Err(_) => sleep(PAUSE).await,
             }
