@@ -18,7 +18,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     ]);
     let status = compiler.status()?;
     if !status.success() {
-        return Err(format!("the compiler ended with {status}").into());
+        return Err(format!("the C compiler failed with {status}").into());
     }
     Ok(())
 }

@@ -28,7 +28,7 @@ const CANNOT_TELL: u8 = 2;
 #[command(
     name = "pushrail-jepsen",
     version,
-    after_help = "Exit codes: 0 every promise was kept, 1 one was broken, 2 the run could not tell"
+    after_help = "Exit codes: 0 every promise was kept, 1 a promise was broken, 2 the run was inconclusive"
 )]
 pub struct Cli {
     #[command(subcommand)]
@@ -109,7 +109,7 @@ fn make(args: RunArgs) -> Result<Judgement, String> {
     let (programs, binaries) = programs(given)?;
     let workloads = chosen(&args.workload, "workload", &workloads::all(), |one| one.name())?;
     if !workloads.iter().any(|workload| workload.name() == "publish") {
-        return Err("--workload: without `publish` there is nothing to judge".to_owned());
+        return Err("--workload: include `publish`, or there are no events to check".to_owned());
     }
     let faults = chosen(&args.fault, "fault", &faults::all(), |one| one.name())?;
     let out = directory(args.out, seed)?;
@@ -129,7 +129,7 @@ fn make(args: RunArgs) -> Result<Judgement, String> {
     // Do not wait for the remaining tasks, because the run is over.
     runtime.shutdown_background();
     let kept = options.out.display();
-    ran.map_err(|why| format!("{why}\nthe logs of the nodes are in {kept}/nodes"))?;
+    ran.map_err(|why| format!("{why}\nthe nodes' logs are in {kept}/nodes"))?;
     let judgement = check(&options.out)?;
     if judgement.verdict == Verdict::Valid {
         tidy(&options.out).map_err(|error| format!("remove the nodes' data in {kept}: {error}"))?;
@@ -141,7 +141,7 @@ fn check(directory: &Path) -> Result<Judgement, String> {
     // If stderr is closed, there is nowhere to report the error.
     drop(writeln!(
         std::io::stderr(),
-        "judges the history in {}",
+        "checking the history in {}",
         directory.display()
     ));
     let history = History::read(directory).map_err(|error| error.to_string())?;
@@ -159,8 +159,8 @@ fn print(history: &History, judgement: &Judgement, page: &Path) {
         let mark = match finding.is_kept() {
             Some(true) => "kept  ",
             Some(false) => "BROKEN",
-            None if finding.untold.is_empty() => "unseen",
-            None => "untold",
+            None if finding.untold.is_empty() => "n/a   ",
+            None => "unsure",
         };
         text.push_str(&format!("{mark}  {promise} ({})\n", finding.words()));
         for why in &finding.untold {
@@ -180,7 +180,7 @@ fn print(history: &History, judgement: &Judgement, page: &Path) {
     let verdict = match &judgement.verdict {
         Verdict::Valid => "valid: every promise was kept".to_owned(),
         Verdict::Invalid => "invalid: a promise was broken".to_owned(),
-        Verdict::Unknown(why) => format!("could not tell: {why}"),
+        Verdict::Unknown(why) => format!("inconclusive: {why}"),
     };
     text.push_str(&format!("{verdict}\nreport: {}\n", page.display()));
     // If stdout is closed, there is nowhere to report the error.
@@ -199,10 +199,13 @@ fn faults_made(history: &History) -> String {
     let missed: Vec<&str> = missed.into_iter().map(String::as_str).collect();
     let mut text = String::new();
     if !made.is_empty() {
-        text.push_str(&format!("faults made: {}\n", made.join(", ")));
+        text.push_str(&format!("faults injected: {}\n", made.join(", ")));
     }
     if !missed.is_empty() {
-        text.push_str(&format!("no time for: {}\n", missed.join(", ")));
+        text.push_str(&format!(
+            "faults not injected in this run: {}\n",
+            missed.join(", ")
+        ));
     }
     text
 }
@@ -240,7 +243,7 @@ fn chosen<T: ?Sized>(
         found.ok_or_else(|| {
             let names: Vec<&str> = known.iter().map(|one| name(one)).collect();
             format!(
-                "--{what}: there is no {what} `{wanted}`: all, none, or some of {}",
+                "--{what}: unknown {what} `{wanted}`: expected all, none, or some of {}",
                 names.join(", ")
             )
         })
@@ -266,7 +269,7 @@ fn programs(given: [(&str, Option<PathBuf>); 2]) -> Result<(Vec<PathBuf>, Vec<St
     if let [(_, None), _] = given {
         let beside = process::beside("pushrail");
         programs
-            .push(beside.ok_or("there is no `pushrail` beside this program: say where it is with --binary")?);
+            .push(beside.ok_or("no `pushrail` binary next to this program: give its path with --binary")?);
     }
     for (flag, path) in given {
         let Some(path) = path else { continue };
@@ -305,7 +308,7 @@ fn duration(text: &str) -> Result<Duration, String> {
     length
         .filter(|seconds| (1..=86_400).contains(seconds))
         .map(Duration::from_secs)
-        .ok_or_else(|| "a whole number with s, m or h, from 1s to 24h, such as 120s".to_owned())
+        .ok_or_else(|| "expected a whole number with s, m or h, from 1s to 24h, such as 120s".to_owned())
 }
 
 #[cfg(test)]

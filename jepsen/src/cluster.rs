@@ -49,7 +49,7 @@ impl Target {
             Self::Leader => "the leader",
             Self::Follower => "a follower",
             Self::Majority => "a majority",
-            Self::All => "all",
+            Self::All => "all nodes",
         }
     }
 }
@@ -276,10 +276,10 @@ impl Cluster {
         let level = while_it_moves(self.patience(), |_| async {
             let (wanted, failed) = (self.ids(), self.failed().clone());
             if wanted.len() <= failed.len() {
-                let why = format!("the nodes {failed:?} ended by themselves, and no majority is left");
+                let why = format!("nodes {failed:?} exited unexpectedly, and no majority is left");
                 return Ok(Look::Done(Err(Unmet::Still(why))));
             }
-            let status = self.status().await.ok_or("nobody leads")?;
+            let status = self.status().await.ok_or("no node reports a leader")?;
             let mut behind: Vec<&v1::Member> = status.members.iter().collect();
             behind.retain(|member| {
                 let lives = node_of(member).is_none_or(|node| !failed.contains(&node));
@@ -292,13 +292,13 @@ impl Cluster {
                 // directly to confirm that it is running.
                 for (id, member) in self.list() {
                     let shown = has_applied(&member.client, &status.applied).await;
-                    shown.map_err(|error| format!("node {id} does not show what it holds: {error}"))?;
+                    shown.map_err(|error| format!("node {id} failed a read of the latest state: {error}"))?;
                 }
                 return Ok(Look::Done(Ok(())));
             }
             let numbers: Vec<u64> = behind.iter().copied().filter_map(node_of).collect();
             let missing = format!(
-                "of the members {members:?} these are behind: {numbers:?}; {} shards have no owner",
+                "the members are {members:?}, of which {numbers:?} are behind; {} shards have no owner",
                 status.shards_unowned
             );
             let steps = behind
@@ -308,7 +308,7 @@ impl Cluster {
             let state = (members, numbers, steps, status.shards_unowned);
             Ok(Look::Moves { state, missing })
         });
-        let said = |why| format!("the nodes {:?} are not level: {why}", self.ids());
+        let said = |why| format!("nodes {:?} have not all caught up: {why}", self.ids());
         level.await.unwrap_or_else(|unmet| {
             Err(match unmet {
                 Unmet::Still(why) => Unmet::Still(said(why)),

@@ -90,7 +90,7 @@ impl<'a> Drill<'a> {
         sleep(WATCHED_FOR).await;
         match node.ended() {
             Some(status) => Err(NotRestored::Failed(format!(
-                "its node ended ({status}): {}",
+                "the restored node exited ({status}): {}",
                 tail(&log, 1)
             ))),
             None => found,
@@ -107,8 +107,8 @@ impl<'a> Drill<'a> {
             .command("resume", &["--dry-run", "--server", server])
             .await
             .map_err(unknown)?;
-        let waiting =
-            deliveries(&preview).ok_or_else(|| unknown(format!("`cluster resume` printed {preview}")))?;
+        let waiting = deliveries(&preview)
+            .ok_or_else(|| unknown(format!("unexpected `cluster resume` output: {preview}")))?;
         Ok(Restored { events, waiting })
     }
 
@@ -119,7 +119,7 @@ impl<'a> Drill<'a> {
         let args = [&["cluster", verb], args, &["--output=json"]].concat();
         let args: Vec<String> = args.into_iter().map(str::to_owned).collect();
         let mut process = Process::spawn(self.program, &args, Outlives::Nothing, &log).map_err(unknown)?;
-        let late = |_| unknown(format!("`cluster {verb}` did not end within {WITHIN:?}"));
+        let late = |_| unknown(format!("`cluster {verb}` did not finish within {WITHIN:?}"));
         let status = process.end(WITHIN).await.map_err(late)?;
         let printed = fs::read_to_string(&log).map_err(unknown)?;
         if status.success() {

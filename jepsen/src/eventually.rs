@@ -33,7 +33,7 @@ where
 {
     match poll(within, probe).await {
         Ok(value) => value,
-        Err(saw) => panic!("{what}: not within {within:?}; last saw: {saw}"),
+        Err(saw) => panic!("{what}: timed out after {within:?}; last result: {saw}"),
     }
 }
 
@@ -45,14 +45,14 @@ where
 {
     let deadline = Instant::now() + within;
     let mut pauses = Pauses::default();
-    let mut saw = String::from("nothing: the first look took too long");
+    let mut saw = String::from("none, because the first check took too long");
     loop {
         // The deadline also applies to a probe that hangs.
         let left = deadline.saturating_duration_since(Instant::now());
         match tokio::time::timeout(left.max(FIRST_PAUSE), probe()).await {
             Ok(Ok(value)) => return Ok(value),
             Ok(Err(now)) => saw = now,
-            Err(_) => return Err(format!("{saw} (and the last look did not come back)")),
+            Err(_) => return Err(format!("{saw} (the last check timed out)")),
         }
         if Instant::now() >= deadline {
             return Err(saw);

@@ -125,5 +125,5 @@ async fn level(world: &World) -> Result<(), Broken> {
 }
 
 fn broken(error: io::Error) -> Broken {
-    Broken::Machine(format!("a node cannot be served: {error}"))
+    Broken::Machine(format!("cannot manage a node's process or files: {error}"))
 }

@@ -41,7 +41,7 @@ pub async fn gather(world: &World, time: Duration, rest: &mut Rest) {
 
 async fn settle(world: &World, time: Duration, rest: &mut Rest) -> Result<(), Unmet> {
     for reading in 1.. {
-        world.begins("waits until all nodes are level");
+        world.begins("waiting for all nodes to catch up");
         let level = world.cluster.is_level().await;
         level.map_err(|unmet| match unmet {
             // An unfinished membership change may leave an extra node, which is not a violation.
@@ -54,7 +54,7 @@ async fn settle(world: &World, time: Duration, rest: &mut Rest) -> Result<(), Un
         }
         rest.done = Some(world.recorder.now());
         rest.nodes = world.cluster.ids();
-        world.begins("nothing moves any more: asks every node what became of all deliveries");
+        world.begins("the cluster is idle: reading all deliveries and attempts from every node");
         let came = world.receiver.came();
         let (records, replicas) = read(world).await.map_err(Unmet::Unknown)?;
         let is_still = world.receiver.came() == came;
@@ -66,7 +66,7 @@ async fn settle(world: &World, time: Duration, rest: &mut Rest) -> Result<(), Un
                 world.recorder.write(&record);
             }
             if waited.is_ok() && !is_still {
-                let why = "requests still came while the nodes were asked".to_owned();
+                let why = "the receivers still got requests while the nodes were being read".to_owned();
                 return Err(Unmet::Unknown(why));
             }
             return waited;
@@ -91,14 +91,11 @@ async fn wait(world: &World, time: Duration) -> Result<(), Unmet> {
             waiting.iter().map(|(number, _)| number).sum::<usize>(),
             world.receiver.taken(),
         );
-        let mut line = format!(
-            "waits until all is delivered: {owed} deliveries to go, {taken} events taken by receivers"
-        );
+        let mut line =
+            format!("waiting for deliveries to finish: {owed} pending, {taken} events accepted by receivers");
         if still > SAID_AFTER {
             let (still, most) = (still.as_secs(), patience.still.as_secs());
-            line.push_str(&format!(
-                "; nothing moved for {still} s, and after {most} s that is the end"
-            ));
+            line.push_str(&format!("; no progress for {still} s, giving up at {most} s"));
         }
         world.now_does(line);
         let missing = waiting
@@ -153,7 +150,7 @@ async fn read(world: &World) -> Result<(Vec<Record>, Vec<Replica>), String> {
         let Some(client) = world.cluster.client(node) else {
             continue;
         };
-        world.now_does(format!("asks node {node} what became of all deliveries"));
+        world.now_does(format!("reading all deliveries and attempts from node {node}"));
         let mut reading = Reading {
             client,
             state: &state,

@@ -39,7 +39,7 @@ pub enum HistoryError {
         source: serde_json::Error,
     },
     /// The history lacks the record that describes the run.
-    #[error("{path} does not say what was run")]
+    #[error("{path} has no record of the run's parameters")]
     Empty {
         /// The file's path.
         path: String,
@@ -557,10 +557,10 @@ impl History {
     pub fn broke_off(&self) -> Option<&'static str> {
         match &self.rest {
             _ if self.is_cut => {
-                Some("the last line of the history is cut short, and what came after it is missing")
+                Some("the last line of the history is truncated, and any later lines are missing")
             }
             None => Some(
-                "the history does not say how the run ended: it broke off, or its last lines are missing",
+                "the history has no final record: the run was interrupted, or the last lines are missing",
             ),
             Some(_) => None,
         }
@@ -623,7 +623,7 @@ mod tests {
 
         assert_eq!(whole, Verdict::Valid);
         assert!(
-            format!("{cut:?}").contains("last line of the history is cut"),
+            format!("{cut:?}").contains("last line of the history is truncated"),
             "{cut:?}"
         );
         assert!(

@@ -216,7 +216,7 @@ impl Finding {
 
     /// Returns a description of what the rule checked.
     pub fn words(&self) -> &str {
-        self.looked_at.as_deref().unwrap_or("nothing to look at")
+        self.looked_at.as_deref().unwrap_or("nothing to check")
     }
 }
 
@@ -273,14 +273,14 @@ fn unknown(evidence: &Evidence<'_>, findings: &[(&str, Finding)]) -> Option<Stri
         return Some(why.clone());
     }
     if let Some(why) = history.rest.as_ref().and_then(|rest| rest.broke_off.as_ref()) {
-        return Some(format!("no more faults could be made: {why}"));
+        return Some(format!("fault injection stopped early: {why}"));
     }
     let why = if !history.is_told() {
-        "the cluster could not be asked what became of everything"
+        "the final outcomes of the deliveries could not be read from the cluster"
     } else if evidence.accepted.len() < EVENTS_MIN {
         "too few events were acknowledged to prove anything"
     } else if history.faults.is_empty() && !history.run.faults.is_empty() {
-        "there was no time for any fault: give it more with --time"
+        "the run was too short to inject any fault: increase --time"
     } else {
         return None;
     };

@@ -163,7 +163,10 @@ impl Node {
                 (Ok(_), Some((_, began))) => self.ended(began, End::Stopped),
                 (Err(_), Some((mut process, began))) => {
                     process.kill();
-                    self.ended(began, End::Unasked("it did not stop on SIGTERM".to_owned()));
+                    self.ended(
+                        began,
+                        End::Unasked("the process did not stop in time after SIGTERM".to_owned()),
+                    );
                 }
                 (_, None) => {}
             }
@@ -218,7 +221,7 @@ impl Node {
         let (process, _) = self.process.as_mut()?;
         let status = process.ended()?;
         Some(format!(
-            "node {} ended by itself ({status}):\n{}",
+            "node {} exited unexpectedly ({status}):\n{}",
             self.id,
             self.last_words()
         ))

@@ -82,12 +82,12 @@ impl Process {
     }
 
     fn child(&mut self) -> &mut Child {
-        self.child.as_mut().expect("a process that was not let be")
+        self.child.as_mut().expect("the process is not detached")
     }
 
     /// Returns the process ID.
     pub fn pid(&self) -> u32 {
-        self.child.as_ref().expect("a process that was not let be").id()
+        self.child.as_ref().expect("the process is not detached").id()
     }
 
     /// Sends SIGKILL and waits for the process to exit.
@@ -122,7 +122,9 @@ impl Process {
 
     /// Returns the exit status if the process has exited.
     pub fn ended(&mut self) -> Option<ExitStatus> {
-        self.child().try_wait().expect("look at a process")
+        self.child()
+            .try_wait()
+            .expect("check whether a process has exited")
     }
 
     /// Waits for the process to exit on its own.
@@ -170,8 +172,8 @@ fn spawner(command: Command) -> io::Result<Child> {
         .lock()
         .unwrap_or_else(PoisonError::into_inner)
         .send((command, reply))
-        .expect("the thread that starts processes lives");
-    answer.recv().expect("the thread that starts processes answers")
+        .expect("the spawner thread is running");
+    answer.recv().expect("the spawner thread replies")
 }
 
 /// Returns the path of the `pushrail` binary, which is next to this program or, for a test, one directory up.
@@ -179,7 +181,7 @@ fn spawner(command: Command) -> io::Result<Child> {
 /// # Panics
 /// Panics if the binary is missing. `tests/run` builds it.
 pub fn pushrail() -> PathBuf {
-    beside("pushrail").expect("the binary `pushrail` beside this program; `tests/run` builds it")
+    beside("pushrail").expect("the `pushrail` binary is next to this program; `tests/run` builds it")
 }
 
 /// Finds a binary next to this program or, for a test, one directory up.

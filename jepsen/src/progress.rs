@@ -73,7 +73,7 @@ where
     Fut: Future<Output = Result<Look<T, S>, String>>,
 {
     let mut tracker = Tracker::new(patience);
-    let mut saw = String::from("nobody answered");
+    let mut saw = String::from("no node responded");
     let mut last = Instant::now();
     loop {
         let seen = match tokio::time::timeout(LOOK.min(patience.most), look(tracker.silent)).await {
@@ -95,13 +95,13 @@ where
             Some(End::Still) => return Err(Unmet::Still(saw)),
             Some(End::Silent) => {
                 let silent = (patience.still * 2).as_secs();
-                let why = format!("for {silent} s nothing moved, and not every question was answered: {saw}");
+                let why = format!("no progress for {silent} s, and some polls got no response: {saw}");
                 return Err(Unmet::Unknown(why));
             }
             Some(End::Late) => {
                 let most = patience.most.as_secs();
                 return Err(Unmet::Unknown(format!(
-                    "after {most} s it was still at it: {saw}"
+                    "the cluster was still working after {most} s: {saw}"
                 )));
             }
         }

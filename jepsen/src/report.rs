@@ -51,7 +51,7 @@ fn verdict(verdict: &Verdict) -> (&'static str, &'static str) {
     match verdict {
         Verdict::Valid => ("delivered", "Every promise was kept"),
         Verdict::Invalid => ("dead", "A promise was broken"),
-        Verdict::Unknown(_) => ("waiting", "This run proves nothing"),
+        Verdict::Unknown(_) => ("waiting", "This run is inconclusive"),
     }
 }
 
@@ -77,8 +77,8 @@ fn head(page: &mut String, history: &History, judgement: &Judgement) {
     };
     let figures = [
         ("Acknowledged", count(acknowledged.len(), "event")),
-        ("Taken by receivers", count(taken, "arrival")),
-        ("Befallen by", count(history.faults.len(), "fault")),
+        ("Accepted by receivers", count(taken, "arrival")),
+        ("Injected", count(history.faults.len(), "fault")),
         (
             "Ran for",
             format!(
@@ -108,7 +108,7 @@ fn head(page: &mut String, history: &History, judgement: &Judgement) {
     add(
         page,
         &format!(
-            "</dl><p class=\"soft\">Again with the same chance: <code>{}</code></p>",
+            "</dl><p class=\"soft\">To repeat the run with the same seed: <code>{}</code></p>",
             escape(&command)
         ),
     );
@@ -135,12 +135,12 @@ fn list(names: &[String]) -> String {
 }
 
 fn promises(page: &mut String, judgement: &Judgement) {
-    page.push_str("<h2>Promises</h2><table><thead><tr><th>Promise</th><th class=\"wide\">Looked at</th><th class=\"num\">Broken</th></tr></thead><tbody>");
+    page.push_str("<h2>Promises</h2><table><thead><tr><th>Promise</th><th class=\"wide\">Checked</th><th class=\"num\">Broken</th></tr></thead><tbody>");
     for (promise, finding) in &judgement.findings {
         let (mark, times) = match finding.is_kept() {
             Some(true) => ("delivered", "never".to_owned()),
             Some(false) => ("dead", count(finding.violations.len(), "time")),
-            None => ("waiting", "not seen".to_owned()),
+            None => ("waiting", "unknown".to_owned()),
         };
         add(
             page,
@@ -213,7 +213,7 @@ mod tests {
         let broken = page(&history, &judge(&history));
 
         assert!(whole.contains("Every promise was kept") && !whole.contains("evt_1"));
-        assert!(broken.contains("A promise was broken") && broken.contains("knows of no delivery"));
+        assert!(broken.contains("A promise was broken") && broken.contains("has no delivery"));
         assert!(broken.contains("order.&lt;b&gt;") && !broken.contains("order.<b>"));
         assert!(
             !whole.contains("http://") && !whole.contains("https://"),

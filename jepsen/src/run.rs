@@ -99,7 +99,7 @@ pub async fn run(options: &Options) -> Result<(), String> {
         return written(&recorder, Rest::default());
     }
     let broke_off = match struck {
-        Ok(()) if world.has_failed() => Some("a node ended by itself".to_owned()),
+        Ok(()) if world.has_failed() => Some("a node exited unexpectedly".to_owned()),
         Ok(()) => None,
         Err(Broken::Late(why)) => Some(why),
         Err(Broken::Machine(why)) => return Err(why),
@@ -107,7 +107,7 @@ pub async fn run(options: &Options) -> Result<(), String> {
     if let Some(why) = &broke_off {
         say(&recorder, why);
     }
-    world.begins("no more faults and no new events: waits for the last answers to callers");
+    world.begins("faults and publishing have stopped: waiting for the calls in flight to finish");
     let ended = recorder.now();
     let mut rest = Rest {
         ran: Some(ended - began),
@@ -121,7 +121,9 @@ pub async fn run(options: &Options) -> Result<(), String> {
         ANSWERED_WITHIN
     };
     if timeout(answered, workloads.join_all()).await.is_err() && !world.has_failed() {
-        return Err(format!("callers had no answer {answered:?} after the last fault"));
+        return Err(format!(
+            "some calls had no response {answered:?} after the last fault"
+        ));
     }
     gather::gather(&world, options.time, &mut rest).await;
     drop(background);
@@ -138,14 +140,14 @@ async fn begin(options: &Options, recorder: &Recorder) -> Result<World, String> 
     say(
         recorder,
         &format!(
-            "{} nodes start; seed {}, history in {}",
+            "starting {} nodes; seed {}, history in {}",
             options.nodes,
             options.seed,
             options.out.display()
         ),
     );
     let nodes = options.out.join("nodes");
-    fs::create_dir(&nodes).map_err(|error| format!("make {}: {error}", nodes.display()))?;
+    fs::create_dir(&nodes).map_err(|error| format!("create {}: {error}", nodes.display()))?;
     let network = Arc::new(Network::before(&[]).await);
     let around = Surroundings {
         directory: nodes,
@@ -166,7 +168,7 @@ async fn begin(options: &Options, recorder: &Recorder) -> Result<World, String> 
     );
     let client = world.cluster.everyone()?;
     let made = tenants::make(&world, &client).await;
-    made.map_err(|error| format!("make tenants and destinations: {error}"))?;
+    made.map_err(|error| format!("create tenants and destinations: {error}"))?;
     Ok(world)
 }
 
@@ -227,7 +229,7 @@ async fn watch(world: Arc<World>) {
     loop {
         sleep(LOOK).await;
         for node in world.cluster.give_up_failed() {
-            say(&world.recorder, &format!("node {node} ended by itself"));
+            say(&world.recorder, &format!("node {node} exited unexpectedly"));
             world.fail();
         }
         let Some(status) = world.cluster.status().await else {

@@ -98,7 +98,7 @@ impl World {
         let doing = self.doing.lock().unwrap_or_else(PoisonError::into_inner).clone();
         doing.unwrap_or_else(|| {
             let (published, taken) = (self.published(), self.receiver.taken());
-            format!("{published} events acknowledged, {taken} taken by receivers")
+            format!("{published} events acknowledged, {taken} accepted by receivers")
         })
     }
 

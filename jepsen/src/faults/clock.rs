@@ -28,7 +28,7 @@ impl Fault for Clock {
     }
 
     fn about(&self) -> &'static str {
-        "sets the wall clock of one node wrong, by 3 seconds up to a year, either way, and right again"
+        "sets one node's wall clock ahead or behind by 3 seconds to a year, and then corrects it"
     }
 
     async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken> {
@@ -42,7 +42,7 @@ impl Fault for Clock {
         } else {
             (Duration::ZERO, by, "behind")
         };
-        let text = format!("{} is {words} {way}", struck.named());
+        let text = format!("the clock of {} is {words} {way}", struck.named());
         let _under_way = world.begin_fault(self.name(), text);
         for node in &struck.nodes {
             node.shim().set_clock(ahead, behind).map_err(broken)?;

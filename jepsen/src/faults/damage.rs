@@ -31,7 +31,7 @@ impl Fault for Damage {
     }
 
     fn about(&self) -> &'static str {
-        "flips a bit in a file of one killed node or cuts the file, and has the others fill it again"
+        "kills a node, corrupts or truncates one of its files, and then rebuilds it from the other nodes"
     }
 
     fn is_alone(&self) -> bool {
@@ -50,9 +50,9 @@ impl Fault for Damage {
             let done = harm(&node.data(), chance).map_err(broken)?;
             node.start().map_err(broken)?;
             let found = if node.ends_with(&DAMAGED, RUNS).await {
-                "which it found"
+                "which the node detected"
             } else {
-                "which it did not need"
+                "which the node did not report"
             };
             under_way.fault.text.push_str(&format!(": {done}, {found}"));
             node.kill();
@@ -79,11 +79,11 @@ fn harm(data: &Path, chance: &mut Chance) -> io::Result<String> {
     let at = u64::try_from(chance.below(length)).unwrap_or_default();
     if chance.one_in(4) {
         file.set_len(at)?;
-        return Ok(format!("{name} is cut to {at} bytes"));
+        return Ok(format!("{name} was truncated to {at} bytes"));
     }
     let mut byte = [0];
     file.read_exact_at(&mut byte, at)?;
     let bit = chance.below(8);
     file.write_all_at(&byte.map(|byte| byte ^ (1 << bit)), at)?;
-    Ok(format!("a bit of {name} is flipped"))
+    Ok(format!("a bit of {name} was flipped"))
 }

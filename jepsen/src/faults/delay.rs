@@ -18,7 +18,7 @@ impl Fault for Delay {
     }
 
     fn about(&self) -> &'static str {
-        "slows all links down, each by another length"
+        "adds a different random delay to each link between nodes"
     }
 
     async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken> {
@@ -26,7 +26,7 @@ impl Fault for Delay {
             return Ok(());
         };
         let longest = chance.between(Duration::from_millis(20), Duration::from_millis(200));
-        let text = format!("every link is slower by up to {} ms", longest.as_millis());
+        let text = format!("every link is delayed by up to {} ms", longest.as_millis());
         let _under_way = world.begin_fault(self.name(), text);
         let ids = world.cluster.ids();
         for from in &ids {

@@ -25,7 +25,7 @@ impl Fault for Disk {
     }
 
     fn about(&self) -> &'static str {
-        "has every fsync of one node fail, or its disk full; the node must stop"
+        "makes one node's fsyncs fail or its disk appear full; the node must exit"
     }
 
     async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken> {
@@ -48,7 +48,7 @@ impl Fault for Disk {
                 node.shim().fail_syncs(true).map_err(broken)?;
             }
             if !node.ends_with(&[DISK_FAILED], ENDS_WITHIN).await {
-                let unmet = format!("node {} did not stop with code {DISK_FAILED}", node.id());
+                let unmet = format!("node {} did not exit with code {DISK_FAILED}", node.id());
                 under_way.fault.unmet = Some(unmet);
                 node.kill();
             }

@@ -34,7 +34,7 @@ impl Fault for Hostile {
     }
 
     fn about(&self) -> &'static str {
-        "hostile peers: callers that stall or send huge requests, and servers that crash their drivers"
+        "runs clients that stall or send huge requests, and servers that try to crash the drivers"
     }
 
     async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken> {
@@ -46,7 +46,7 @@ impl Fault for Hostile {
         let servers = join_all(Behavior::HOSTILE.map(Server::start)).await;
         let servers: io::Result<Vec<Server>> = servers.into_iter().collect();
         let servers = servers.map_err(|error| Broken::Machine(format!("start a hostile server: {error}")))?;
-        let _under_way = world.begin_fault(self.name(), "callers at every port, and four servers");
+        let _under_way = world.begin_fault(self.name(), "bad clients on all ports, four bad servers");
         // Ignore errors, which are expected because other faults run at the same time. The checks at the end of the run
         // detect any harm.
         timeout(STEP_TIMEOUT, deliver_to(&client, &servers)).await.ok();

@@ -17,7 +17,7 @@ impl Fault for Kill {
     }
 
     fn about(&self) -> &'static str {
-        "SIGKILL to the leader, a follower, a majority or all nodes"
+        "sends SIGKILL to the leader, a follower, a majority or all nodes"
     }
 
     async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken> {

@@ -29,7 +29,7 @@ impl Fault for Members {
     }
 
     fn about(&self) -> &'static str {
-        "replaces a node, dead or alive, or adds one and removes another"
+        "replaces a live or dead node, or adds one node and removes another"
     }
 
     fn is_alone(&self) -> bool {
@@ -80,7 +80,7 @@ impl Fault for Members {
         }
         for node in &mut nodes {
             if way != 1 && !node.ends_with(&[REMOVED], ENDS_WITHIN).await {
-                let why = format!("node {leaves} was removed, and had not ended after {ENDS_WITHIN:?}");
+                let why = format!("node {leaves} was removed, but did not exit within {ENDS_WITHIN:?}");
                 return Err(Broken::Late(why));
             }
         }
@@ -109,7 +109,7 @@ async fn ask(cluster: &Cluster, change: &Change) -> Result<(), Broken> {
     });
     asked.await.map_err(|saw| {
         Broken::Late(format!(
-            "the members were not changed within {ASKED_FOR:?}: {saw}"
+            "the membership change was not accepted within {ASKED_FOR:?}: {saw}"
         ))
     })
 }

@@ -17,7 +17,7 @@ impl Fault for Partition {
     }
 
     fn about(&self) -> &'static str {
-        "cuts links: the leader alone, two halves, or one direction between two nodes"
+        "isolates the leader, splits the cluster in two, or cuts one direction between two nodes"
     }
 
     async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken> {
@@ -54,7 +54,7 @@ impl Fault for Partition {
                 let [from, to, ..] = pair.as_slice() else {
                     return Ok(());
                 };
-                let text = format!("nothing that node {from} begins reaches node {to}");
+                let text = format!("connections from node {from} to node {to} are cut");
                 let _under_way = world.begin_fault(self.name(), text);
                 network.cut(*from, *to);
                 hold(chance, 3_000, 8_000).await;

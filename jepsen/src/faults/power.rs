@@ -17,7 +17,7 @@ impl Fault for Power {
     }
 
     fn about(&self) -> &'static str {
-        "cuts the power of one node or of all at once: what was not synced is gone"
+        "simulates a power failure of one node or all nodes, which loses unsynced data"
     }
 
     async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken> {
@@ -37,7 +37,7 @@ impl Fault for Power {
             files += cut.files;
             bytes += cut.bytes;
         }
-        let lost = format!("; {bytes} unsynced bytes of {files} files are gone");
+        let lost = format!("; {bytes} unsynced bytes in {files} files were lost");
         under_way.fault.text.push_str(&lost);
         hold(chance, 0, 3_000).await;
         for node in &mut struck.nodes {

@@ -18,14 +18,14 @@ impl Fault for Receivers {
     }
 
     fn about(&self) -> &'static str {
-        "has the receivers of one destination, or all, answer 503, hang or break off"
+        "makes the receivers of one or all destinations respond with 503, hang or drop connections"
     }
 
     async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken> {
         let moods = [
-            (Mood::Fails, "answer 503"),
+            (Mood::Fails, "respond with 503"),
             (Mood::Hangs, "hang"),
-            (Mood::BreaksOff, "break off"),
+            (Mood::BreaksOff, "drop connections"),
         ];
         let (mood, words) = chance.pick(&moods).unwrap_or_default();
         let place = chance.pick(&PLACES).filter(|_| !chance.one_in(4));

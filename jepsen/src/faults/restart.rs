@@ -17,7 +17,7 @@ impl Fault for Restart {
     }
 
     fn about(&self) -> &'static str {
-        "stops a node in order and starts it again, on the other binary where one is given"
+        "restarts a node gracefully; with --other-binary, the node may switch versions"
     }
 
     async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken> {

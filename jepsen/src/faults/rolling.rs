@@ -23,7 +23,7 @@ impl Fault for Rolling {
     }
 
     fn about(&self) -> &'static str {
-        "restarts all nodes one by one, drained or not, on the other binary where one is given"
+        "restarts all nodes one by one, sometimes draining them first; with --other-binary, they may switch versions"
     }
 
     fn is_alone(&self) -> bool {

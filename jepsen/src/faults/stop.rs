@@ -17,7 +17,7 @@ impl Fault for Stop {
     }
 
     fn about(&self) -> &'static str {
-        "SIGSTOP to the leader, a follower, a majority or all nodes, and SIGCONT later"
+        "sends SIGSTOP to the leader, a follower, a majority or all nodes, and SIGCONT later"
     }
 
     async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken> {

@@ -30,8 +30,8 @@ pub(super) fn table(page: &mut String, history: &History) {
         return;
     }
     page.push_str(
-        "<h2>How long nothing was acknowledged</h2><div class=\"scrolls\"><table><thead><tr><th>Fault</th><th class=\"num\">Times</th>\
-         <th class=\"num\">Typical</th><th class=\"num\">Longest</th><th>That was</th></tr></thead><tbody>",
+        "<h2>Pauses in acknowledgements</h2><div class=\"scrolls\"><table><thead><tr><th>Fault</th><th class=\"num\">Times</th>\
+         <th class=\"num\">Typical</th><th class=\"num\">Longest</th><th>Fault with the longest pause</th></tr></thead><tbody>",
     );
     for (name, all) in pauses {
         let mut seen: Vec<_> = all
@@ -42,7 +42,12 @@ pub(super) fn table(page: &mut String, history: &History) {
         let typical = seen.get(seen.len().saturating_sub(1) / 2);
         let typical = typical.map_or_else(|| "–".to_owned(), |(pause, _)| length(*pause));
         let (most, text) = seen.last().map_or_else(
-            || ("–".to_owned(), "began while nothing was acknowledged"),
+            || {
+                (
+                    "–".to_owned(),
+                    "acknowledgements had already paused before the fault",
+                )
+            },
             |(pause, fault)| (length(*pause), fault.text.as_str()),
         );
         add(

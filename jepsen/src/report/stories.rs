@@ -51,7 +51,7 @@ fn story(page: &mut String, history: &History, event: &str) {
             }
             Answer::Accepted { event: id, .. } => ("", format!("acknowledged as {id}")),
             Answer::Refused(why) => ("", format!("not accepted: {why}")),
-            Answer::Unknown(why) => ("", format!("perhaps accepted: {why}")),
+            Answer::Unknown(why) => ("", format!("outcome unknown: {why}")),
         };
         if mark == "delivered" || bodies.contains(&publish.body.as_str()) {
             let took = length(publish.ended - publish.began);
@@ -64,22 +64,25 @@ fn story(page: &mut String, history: &History, event: &str) {
     }
     for arrival in arrivals() {
         let sender = arrival.sender.map_or_else(
-            || "a process that was gone".to_owned(),
+            || "an unidentified process".to_owned(),
             |node| format!("node {node}"),
         );
         let answer = arrival.status.map_or_else(
-            || "not answered".to_owned(),
-            |status| format!("answered {status}"),
+            || "no response".to_owned(),
+            |status| format!("responded with {status}"),
         );
         let others = match arrival.together {
             1 => String::new(),
-            together => format!(", one of {together}"),
+            together => format!(" in a batch of {together}"),
         };
         let mark = if arrival.is_taken() { "delivered" } else { "dead" };
         stops.push((
             arrival.at,
             mark,
-            format!("{} got it from {sender}{others}: {answer}", arrival.destination),
+            format!(
+                "{} received the event from {sender}{others}: {answer}",
+                arrival.destination
+            ),
         ));
     }
     for attempt in history.attempts.iter().filter(|attempt| attempt.event == event) {
@@ -89,7 +92,7 @@ fn story(page: &mut String, history: &History, event: &str) {
             format!("failed: {}", attempt.why)
         };
         let text = format!(
-            "On record for {}: attempt {} of run {} by node {}, {came}",
+            "Recorded for {}: attempt {} of run {} by node {}, {came}",
             attempt.destination, attempt.number, attempt.run, attempt.node
         );
         stops.push((attempt.started.saturating_sub(history.run.began_unix), "", text));

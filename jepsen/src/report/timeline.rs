@@ -79,7 +79,7 @@ pub(super) fn picture(history: &History) -> String {
             if !name.is_empty() {
                 named = x;
             }
-            let title = format!("node {} leads from here on, in term {}", now.node, now.term);
+            let title = format!("node {} becomes the leader in term {}", now.node, now.term);
             put(
                 &mut svg,
                 &format!(
@@ -95,17 +95,17 @@ pub(super) fn picture(history: &History) -> String {
     }
     let rates = [
         ("published", "acknowledged", &seconds.published),
-        ("taken", "taken by receivers", &seconds.taken),
+        ("taken", "accepted by receivers", &seconds.taken),
     ];
-    panel(&mut svg, RATES, "Events a second", &rates, &across);
+    panel(&mut svg, RATES, "Events per second", &rates, &across);
     let latencies = [
         ("typical", "median", &seconds.typical),
-        ("slowest", "slowest of a hundred", &seconds.slowest),
+        ("slowest", "99th percentile", &seconds.slowest),
     ];
     panel(
         &mut svg,
         LATENCIES,
-        "Milliseconds to an acknowledgement",
+        "Time to acknowledge, in milliseconds",
         &latencies,
         &across,
     );
@@ -136,7 +136,7 @@ pub(super) fn picture(history: &History) -> String {
             );
         }
     }
-    svg.push_str("</svg></div><p class=\"soft\">Bands are faults: point at one to read what was done. Dashed lines are changes of the leader, with its number.</p>");
+    svg.push_str("</svg></div><p class=\"soft\">Shaded bands are faults. Hover over a fault's bar for details. Dashed lines mark leader changes, with the new leader's node ID.</p>");
     svg
 }
 

@@ -48,7 +48,7 @@ impl Rule for NotBeforeDue {
                 let seen = seen.filter(|(first, next)| !has_new_leader(evidence, first.at, next.at));
                 if let Some(why) = early(before, after, seen) {
                     let (_, destination, event) = way;
-                    let text = format!("{event} was tried again at {destination} {why}");
+                    let text = format!("{event} was retried at {destination} {why}");
                     finding
                         .violations
                         .push(Violation::of(event, seen.map(|(_, next)| next.at), text));
@@ -85,7 +85,7 @@ fn early(before: &Attempt, after: &Attempt, seen: Option<(&Arrival, &Arrival)>) 
         .saturating_sub(SLACK);
     (waited < least).then(|| {
         format!(
-            "after {} ms; it was to wait for {} ms",
+            "after {} ms, but the retry delay was {} ms",
             waited / 1000,
             wait / 1000
         )

@@ -10,7 +10,7 @@ pub(super) struct NothingForeign;
 
 impl Rule for NothingForeign {
     fn promise(&self) -> &'static str {
-        "Receivers get only what was published, byte for byte, where it was routed to, and signed"
+        "Receivers get only published events that were routed to them, unchanged and correctly signed"
     }
 
     fn check(&self, evidence: &Evidence<'_>) -> Finding {
@@ -30,19 +30,19 @@ fn foreign(evidence: &Evidence<'_>, arrival: &Arrival) -> Option<String> {
     let (event, destination) = (&arrival.event, &arrival.destination);
     if arrival.signed_by.is_empty() {
         return Some(format!(
-            "{event} came to {destination} with a signature or a password that is not right"
+            "{event} arrived at {destination} with an invalid signature or password"
         ));
     }
     if let Some(missing) =
         newest_secret(evidence, arrival).filter(|secret| !arrival.signed_by.contains(secret))
     {
         return Some(format!(
-            "{event} came to {destination} without the signature of secret {missing}, whose rotation had been acknowledged"
+            "{event} arrived at {destination} without the signature of secret {missing}, whose rotation had been acknowledged"
         ));
     }
     let Some(calls) = evidence.bodies.get(arrival.body.as_str()) else {
         return Some(format!(
-            "{event} came to {destination} with a body that nobody published"
+            "{event} arrived at {destination} with a payload that was never published"
         ));
     };
     let place = evidence
@@ -56,7 +56,7 @@ fn foreign(evidence: &Evidence<'_>, arrival: &Arrival) -> Option<String> {
     });
     if !routed {
         return Some(format!(
-            "{event} came to {}/{destination}, and was not routed there",
+            "{event} arrived at {}/{destination}, but was not routed there",
             arrival.tenant
         ));
     }
@@ -71,10 +71,10 @@ fn foreign(evidence: &Evidence<'_>, arrival: &Arrival) -> Option<String> {
     match (may_be, accepted) {
         (true, _) => None,
         (false, true) => Some(format!(
-            "{event} came to {destination} with the body of another event"
+            "{event} arrived at {destination} with the payload of another event"
         )),
         (false, false) => Some(format!(
-            "{event} came to {destination}, and its publisher was told that it was certainly not accepted"
+            "{event} arrived at {destination}, but its publisher was told that it was certainly not accepted"
         )),
     }
 }
@@ -104,7 +104,7 @@ mod tests {
 
     #[test]
     fn what_nobody_published_is_found() {
-        assert!(broken(|history| history.arrivals[0].body = "other".to_owned()).contains("nobody published"));
+        assert!(broken(|history| history.arrivals[0].body = "other".to_owned()).contains("never published"));
     }
 
     #[test]

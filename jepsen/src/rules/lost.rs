@@ -10,7 +10,7 @@ pub(super) struct NothingLost;
 
 impl Rule for NothingLost {
     fn promise(&self) -> &'static str {
-        "No acknowledged event is lost: each delivery arrived, or ended with its reason"
+        "No acknowledged event is lost: each delivery arrived, or ended for a valid reason"
     }
 
     fn check(&self, evidence: &Evidence<'_>) -> Finding {
@@ -36,8 +36,9 @@ impl Rule for NothingLost {
             if let Answer::Accepted { deliveries, .. } = &publish.answer
                 && usize::try_from(*deliveries) != Ok(expected)
             {
-                let text =
-                    format!("{event} was acknowledged with {deliveries} deliveries, and {expected} were due");
+                let text = format!(
+                    "{event} was acknowledged with {deliveries} deliveries, but its routes require {expected}"
+                );
                 finding
                     .violations
                     .push(Violation::of(event, Some(publish.ended), text));
@@ -56,27 +57,31 @@ fn lost(evidence: &Evidence<'_>, event: &str, publish: &Publish, destination: &s
     let way = (publish.tenant.as_str(), destination, event);
     let Some(delivery) = evidence.deliveries.get(&way) else {
         return Some(format!(
-            "{event} was acknowledged by node {}, and the cluster knows of no delivery to {destination}",
+            "{event} was acknowledged by node {}, but the cluster has no delivery to {destination}",
             publish.node
         ));
     };
     let arrivals = evidence.arrivals_of(way);
     let is_refused = arrivals.iter().any(|arrival| arrival.is_refused());
     let why = match delivery.state.as_str() {
-        "delivered" if !arrivals.iter().any(|arrival| arrival.is_taken()) => "never arrived there",
-        "dead" | "discarded" if !is_refused && !has_no_retries(evidence, way) => "was never refused there",
-        "dead" if delivery.reason.is_empty() => "has no reason for that",
-        "discarded" if !evidence.discarded.contains(delivery.delivery.as_str()) => "was given up by nobody",
+        "delivered" if !arrivals.iter().any(|arrival| arrival.is_taken()) => "the receiver never accepted it",
+        "dead" | "discarded" if !is_refused && !has_no_retries(evidence, way) => {
+            "the receiver never rejected it"
+        }
+        "dead" if delivery.reason.is_empty() => "records no reason",
+        "discarded" if !evidence.discarded.contains(delivery.delivery.as_str()) => {
+            "no client asked to discard it"
+        }
         // A delivery cannot legitimately be cancelled or expire, because no destination is removed during a run and
         // every retention period is longer than a run.
-        "cancelled" | "expired" => "had no cause for that",
+        "cancelled" | "expired" => "this run gave no cause for that",
         "delivered" | "dead" | "discarded" => return None,
         // The cluster was idle when it was read, so no delivery may still be pending.
-        _ => "is still owed",
+        _ => "it should have finished by now",
     };
     let state = &delivery.state;
     Some(format!(
-        "{event} is {state} at {destination}, says the cluster, and {why}"
+        "the cluster reports {event} as {state} at {destination}, but {why}"
     ))
 }
 
@@ -110,7 +115,7 @@ mod tests {
     fn a_delivery_that_never_arrived_is_found() {
         let found = broken(|history| history.arrivals.retain(|arrival| arrival.event != "evt_1"));
 
-        assert!(found[0].contains("never arrived"), "{found:?}");
+        assert!(found[0].contains("never accepted"), "{found:?}");
     }
 
     #[test]
@@ -122,7 +127,7 @@ mod tests {
         });
 
         assert!(
-            found[0].contains("scheduled") && found[0].contains("still owed"),
+            found[0].contains("scheduled") && found[0].contains("should have finished"),
             "{found:?}"
         );
     }
@@ -134,7 +139,7 @@ mod tests {
             (history.arrivals[0].status, history.arrivals[0].together) = (Some(500), 12);
         });
 
-        assert!(found[0].contains("never refused"), "{found:?}");
+        assert!(found[0].contains("never rejected"), "{found:?}");
     }
 
     #[test]
@@ -149,21 +154,21 @@ mod tests {
         };
 
         assert_eq!(died(51), [""; 0]);
-        assert!(died(50)[0].contains("never refused"));
+        assert!(died(50)[0].contains("never rejected"));
     }
 
     #[test]
     fn an_end_without_a_cause_is_found() {
         for (state, why) in [
-            ("dead", "never refused"),
-            ("discarded", "never refused"),
+            ("dead", "never rejected"),
+            ("discarded", "never rejected"),
             ("expired", "no cause"),
             ("cancelled", "no cause"),
         ] {
             let found = broken(|history| history.deliveries[0].state = state.to_owned());
             assert!(found[0].contains(why), "{found:?}");
         }
-        for (state, why) in [("dead", "no reason"), ("discarded", "by nobody")] {
+        for (state, why) in [("dead", "no reason"), ("discarded", "no client asked")] {
             let found = broken(|history| {
                 history.deliveries[0].state = state.to_owned();
                 history.arrivals[0].status = Some(422);

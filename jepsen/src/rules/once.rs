@@ -11,7 +11,7 @@ pub(super) struct Once;
 
 impl Rule for Once {
     fn promise(&self) -> &'static str {
-        "One idempotency key makes one event, and no event's id is given twice"
+        "An idempotency key creates only one event, and no event ID is used twice"
     }
 
     fn check(&self, evidence: &Evidence<'_>) -> Finding {
@@ -39,7 +39,7 @@ impl Rule for Once {
         }
         for ((_, key), events) in keys.iter().filter(|(_, events)| events.len() > 1) {
             let all: Vec<&str> = events.iter().copied().collect();
-            let text = format!("the key {key} made {}", all.join(" and "));
+            let text = format!("the idempotency key {key} created {}", all.join(" and "));
             finding.violations.push(Violation::of(
                 all.first().copied().unwrap_or_default(),
                 None,
@@ -47,7 +47,7 @@ impl Rule for Once {
             ));
         }
         for (event, bodies) in ids.iter().filter(|(_, bodies)| bodies.len() > 1) {
-            let text = format!("{event} is the id of {} events", bodies.len());
+            let text = format!("{event} is the ID of {} different events", bodies.len());
             finding.violations.push(Violation::of(event, None, text));
         }
         finding.looked_at = Finding::of(keys.len(), "key").looked_at;
@@ -97,6 +97,6 @@ mod tests {
 
     #[test]
     fn an_id_that_was_given_twice_is_found() {
-        assert!(broken(|history| history.publishes[1].answer = accepted("evt_1")).contains("the id of 2"));
+        assert!(broken(|history| history.publishes[1].answer = accepted("evt_1")).contains("the ID of 2"));
     }
 }

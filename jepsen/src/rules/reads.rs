@@ -41,7 +41,7 @@ fn stale(evidence: &Evidence<'_>, read: &Read) -> Option<String> {
             event, found: None, ..
         } => (read.level != Level::Local).then(|| {
             format!(
-                "did not know {event}, which had been acknowledged ({:?})",
+                "did not find {event}, which had been acknowledged (consistency level {:?})",
                 read.level
             )
         }),
@@ -49,13 +49,13 @@ fn stale(evidence: &Evidence<'_>, read: &Read) -> Option<String> {
             event,
             published,
             found: Some(found),
-        } => (found != published).then(|| format!("showed {event} with another payload")),
+        } => (found != published).then(|| format!("returned {event} with a different payload")),
         Saw::Destination { destination, paused } => {
             let expected = is_paused(evidence, read, destination)?;
             let words = |paused| if paused { "paused" } else { "active" };
             (expected != *paused).then(|| {
                 format!(
-                    "showed {}/{destination} as {}, which had been {} since",
+                    "reported {}/{destination} as {}, but it was already {}",
                     read.tenant,
                     words(*paused),
                     words(expected)
@@ -103,7 +103,7 @@ mod tests {
     fn a_read_that_misses_what_it_should_see_is_found() {
         for level in [Level::AtLeast, Level::Linearizable] {
             let found = breaks(&super::Reads, |history| read(history, level, event(None)));
-            assert!(found[0].contains("did not know evt_1"), "{found:?}");
+            assert!(found[0].contains("did not find evt_1"), "{found:?}");
         }
         let local = breaks(&super::Reads, |history| read(history, Level::Local, event(None)));
         assert_eq!(local, [""; 0]);
@@ -115,7 +115,7 @@ mod tests {
             read(history, Level::Local, event(Some("body-2")))
         });
 
-        assert!(found[0].contains("another payload"), "{found:?}");
+        assert!(found[0].contains("different payload"), "{found:?}");
     }
 
     #[test]

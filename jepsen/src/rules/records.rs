@@ -9,7 +9,7 @@ pub(super) struct Records;
 
 impl Rule for Records {
     fn promise(&self) -> &'static str {
-        "Each request is on record, unless its node died first; no success is on record without a request"
+        "Every request is recorded unless its node died first, and every recorded success has a request"
     }
 
     fn check(&self, evidence: &Evidence<'_>) -> Finding {
@@ -31,7 +31,7 @@ impl Rule for Records {
             if let Some(arrival) = certain.get(recorded) {
                 let (_, destination, event) = way;
                 let text = format!(
-                    "{event} was sent to {destination} {}, {} of them on record, and nothing had befallen the sender",
+                    "{event} was sent to {destination} {}, with {} of them on record, although no fault affected the sender",
                     count(arrivals.len(), "time"),
                     recorded
                 );
@@ -50,7 +50,7 @@ impl Rule for Records {
             if delivered > taken {
                 let (_, destination, event) = way;
                 let text = format!(
-                    "{event} has {delivered} successes on record at {destination}, and was taken {taken} times"
+                    "{event} has {delivered} successes recorded at {destination}, but the receiver accepted it {taken} times"
                 );
                 finding.violations.push(Violation::of(event, None, text));
             } else if let Some(text) = untrue(*way, attempts, evidence.arrivals_of(*way)) {
@@ -85,7 +85,7 @@ fn untrue((_, destination, event): Way<'_>, attempts: &[&Attempt], arrivals: &[&
     let refused = refused.count();
     if recorded > refused {
         return Some(format!(
-            "{event} has {recorded} refused batches on record at {destination}, and was in {refused}"
+            "{event} has {recorded} rejected batches recorded at {destination}, but the receiver saw {refused}"
         ));
     }
     let taken: Vec<u32> = arrivals
@@ -96,7 +96,7 @@ fn untrue((_, destination, event): Way<'_>, attempts: &[&Attempt], arrivals: &[&
     let mut delivered = attempts.iter().filter(|attempt| attempt.delivered);
     let other = delivered.find(|attempt| !taken.contains(&attempt.together))?;
     Some(format!(
-        "{event} was one of {} in a request to {destination}, says its record, and came in one of {taken:?}",
+        "{event} is recorded in a batch of {} to {destination}, but arrived in batches of {taken:?}",
         other.together
     ))
 }
@@ -215,7 +215,7 @@ mod tests {
         let refused = broken(|history| history.attempts[0].refusals = 1);
         let delivered = broken(|history| history.attempts[0].together = 12);
 
-        assert!(refused[0].contains("1 refused batches"), "{refused:?}");
-        assert!(delivered[0].contains("one of 12"), "{delivered:?}");
+        assert!(refused[0].contains("1 rejected batches"), "{refused:?}");
+        assert!(delivered[0].contains("batch of 12"), "{delivered:?}");
     }
 }

@@ -18,7 +18,7 @@ pub(super) struct Repeats;
 
 impl Rule for Repeats {
     fn promise(&self) -> &'static str {
-        "Nothing is delivered twice but what was in flight when a fault began; a node that is cut off stops sending"
+        "Only deliveries that were in flight during a fault are repeated, and a node that is cut off stops sending"
     }
 
     fn check(&self, evidence: &Evidence<'_>) -> Finding {
@@ -46,20 +46,20 @@ impl Rule for Repeats {
                     continue;
                 }
                 let (_, destination, event) = way;
-                let text = format!("{event} was delivered to {destination} twice, and nothing had happened");
+                let text = format!("{event} was delivered to {destination} twice, and no fault explains it");
                 finding
                     .violations
                     .push(Violation::of(event, Some(second.at), text));
             }
         }
         if untold > 0 {
-            let repeats = count(untold, "repeat");
+            let repeats = count(untold, "duplicate");
             finding.untold.push(if evidence.history.is_told() {
                 format!(
-                    "{repeats} came with a new leader, and no fault had made one: the machine may be too slow"
+                    "{repeats} coincided with a leader change that no fault caused: the machine may be too slow"
                 )
             } else {
-                format!("no record says what {repeats} came from")
+                format!("the cluster's records are missing, so {repeats} cannot be explained")
             });
         }
         for fault in &evidence.history.faults {
@@ -83,11 +83,11 @@ impl Rule for Repeats {
         }
         let arrivals = evidence.history.arrivals.len();
         finding.looked_at = (arrivals > 0).then(|| {
-            let (arrivals, repeats) = (count(arrivals, "arrival"), count(repeats, "repeat"));
+            let (arrivals, repeats) = (count(arrivals, "arrival"), count(repeats, "duplicate"));
             match late {
                 0 => format!("{arrivals}, {repeats}"),
                 _ => {
-                    format!("{arrivals}, {repeats}, {late} of them since the receiver had answered too late")
+                    format!("{arrivals}, {repeats}, {late} of them because the receiver responded too late")
                 }
             }
         });
@@ -169,7 +169,7 @@ mod tests {
 
         assert_eq!(finding.violations, []);
         assert!(
-            finding.words().contains("1 repeat, 1 of them"),
+            finding.words().contains("1 duplicate, 1 of them"),
             "{}",
             finding.words()
         );

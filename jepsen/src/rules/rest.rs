@@ -11,7 +11,7 @@ pub(super) struct Rest;
 
 impl Rule for Rest {
     fn promise(&self) -> &'static str {
-        "After the last fault work goes on until all that is due is done, all nodes hold the same, and none ended without a cause"
+        "After the last fault, all due deliveries finish and all nodes have the same data; no node exits unexpectedly"
     }
 
     fn check(&self, evidence: &Evidence<'_>) -> Finding {
@@ -22,10 +22,10 @@ impl Rule for Rest {
                 let why = rest.untold.clone().unwrap_or_else(|| rest.waiting.join(", "));
                 finding
                     .untold
-                    .push(format!("the cluster did not come to rest: {why}"));
+                    .push(format!("the cluster did not become idle: {why}"));
             } else if !rest.waiting.is_empty() {
                 let text = format!(
-                    "nothing moved any more, and this was not done: {}",
+                    "the cluster got stuck with unfinished work: {}",
                     rest.waiting.join(", ")
                 );
                 finding
@@ -38,7 +38,7 @@ impl Rule for Rest {
         if let Some(first) = read.next().filter(|_| history.is_told()) {
             for other in read.filter(|other| other.hash != first.hash) {
                 let text = format!(
-                    "node {} tells of {} deliveries and attempts, node {} of {} others",
+                    "the nodes' data differs: node {} has {} deliveries and attempts, and node {} has {}",
                     first.node, first.rows, other.node, other.rows
                 );
                 finding.violations.push(Violation::general(None, text));
@@ -46,7 +46,7 @@ impl Rule for Rest {
         }
         for life in &history.lives {
             if let End::Unasked(why) = &life.end {
-                let text = format!("node {} ended by itself: {why}", life.node);
+                let text = format!("node {} exited unexpectedly: {why}", life.node);
                 finding
                     .violations
                     .push(Violation::general(Some(life.ended), text));
@@ -70,7 +70,10 @@ fn unread(history: &History) -> Vec<String> {
         .iter()
         .filter_map(|replica| {
             let why = replica.failed.as_ref()?;
-            Some(format!("node {} did not say what it holds: {why}", replica.node))
+            Some(format!(
+                "the data of node {} could not be read: {why}",
+                replica.node
+            ))
         })
         .collect();
     let told = |node: &u64| history.replicas.iter().any(|replica| replica.node == *node);
@@ -80,12 +83,12 @@ fn unread(history: &History) -> Vec<String> {
     let nodes = usize::try_from(history.run.nodes).unwrap_or_default();
     if !missing.is_empty() {
         unread.push(format!(
-            "there is no record of what these nodes hold: {}",
+            "the history lacks the data of these nodes: {}",
             missing.join(", ")
         ));
     } else if history.is_told() && history.replicas.len() < nodes {
         let of = history.replicas.len();
-        unread.push(format!("there is a record of what {of} of {nodes} nodes hold"));
+        unread.push(format!("the history has the data of only {of} of {nodes} nodes"));
     }
     unread
 }
@@ -123,7 +126,7 @@ mod tests {
     fn of_work_that_still_went_on_nobody_can_say_whether_it_would_have_been_done() {
         let slow = |history: &mut History| {
             let rest = history.rest.as_mut().unwrap();
-            (rest.done, rest.untold) = (None, Some("after 600 s it was still at it".to_owned()));
+            (rest.done, rest.untold) = (None, Some("still working after 600 s".to_owned()));
             // Add inconsistencies that must not count as violations, because data from a busy cluster is read at
             // different moments.
             history.replicas[1].hash = "other".to_owned();
@@ -131,7 +134,7 @@ mod tests {
             history.deliveries[0].state = "scheduled".to_owned();
         };
 
-        assert!(untold(slow).contains("still at it"));
+        assert!(untold(slow).contains("still working"));
     }
 
     #[test]
@@ -148,9 +151,9 @@ mod tests {
         });
         let failed = untold(|history| history.replicas[2].failed = Some("timeout".to_owned()));
 
-        assert!(named.contains("these nodes hold: 2, 3"), "{named}");
+        assert!(named.contains("these nodes: 2, 3"), "{named}");
         assert!(counted.contains("1 of 3 nodes"), "{counted}");
-        assert!(failed.contains("node 3 did not say"), "{failed}");
+        assert!(failed.contains("node 3 could not be read"), "{failed}");
     }
 
     #[test]

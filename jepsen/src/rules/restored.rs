@@ -10,7 +10,7 @@ pub(super) struct Restores;
 
 impl Rule for Restores {
     fn promise(&self) -> &'static str {
-        "A restored backup has every event that was acknowledged before it began, and reaches nobody"
+        "A restored backup has every event that was acknowledged before the backup began, and sends nothing"
     }
 
     fn check(&self, evidence: &Evidence<'_>) -> Finding {
@@ -59,11 +59,11 @@ fn missing(evidence: &Evidence<'_>, began: Micros, found: &Restored) -> Vec<Viol
     let missing = earlier.filter_map(|(event, publish)| {
         let wrong = match found.events.get(*event) {
             Some(body) if *body == publish.body => return None,
-            Some(_) => "has another payload in it",
-            None => "is not in it",
+            Some(_) => "has a different payload in the backup",
+            None => "is missing from the backup",
         };
         let before = (began - publish.ended) / 1000;
-        let text = format!("{event} was acknowledged {before} ms before a backup began, and {wrong}");
+        let text = format!("{event} was acknowledged {before} ms before a backup began, but {wrong}");
         Some(Violation::of(event, Some(began), text))
     });
     missing.collect()
@@ -102,8 +102,8 @@ mod tests {
         let found = judged(&[("evt_1", "other")]);
 
         assert_eq!(whole, [""; 0]);
-        assert!(found[0].contains("another payload"), "{found:?}");
-        assert!(found[1].contains("is not in it"), "{found:?}");
+        assert!(found[0].contains("different payload"), "{found:?}");
+        assert!(found[1].contains("is missing"), "{found:?}");
     }
 
     #[test]

@@ -9,7 +9,7 @@ pub(super) struct Together;
 
 impl Rule for Together {
     fn promise(&self) -> &'static str {
-        "An event that is refused takes no other with it, and none uses up an attempt for another"
+        "A rejected event does not make other events in its batch fail or use up their attempts"
     }
 
     fn check(&self, evidence: &Evidence<'_>) -> Finding {
@@ -33,12 +33,12 @@ impl Rule for Together {
             if refused > alone {
                 let (_, destination, event) = way;
                 let text = format!(
-                    "{event} used up {refused} attempts at {destination} by being refused, and was refused alone {alone} times"
+                    "{event} used up {refused} attempts at {destination} on rejections, but was rejected on its own only {alone} times"
                 );
                 finding.violations.push(Violation::of(event, None, text));
             }
         }
-        finding.looked_at = (events > 0).then(|| format!("{} of refused batches", count(events, "event")));
+        finding.looked_at = (events > 0).then(|| format!("{} in rejected batches", count(events, "event")));
         finding
     }
 }

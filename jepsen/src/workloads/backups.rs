@@ -32,7 +32,7 @@ impl Workload for Backups {
     }
 
     fn about(&self) -> &'static str {
-        "makes backups through random nodes, and restores them beside the live cluster"
+        "creates backups through random nodes, and restores them alongside the live cluster"
     }
 
     async fn run(&self, world: Arc<World>, mut chance: Chance, stop: CancellationToken) {

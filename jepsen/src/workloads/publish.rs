@@ -37,7 +37,7 @@ impl Workload for Publish {
     }
 
     fn about(&self) -> &'static str {
-        "publishes through random nodes, with and without idempotency keys, and again after unknown answers"
+        "publishes events through random nodes, with and without idempotency keys, and retries when safe"
     }
 
     async fn run(&self, world: Arc<World>, mut chance: Chance, stop: CancellationToken) {

@@ -32,7 +32,7 @@ impl Workload for Reads {
     }
 
     fn about(&self) -> &'static str {
-        "reads events and destinations at each consistency, from every node"
+        "reads events and destinations at each consistency level, from every node"
     }
 
     async fn run(&self, world: Arc<World>, mut chance: Chance, stop: CancellationToken) {
