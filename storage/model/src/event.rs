@@ -48,7 +48,7 @@ impl fmt::Display for EventType {
 }
 
 /// An idempotency key, which identifies a repeated publish request. The node that receives the request computes both
-/// hashes, using the cluster's secret hash key.
+/// hashes, using the cluster's hash key as the seed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IdempotencyKey {
     /// The caller's key.
