@@ -1,6 +1,6 @@
-//! Compiles the `.proto` files without protoc: generates Rust types and services, and the descriptor set for
-//! reflection and the compatibility test. The set omits comments, so that editing one does not change it. They are
-//! written to a separate file for `/openapi.json`.
+//! Compiles the `.proto` files without protoc. Generates the Rust types and services, and the descriptor set that gRPC
+//! reflection and the compatibility test use. The descriptor set omits comments, so that editing a comment does not
+//! change it. The comments are written to a separate file, from which `/openapi.json` takes its descriptions.
 #![allow(
     clippy::print_stdout,
     reason = "build scripts send instructions to cargo on stdout"
@@ -37,7 +37,7 @@ const FILES: [&str; 21] = [
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("cargo:rerun-if-changed=proto");
-    // Encode the set with protox, because prost would drop the API's custom options.
+    // Encode the descriptor set with protox, because prost would drop the API's custom options.
     let mut bare = protox::Compiler::new(["proto"])?;
     bare.include_imports(true).include_source_info(false);
     let descriptor = bare.open_files(FILES)?.encode_file_descriptor_set();
@@ -51,7 +51,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     config.enable_type_names();
     tonic_prost_build::configure()
         .bytes(".")
-        // Ordered maps, so that equal messages have equal bytes.
+        // Generate ordered maps, so that equal messages encode to equal bytes.
         .btree_map(".")
         .extern_path(".google.rpc", "::tonic_types::pb")
         .emit_rerun_if_changed(false)

@@ -12,11 +12,11 @@ use crate::v1::Access;
 /// A method's properties, as declared in the `.proto` files.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Method {
-    /// The permission that it requires.
+    /// The permission that a caller needs for this method.
     pub access: Access,
-    /// Its request message.
+    /// The descriptor of the method's request message.
     pub input: MessageDescriptor,
-    /// Whether its request can carry a sample event.
+    /// Whether the method's request can contain a sample event.
     pub has_sample: bool,
     /// The path of field numbers to the request's tenant, or `None` if it has no tenant field.
     tenant: Option<Vec<u32>>,
@@ -31,7 +31,8 @@ static METHODS: LazyLock<HashMap<String, Method>> = LazyLock::new(|| {
         let access = options.get_extension(&option).as_enum_number();
         let known = access.and_then(|number| Access::try_from(number).ok());
         let path = format!("/{}/{}", method.parent_service().full_name(), method.name());
-        // Applications generate their client from publisher.proto alone, so that file imports no other of ours.
+        // Applications generate their client from `publisher.proto` alone, so that file imports no other Pushrail file.
+        // Its methods therefore cannot declare their permission with `access.proto`, and it is set here.
         let access = match method.parent_service().name() {
             "Publisher" => Access::Publish,
             _ => known.unwrap_or_default(),
@@ -154,7 +155,7 @@ mod tests {
             tenant: "acme".to_owned(),
             consistency: None,
         };
-        // The service uses the last value, but both must be found.
+        // This request has the tenant field twice. A service would use the last value, but `tenants` must find both.
         let twice = [get.encode_to_vec(), vec![10, 1, b'x']].concat();
 
         let named = |path: &str, request: &[u8]| method(path).unwrap().tenants(request);

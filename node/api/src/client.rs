@@ -25,9 +25,9 @@ const PING: Duration = Duration::from_secs(1);
 /// The timeout for a ping's response. It is long enough for a busy node.
 const PONG: Duration = Duration::from_millis(1_500);
 
-/// Schemes that mean plain text.
+/// The URL schemes that select a connection without TLS.
 const PLAIN_SCHEMES: [&str; 4] = ["http", "grpc", "h2c", "tcp"];
-/// Schemes that mean TLS.
+/// The URL schemes that select a connection with TLS.
 const TLS_SCHEMES: [&str; 3] = ["https", "grpcs", "tls"];
 
 /// The TLS handshake timeout as a multiple of the connect timeout. It allows for several round trips to a busy node.
@@ -38,11 +38,11 @@ const HANDSHAKE_SHARE: u32 = 3;
 pub struct ClientOptions {
     /// Time limit for connecting.
     pub connect: Duration,
-    /// Time limit for one node's response. A node responds within 5 s even without a quorum.
+    /// The time limit for one node's response. A node responds within 5 s even if no majority is available.
     pub answer: Duration,
     /// Time limit of a whole call, including retries and the delays between them.
     pub deadline: Duration,
-    /// Whether to use the whole deadline.
+    /// Whether a call keeps retrying until its deadline, or gives up earlier.
     pub patience: Patience,
 }
 
@@ -60,8 +60,9 @@ impl Default for ClientOptions {
 /// How long to keep trying if no node responds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Patience {
-    /// Tries each node up to three times, or once if no node is listening. No new round starts after a third of the
-    /// deadline, so a node that has already waited almost 5 s for a majority is not called again.
+    /// Tries all nodes in up to three rounds, or in only one round if no node is listening. No new round starts once a
+    /// third of the deadline has passed. This avoids calling a node again that has just waited almost 5 s for a
+    /// majority.
     Brief,
     /// Keeps trying until the deadline, for example while nodes are starting.
     Whole,
@@ -71,20 +72,21 @@ pub enum Patience {
 #[derive(Clone, Debug)]
 pub struct Client {
     nodes: Arc<[Node]>,
-    // The node that responded last. It only affects the order of tries.
+    // The index of the node that responded last. The next call tries this node first.
     current: Arc<AtomicUsize>,
     options: ClientOptions,
     actor: Option<Actor>,
     authorization: Option<AsciiMetadataValue>,
-    // Whether one node gets all the remaining time, because it waits for other nodes. Pings detect if it has failed.
+    // If true, a try may use all the remaining time instead of leaving some for the other nodes. This is for calls in
+    // which the node itself waits for other nodes. Keepalive pings still detect a node that has failed.
     full_answer_time: bool,
 }
 
-/// The caller's name.
+/// The caller's name, which is sent as gRPC metadata and recorded in the change log.
 #[derive(Clone, Debug)]
 enum Actor {
     Ascii(AsciiMetadataValue),
-    /// UTF-8, which needs a binary value.
+    /// A name with non-ASCII characters, which gRPC can only send as binary metadata.
     Text(BinaryMetadataValue),
 }
 
@@ -92,14 +94,15 @@ enum Actor {
 struct Node {
     address: String,
     channel: Channel,
-    // Whether it has ever responded. A server that always closes the connection may not be a node.
+    // Whether this address has ever responded to a call. If not, a closed connection suggests that the server is not a
+    // Pushrail node.
     spoke: AtomicBool,
 }
 
 impl Client {
-    /// Creates a client for these nodes, each as `host:port` or `http://host:port` for plain text, or as
-    /// `https://host:port` for TLS with a certificate of a public authority. It connects at its first call and needs a
-    /// tokio runtime.
+    /// Creates a client for the nodes at these addresses. Use `host:port` or `http://host:port` for plain text, or
+    /// `https://host:port` for TLS with a certificate from a public authority. The client connects at its first call,
+    /// and needs a tokio runtime.
     pub fn new<A: AsRef<str>>(addresses: impl IntoIterator<Item = A>) -> Result<Self, ClientError> {
         Self::with_options(addresses, ClientOptions::default())
     }
@@ -135,8 +138,8 @@ impl Client {
         })
     }
 
-    /// Returns a client for calls in which a node waits for other nodes. Each node gets at least this long to respond.
-    /// With [`Patience::Brief`], the whole call gets at least twice as long.
+    /// Returns a client for slow calls, in which the called node waits for other nodes. Each node gets at least
+    /// `answer` to respond. With [`Patience::Brief`], the deadline of the whole call is at least twice `answer`.
     #[must_use]
     pub fn waiting(&self, answer: Duration) -> Self {
         let mut options = self.options;
@@ -151,7 +154,8 @@ impl Client {
         }
     }
 
-    /// Sends this caller's name with every call, for the change log. Control characters become `?`.
+    /// Sets the caller's name, which is sent with every call and recorded in the change log. Control characters in the
+    /// name become `?`.
     #[must_use]
     pub fn named(mut self, actor: &str) -> Self {
         let visible = |letter: char| if letter.is_control() { '?' } else { letter };
@@ -172,7 +176,7 @@ impl Client {
         Some(self)
     }
 
-    /// Returns one client for each of the other nodes, which tries that node first.
+    /// Returns one client for each node except the current one. Each of these clients tries its own node first.
     pub fn others(&self) -> impl Iterator<Item = Self> + '_ {
         let first = self.current.load(Ordering::Relaxed);
         (1..self.nodes.len()).map(move |step| Self {
@@ -210,7 +214,7 @@ impl Node {
         if endpoint.uri().host().is_none_or(str::is_empty) {
             return Err(bad("the host is missing"));
         }
-        // Without a port, port 80 would be used, which is never intended.
+        // Require a port, because the default would be port 80, which the user never intends.
         if endpoint.uri().port_u16().is_none_or(|port| port == 0) {
             return Err(bad("the port is missing or invalid"));
         }

@@ -32,7 +32,7 @@ pub fn span(span: Span) -> Option<Duration> {
     length(span.as_duration())
 }
 
-/// Converts a duration.
+/// Converts a standard duration to its API form.
 pub fn length(length: std::time::Duration) -> Option<Duration> {
     Duration::try_from(length).ok()
 }
@@ -44,7 +44,8 @@ pub fn span_of(length: &Duration) -> Option<Span> {
         .map(Span::from_duration)
 }
 
-/// Converts a destination's response to a test, given its protocol and headers. Returns `None` without a response.
+/// Converts the response that a destination returned to a test request into its API form. Returns `None` if the
+/// destination returned no status.
 pub fn answer(
     observed: &Observed,
     (protocol, headers): (String, Vec<(String, String)>),
@@ -61,7 +62,7 @@ pub fn answer(
     })
 }
 
-/// Converts a cause.
+/// Converts the cause of a failed attempt to its API form.
 pub fn cause(cause: Cause) -> v1::Cause {
     match cause {
         Cause::Duplicate => v1::Cause::Duplicate,
@@ -80,7 +81,7 @@ pub fn cause(cause: Cause) -> v1::Cause {
     }
 }
 
-/// Converts a failure; `None` if the event was delivered.
+/// Returns the API form of an attempt's failure, or `None` if the event was delivered.
 pub fn failure(outcome: &Outcome) -> Option<v1::Failure> {
     let Outcome::Failed(failure) = outcome else {
         return None;

@@ -19,7 +19,7 @@ pub mod outcome;
 /// The events of a file.
 #[derive(Debug)]
 pub struct Batch {
-    /// What the numbers count: "line", or "event" if a line has several.
+    /// The word that messages use for an event's position: "line", or "event" if any line contains several events.
     pub unit: &'static str,
     /// The events in order.
     pub events: Vec<Numbered>,
@@ -28,22 +28,23 @@ pub struct Batch {
 /// An event and its position in the file.
 #[derive(Clone, Debug, Default)]
 pub struct Numbered {
-    /// Its first line, from 1, including blank lines.
+    /// The line on which the event starts. Lines are counted from 1, and blank lines count too.
     pub line: usize,
-    /// Its number in the batch's unit, from 1.
+    /// The number that identifies the event in messages, starting at 1. This is its line number, or its position among
+    /// the events if any line contains several events.
     pub number: usize,
     /// The event.
     pub event: NewEvent,
 }
 
-/// The defaults for keys that an event omits.
+/// The default values for the JSON keys that an event omits.
 #[derive(Clone, Copy, Debug)]
 pub struct Defaults<'a> {
     /// The tenant.
     pub tenant: Option<&'a str>,
     /// The content type of the payload.
     pub content_type: &'a str,
-    /// The prefix of idempotency keys. The event's number is appended, as in `KEY.17`.
+    /// The prefix of the idempotency keys for events that have no key. The event's number is appended, as in `KEY.17`.
     pub key: Option<&'a str>,
 }
 
@@ -52,13 +53,13 @@ pub struct Defaults<'a> {
 pub struct Fault {
     /// The position, such as "line 3", or `None` if the error concerns the whole file.
     pub place: Option<String>,
-    /// What is wrong.
+    /// The error message.
     pub wrong: String,
     /// Whether the file's overall format is invalid, as opposed to a field of one event.
     pub is_form: bool,
 }
 
-/// The keys of one event with their raw JSON.
+/// The fields of one event, each as unparsed JSON.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Parts<'a> {
@@ -70,7 +71,7 @@ struct Parts<'a> {
     content_type: Option<&'a RawValue>,
     #[serde(borrow)]
     idempotency_key: Option<&'a RawValue>,
-    // `null` is a payload, not a missing value.
+    // `"data": null` means that the payload is JSON `null`, so it must not be read as a missing field.
     #[serde(borrow, default, deserialize_with = "present")]
     data: Option<&'a RawValue>,
     #[serde(borrow)]
@@ -102,7 +103,7 @@ pub fn count(text: &str) -> usize {
     values.map_while(Result::ok).count()
 }
 
-/// Parses the whole file before anything is sent, so that an invalid line stops everything.
+/// Parses all events of a file. If any line is invalid, the whole file is rejected, so the caller sends no event.
 pub fn read(text: &str, defaults: Defaults<'_>) -> Result<Batch, Fault> {
     let objects = objects(text).map_err(|fault| Fault {
         place: Some(format!("line {}", fault.line)),
@@ -158,7 +159,7 @@ pub fn fits(payload_bytes: usize) -> Result<(), String> {
 fn event(json: &str, defaults: Defaults<'_>) -> Result<NewEvent, String> {
     let parts: Parts<'_> = serde_json::from_str(json).map_err(|error| without_place(&error))?;
     let (text, base64) = (string("text", parts.text)?, string("base64", parts.base64)?);
-    // Programs write null for a missing key.
+    // Some programs write null for an absent field, so ignore `"data": null` if `text` or `base64` is set.
     let left_out = |data: &&RawValue| data.get() == "null" && (text.is_some() || base64.is_some());
     let payload = match (parts.data.filter(|data| !left_out(data)), text, base64) {
         (Some(data), None, None) => data.get().as_bytes().to_vec(),
@@ -200,7 +201,7 @@ fn attributes(object: &RawValue) -> Result<BTreeMap<String, String>, String> {
     serde_json::from_str(object.get()).map_err(|error| format!("attributes: {}", without_place(&error)))
 }
 
-/// Parses a time.
+/// Parses the value of the field `key` as an RFC 3339 time.
 fn moment(key: &str, json: Option<&RawValue>) -> Result<Option<prost_types::Timestamp>, String> {
     let Some(text) = string(key, json)? else {
         return Ok(None);
@@ -209,7 +210,7 @@ fn moment(key: &str, json: Option<&RawValue>) -> Result<Option<prost_types::Time
     text.parse().map(Some).map_err(wrong)
 }
 
-/// Parses a string; null means none.
+/// Parses the value of the field `key` as a string. Returns `None` if the field is missing or null.
 fn string(key: &str, json: Option<&RawValue>) -> Result<Option<String>, String> {
     let Some(json) = json else {
         return Ok(None);

@@ -10,7 +10,7 @@ use tonic_types::{StatusExt as _, pb};
 
 use crate::reasons::{API_KEY_REQUIRED, TLS_REQUIRED};
 
-/// The domain of every reason.
+/// The domain in the `ErrorInfo` of every Pushrail error.
 pub const DOMAIN: &str = "pushrail";
 /// The metadata key in `ErrorInfo` that tells whether a write was accepted.
 pub const ACCEPTED: &str = "accepted";
@@ -20,12 +20,12 @@ pub const ACCEPTED: &str = "accepted";
 pub enum Accepted {
     /// The write had no effect, so it is safe to retry.
     No,
-    /// The write may have taken effect, so it is safe to retry only with the same key.
+    /// The write may have taken effect, so it is safe to retry only with the same idempotency key or request id.
     Unknown,
 }
 
 impl Accepted {
-    /// Its value in the metadata.
+    /// Returns the string that represents this value in an error's metadata.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::No => "no",
@@ -37,9 +37,9 @@ impl Accepted {
 /// An invalid field of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// Its path, such as `event.payload`.
+    /// The field's path, such as `event.payload`.
     pub field: String,
-    /// Why it is invalid.
+    /// Why the field is invalid.
     pub description: String,
 }
 
@@ -78,7 +78,7 @@ pub fn violations(status: &Status) -> Vec<Violation> {
         .collect()
 }
 
-/// Converts a call's error to the error of an event in a batch.
+/// Converts a gRPC status to the protobuf message that reports one event's error in a batch response.
 pub fn to_message(status: &Status) -> pb::Status {
     let details = pb::Status::decode(status.details())
         .map(|whole| whole.details)
@@ -90,7 +90,7 @@ pub fn to_message(status: &Status) -> pb::Status {
     }
 }
 
-/// Converts the error of an event in a batch to a call's error.
+/// Converts the protobuf message that reports one event's error in a batch response to a gRPC status.
 pub fn from_message(message: &pb::Status) -> Status {
     Status::with_details(
         Code::from_i32(message.code),

@@ -16,7 +16,7 @@ use crate::{access, origin, v1};
 
 const MIB: usize = 1024 * 1024;
 
-/// Generates JSON that is valid for a message, with some of its fields.
+/// Generates valid JSON for a protobuf message, with a random subset of the message's fields.
 fn message(descriptor: &MessageDescriptor, random: &mut Random) -> Json {
     match descriptor.full_name() {
         "google.protobuf.Timestamp" => return json!("2026-03-01T09:30:00.5+01:00"),
@@ -164,7 +164,7 @@ fn any_stored_settings_are_shown_within_limits() {
         });
 }
 
-/// The conversion from JSON recurses only as deep as the messages of a request nest.
+/// Converting JSON to a message recurses once for each nested message, so the nesting of requests must be bounded.
 #[test]
 fn requests_nest_less_deeply_than_a_query_may() {
     fn check(message: &MessageDescriptor, depth: usize) {
@@ -191,7 +191,8 @@ fn decoded_tenants(request: &DynamicMessage) -> Vec<String> {
     values.filter_map(|value| tenant(value.as_message()?)).collect()
 }
 
-/// The services' generated decoders reject a map with the wrong wire type, but the dynamic one reads it anyway.
+/// Returns whether the encoded message has a map field with the wrong wire type. The generated decoders that the
+/// services use reject such a message, but `DynamicMessage` decodes it anyway.
 fn has_misframed_map(descriptor: &prost_reflect::MessageDescriptor, mut message: &[u8]) -> bool {
     use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
 
@@ -213,7 +214,7 @@ fn has_misframed_map(descriptor: &prost_reflect::MessageDescriptor, mut message:
 
 #[test]
 fn every_tenant_that_a_service_would_decode_is_found() {
-    // The first byte selects the method.
+    // Each input is one byte that selects the method, followed by an encoded request for that method.
     let encoded = |index: usize, random: &mut Random| {
         let input = bindings()[index].input();
         read::message(&input, &message(&input, random))
@@ -222,7 +223,7 @@ fn every_tenant_that_a_service_would_decode_is_found() {
     };
     let generate = |random: &mut Random| {
         let index = random.below(bindings().len());
-        // Protobuf merges messages that follow each other.
+        // Concatenate two requests. Protobuf merges them into one, in which fields can occur twice.
         let (first, second) = (encoded(index, random), encoded(index, random));
         [vec![u8::try_from(index).unwrap()], first, second].concat()
     };

@@ -1,5 +1,5 @@
-//! Maps HTTP requests to API methods, using the `google.api.http` options in the `.proto` files. A new method with
-//! that option needs no further code.
+//! Maps HTTP requests to API methods, using the `google.api.http` options in the `.proto` files. A new method that has
+//! such an option is served over HTTP without further code.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -25,9 +25,9 @@ pub struct Binding {
     pub has_body: bool,
     /// The method's path over gRPC.
     pub grpc_path: String,
-    /// The method itself.
+    /// The protobuf descriptor of the API method.
     pub descriptor: MethodDescriptor,
-    /// The index of this endpoint among those of the method.
+    /// The index of this endpoint in the list of the method's endpoints. A method can have several.
     pub(crate) way: usize,
     segments: Vec<Segment>,
     verb: String,
@@ -41,7 +41,7 @@ enum Segment {
 
 /// The result of looking up an HTTP method and path.
 pub enum Found<'a> {
-    /// A method, and the fields that the path names.
+    /// The matching endpoint, and the request fields that the path contains, as names and values.
     Method(&'static Binding, Vec<(&'static str, String)>),
     /// The path exists, but only for these HTTP methods.
     Others(Vec<&'a str>),
@@ -136,7 +136,7 @@ impl Binding {
         Some(fields)
     }
 
-    /// The fields that its path names.
+    /// Returns the names of the request fields that appear in this endpoint's path.
     pub(crate) fn path_fields(&self) -> impl Iterator<Item = &str> {
         self.segments.iter().filter_map(|segment| match segment {
             Segment::Field(field) => Some(field.as_str()),
@@ -164,7 +164,8 @@ impl Binding {
         }
         for (name, text) in fields {
             let place = place(&mut all, name)?;
-            // The path and headers may repeat a value from the body or the query.
+            // A field from the path or a header may also be in the body or the query. If both values are equal, keep
+            // only one.
             if *place != text {
                 add(place, text);
             }
@@ -199,7 +200,8 @@ fn name_parts(name: &str) -> Result<Vec<&str>, Unreadable> {
         Some(name) => name.split('[').map(|part| part.trim_end_matches(']')).collect(),
         None => name.split('.').collect(),
     };
-    // Invariant: the depth is bounded, since dropping or printing a value recurses once for each level.
+    // Invariant: the nesting depth of a name is bounded. Each part becomes one level of a JSON value, and dropping or
+    // printing that value recurses once for each level.
     if parts.len() > QUERY_NAME_PARTS_MAX {
         return Err(Unreadable {
             field: name.to_owned(),
@@ -212,7 +214,8 @@ fn name_parts(name: &str) -> Result<Vec<&str>, Unreadable> {
     Ok(parts)
 }
 
-/// Returns the slot for a field's value, and creates it if necessary. `labels[team]` is the same as `labels.team`.
+/// Returns the JSON value that a parameter name refers to within `all`, and creates it if necessary. `labels[team]` is
+/// the same as `labels.team`.
 fn place<'a>(all: &'a mut Json, name: &str) -> Result<&'a mut Json, Unreadable> {
     let mut place = all;
     for part in name_parts(name)? {
@@ -230,7 +233,8 @@ fn place<'a>(all: &'a mut Json, name: &str) -> Result<&'a mut Json, Unreadable> 
     Ok(place)
 }
 
-/// Adds a value. A repeated name produces a list, which is later rejected unless the field is a list.
+/// Adds a parameter's value to `place`. If a parameter is repeated, its values become a JSON array, which is rejected
+/// later unless the field is a list.
 fn add(place: &mut Json, text: String) {
     match place {
         Json::Null => *place = Json::String(text),
@@ -249,7 +253,8 @@ pub fn find(method: &str, path: &str) -> Found<'static> {
             .decode_utf8()
             .map(|text| text.into_owned())
     };
-    // Split before decoding: a percent-encoded colon belongs to the ID, and does not start a verb.
+    // Split off a custom verb, such as `:pause`, before percent-decoding. A percent-encoded colon is part of an ID and
+    // does not start a verb.
     let (bare, verb) = path.rsplit_once(':').unwrap_or((path, ""));
     let segments = bare
         .trim_matches('/')

@@ -1,5 +1,5 @@
-//! Converts the API's messages to JSON by their descriptors. Options in `pushrail/v1/json.proto` mark fields with
-//! another form.
+//! Converts the API's messages to JSON, using their protobuf descriptors. A field can select a different JSON
+//! representation with an option from `pushrail/v1/json.proto`.
 
 use std::sync::LazyLock;
 
@@ -31,7 +31,7 @@ struct Contract {
     option: ExtensionDescriptor,
 }
 
-/// The contract's descriptors.
+/// Returns the protobuf descriptors of the whole API.
 pub(crate) fn pool() -> &'static DescriptorPool {
     &CONTRACT.pool
 }
@@ -41,7 +41,7 @@ pub fn descriptor(name: &str) -> Option<MessageDescriptor> {
     CONTRACT.pool.get_message_by_name(name)
 }
 
-/// Converts a message.
+/// Converts an API message to JSON.
 pub fn of<M: Message + Name>(message: &M) -> Json {
     let descriptor = CONTRACT.pool.get_message_by_name(&M::full_name());
     let descriptor = descriptor.expect("every message is in the contract");
@@ -51,7 +51,7 @@ pub fn of<M: Message + Name>(message: &M) -> Json {
     }
 }
 
-/// Converts an enum value: `DELIVERY_STATE_DEAD` becomes `dead`, and an unspecified one null.
+/// Converts an enum value to JSON. `DELIVERY_STATE_DEAD` becomes `"dead"`, and the unspecified value becomes null.
 fn of_choice(choice: &EnumDescriptor, number: i32) -> Json {
     let Some(value) = choice.get_value(number).filter(|_| number != 0) else {
         return Json::Null;
@@ -127,7 +127,8 @@ fn of_error(status: &Status) -> Json {
     error
 }
 
-/// Returns the `oneof` of a message that has no other field; it is converted to the chosen value.
+/// If the message consists of a single `oneof`, returns that `oneof`. In JSON, such a message is written as the value
+/// of the `oneof`, without an enclosing object.
 pub(crate) fn is_choice(message: &MessageDescriptor) -> Option<OneofDescriptor> {
     let mut choices = message.oneofs().filter(|choice| !choice.is_synthetic());
     let choice = choices.next()?;
@@ -135,7 +136,8 @@ pub(crate) fn is_choice(message: &MessageDescriptor) -> Option<OneofDescriptor> 
     is_all.then_some(choice)
 }
 
-/// Returns the list of a message that has no other field; it is converted to the list.
+/// If the message is a `…Waits` wrapper around a single list, returns that list field. In JSON, such a message is
+/// written as the list, without an enclosing object.
 pub(crate) fn is_list(message: &MessageDescriptor) -> Option<FieldDescriptor> {
     let mut fields = message.fields();
     let first = fields.next()?;
@@ -144,7 +146,8 @@ pub(crate) fn is_list(message: &MessageDescriptor) -> Option<FieldDescriptor> {
     (is_all && is_inside).then_some(first)
 }
 
-/// Converts a `oneof`: `{"retry": {…}}`, or `"settle"` for an empty message.
+/// Converts a `oneof` to JSON. A variant with data becomes an object such as `{"retry": {…}}`. A variant that is an
+/// empty message becomes its name, such as `"settle"`.
 fn of_oneof(message: &DynamicMessage, choice: &OneofDescriptor) -> Json {
     let Some(field) = choice.fields().find(|field| message.has_field(field)) else {
         return Json::Null;

@@ -24,7 +24,7 @@ pub use failure::{Accepted, Violation};
 
 /// The metadata key with the caller's name: visible ASCII, at most 256 bytes.
 pub const ACTOR: &str = "pushrail-actor";
-/// The same for a UTF-8 name, as binary metadata. It takes precedence.
+/// The binary metadata key for a caller's name in UTF-8. It takes precedence over `ACTOR`.
 pub const ACTOR_BIN: &str = "pushrail-actor-bin";
 /// The response header in which a node reports its id.
 pub const NODE_HEADER: &str = "pushrail-node";
@@ -42,5 +42,5 @@ pub mod v1 {
     tonic::include_proto!("pushrail.v1");
 }
 
-/// The encoded descriptor set, which reflection serves.
+/// The API's encoded descriptor set, which nodes serve through gRPC reflection.
 pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptor.bin"));

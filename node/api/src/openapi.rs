@@ -52,7 +52,7 @@ fn document() -> Json {
         },
         "servers": [{ "url": "/" }],
         "paths": paths,
-        // The empty entry makes the key optional, because a node can be configured not to require one.
+        // The empty entry makes the API key optional, because a node can be configured not to require a key.
         "security": [{}, { "api_key": [] }],
         "components": {
             "schemas": schemas.all(),
@@ -115,7 +115,8 @@ fn operation(schemas: &mut Schemas, binding: &Binding) -> Json {
     operation
 }
 
-/// Returns a field's query parameters. A `oneof` has one for its empty variants, and one for each variant with a value.
+/// Returns the query parameters for a request field. Most fields have one parameter. A `oneof` has one parameter that
+/// selects a variant without data by name, and one more parameter for each variant with data.
 fn query(schemas: &mut Schemas, field: &FieldDescriptor) -> Vec<Json> {
     let parameter = |field: &FieldDescriptor, name: String, schema: Json| {
         let what = comment(field.full_name());
@@ -150,7 +151,8 @@ fn tenant() -> Json {
     json!({ "name": "tenant", "in": "path", "required": true, "schema": limited("tenant") })
 }
 
-/// Describes the header. Its limit depends on whether it sets a request ID or an event's idempotency key.
+/// Describes the `Idempotency-Key` header. `bytes_max` depends on whether the header sets a request ID or an event's
+/// idempotency key.
 fn idempotency_key(bytes_max: usize) -> Json {
     json!({
         "name": "Idempotency-Key",

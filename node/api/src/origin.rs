@@ -5,7 +5,8 @@ use hyper::header::{HOST, ORIGIN};
 use hyper::{HeaderMap, Uri};
 use url::{Host, Url};
 
-/// No origin with a DNS name is longer. Parsing an international name takes many times its size in memory.
+/// The maximum length of an origin, which is enough for any DNS name. Longer origins are not parsed, because parsing an
+/// internationalized name needs many times its size in memory.
 const ORIGIN_BYTES_MAX: usize = 512;
 
 /// Rejects requests from web pages of other origins. On a loopback port, it also rejects host names other than

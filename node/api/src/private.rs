@@ -1,6 +1,6 @@
-//! Encrypts private payloads as age files. An event's key is the age file key of its payload. The tenant's identities
-//! can unwrap this key, and the cluster holds it while it delivers the event. The same key decrypts any data that is
-//! encrypted for the event later.
+//! Encrypts private payloads in the age file format. The file key of the encrypted payload also serves as the event's
+//! key. The tenant can recover this key with its age identities (private keys), and the cluster holds the key while it
+//! delivers the event. The same key decrypts any data that is encrypted for the event later.
 
 #![allow(deprecated, reason = "every implementation of age supports X25519")]
 
@@ -16,17 +16,19 @@ use bytes::Bytes;
 use pushrail_model::limits;
 use pushrail_model::payload::{Encoding, Payload};
 
-/// The placeholder for an error message that is encrypted.
+/// The placeholder that is shown instead of an encrypted error message.
 pub const SEALED: &str = "sealed";
-/// The stanza that wraps a file's key with its event's key. Other implementations of age ignore it.
+/// The tag of the age header entry (stanza) that holds a file's key, encrypted with the event's key. Other
+/// implementations of age ignore this entry.
 const STANZA: &str = "pushrail-event";
 const SALT_BYTES: usize = 16;
 
-/// The key to one event.
+/// The key that decrypts one event's payload and all other data that is encrypted for that event.
 #[derive(Clone, Copy)]
 pub struct EventKey(pub [u8; FILE_KEY_BYTES]);
 
-/// Validates recipients, and returns them in canonical form without duplicates. Errors never contain a secret key.
+/// Validates age recipients (public keys), and returns them in canonical form without duplicates. Errors never contain
+/// a secret key.
 pub fn recipients(given: &[String]) -> Result<Vec<String>, String> {
     if given.len() > limits::RECIPIENTS_MAX {
         return Err(format!(
@@ -48,7 +50,8 @@ pub fn recipients(given: &[String]) -> Result<Vec<String>, String> {
             .parse::<x25519::Recipient>()
             .map_err(|_| invalid())?
             .to_string();
-        // With a point of low order the key exchange has no result.
+        // Encrypt an empty payload to test the public key. If the key is a low-order curve point, the key exchange has
+        // no result and age panics.
         let usable =
             std::panic::catch_unwind(|| seal_payload(std::slice::from_ref(&recipient), b"").is_some());
         if !usable.unwrap_or_default() {
@@ -94,7 +97,8 @@ impl EventKey {
         seal(recipients, self, plain)
     }
 
-    /// Wraps or unwraps a file key. The file's header has a MAC, which verifies the result.
+    /// Encrypts or decrypts a file key by XORing it with a pad derived from the event's key and `salt`. No integrity
+    /// check is needed here, because age verifies the result with the MAC in the file's header.
     fn mask(&self, salt: &[u8], key: &[u8; FILE_KEY_BYTES]) -> [u8; FILE_KEY_BYTES] {
         let pad = hkdf(salt, STANZA.as_bytes(), &self.0);
         std::array::from_fn(|at| key[at] ^ pad[at])
@@ -124,7 +128,8 @@ impl Identity for EventKey {
         ))))
     }
 
-    /// A file without the stanza is the payload itself.
+    /// Returns a file's key. A file without a `pushrail-event` stanza is the event's payload, whose file key is the
+    /// event's key itself.
     fn unwrap_stanzas(&self, stanzas: &[Stanza]) -> Option<Result<FileKey, DecryptError>> {
         let wrapped = stanzas.iter().find_map(|stanza| self.unwrap_stanza(stanza));
         wrapped.or_else(|| Some(Ok(FileKey::new(Box::new(self.0)))))

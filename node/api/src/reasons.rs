@@ -1,18 +1,18 @@
-//! Defines all API error reasons. `node/docs/errors.md` is generated from this list, and the CLI takes its hints from
-//! it. Callers depend on the names, so a reason is never renamed.
+//! Defines all API error reasons. `node/docs/errors.md` is generated from this list, and the CLI prints the remedies as
+//! advice. Callers depend on the names, so a reason is never renamed.
 
 use tonic::Code;
 
 /// An error reason that callers can match on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Reason {
-    /// Its name in `ErrorInfo`.
+    /// The reason's name, as sent in `ErrorInfo`.
     pub name: &'static str,
-    /// The gRPC code of such errors.
+    /// The gRPC code of errors with this reason.
     pub code: Code,
     /// An explanation of the error.
     pub meaning: &'static str,
-    /// What the caller can do about it.
+    /// How the caller can resolve the error.
     pub remedy: &'static str,
 }
 
@@ -28,7 +28,7 @@ macro_rules! reasons {
             };
         )*
 
-        /// All reasons in the order of the docs.
+        /// All reasons, in the order in which `errors.md` lists them.
         pub const ALL: &[Reason] = &[$($name),*];
     };
 }
@@ -135,7 +135,7 @@ reasons! {
         "A member is unreachable, or does not support a newer data format than the current one. Nothing was changed. \
          The `PreconditionFailure` detail lists each such member.",
         "Run the new version on every member, and then raise the format again.";
-    /// No other node can take over.
+    /// The node cannot be drained, because no other node can take over its work.
     LAST_NODE_IN_SERVICE, FailedPrecondition,
         "The node cannot be drained, because no other node can take over. Nothing was changed. The \
          `PreconditionFailure` detail lists the other nodes and why each is unavailable.",
@@ -160,12 +160,12 @@ reasons! {
     ROUTING_UNSETTLED, Unavailable,
         "The tenant's routes kept changing while the event was being routed. The event was not accepted.",
         "Try again.";
-    /// This node has not caught up.
+    /// This node has not yet applied the state that the request requires.
     STATE_BEHIND, Unavailable,
         "This node did not catch up to the requested consistency token in time. After a write, this means that the \
          change was made but could not be read back.",
         "Try again, or use another node. Retry a write only with the same request ID.";
-    /// The shard's owner has not confirmed the change.
+    /// The change is saved, but the node that delivers to the destination has not confirmed it yet.
     FENCE_PENDING, Unavailable,
         "The change is saved, but the node that delivers to the destination has not yet confirmed that it applied \
          it.",

@@ -1,34 +1,39 @@
-//! Counts the parts of a gRPC request before it is decoded. A decoded request can be a hundred times the size of its bytes,
-//! so a limit on bytes alone does not limit memory. The functions are pure and take linear time.
+//! Counts the fields and list entries of a gRPC request before it is decoded. A decoded request can be a hundred times
+//! larger than its encoding, so a limit on bytes alone does not limit memory. The functions are pure and take linear
+//! time.
 
 use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
 use prost_reflect::{Kind, MessageDescriptor};
 use pushrail_model::limits::{PUBLISH_BATCH_EVENTS_MAX, TEXTS_MAX};
 
-/// The most entries of one list or map. Every field has a lower limit of its own, which its service checks.
+/// The maximum number of entries in one list or map. Each such field also has its own, lower limit, which the service
+/// checks after decoding.
 pub const ENTRIES_MAX: usize = 1000;
-/// The most fields of a protobuf request, at all levels. A full batch with all attributes has 57,000.
+/// The maximum number of fields in a protobuf request, including nested fields. A full batch of events with all
+/// attributes has 57,000.
 pub const FIELDS_MAX: usize = 100_000;
 
-/// A request has too many parts.
+/// The error for a request that has too many fields or list entries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TooMany {
-    /// The path of the list or map, or `request`.
+    /// The path of the list or map that is too long, or `request` if the whole request has too many fields.
     pub field: String,
-    /// The count and the limit.
+    /// The error message, which states the limit.
     pub why: String,
 }
 
-/// Checks an encoded message. Malformed bytes pass, because the decoder stops at the same place.
+/// Checks that an encoded message does not have too many fields or list entries. Counting stops without an error at
+/// malformed bytes, because the decoder will fail at the same position.
 pub fn check_message(descriptor: &MessageDescriptor, message: &[u8]) -> Result<(), TooMany> {
-    // Each entry occupies at least two bytes.
+    // Each entry occupies at least two bytes, so a message this short cannot exceed the limits.
     if message.len() <= 2 * ENTRIES_MAX {
         return Ok(());
     }
     count_fields(descriptor, message, &mut 0)
 }
 
-/// The recursion ends because no request message contains itself, which a test checks.
+/// Adds the message's fields to `total`, including those of nested messages, and checks the limits. The recursion is
+/// bounded because no request message contains itself, which a test checks.
 fn count_fields(
     descriptor: &MessageDescriptor,
     mut message: &[u8],
@@ -75,7 +80,8 @@ fn count_fields(
 }
 
 fn next_key(message: &mut &[u8]) -> Result<(u32, WireType), ()> {
-    // Building a decoder's error at the end of every message would cost more than the counting.
+    // Check for the end of the message first. `decode_key` would build an error there, which costs more than counting
+    // the message's fields.
     match message.is_empty() {
         true => Err(()),
         false => decode_key(message).map_err(drop),

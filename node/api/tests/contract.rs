@@ -1,5 +1,5 @@
-//! Compares the API with the published descriptor. `UPDATE=1` accepts a change, whose diff is then reviewed:
-//! nothing published may be renumbered, renamed or narrowed.
+//! Compares the API with the committed descriptor set, to detect changes. Run with `UPDATE=1` to accept a change, and
+//! then review the diff: nothing that was released may be renumbered, renamed or narrowed.
 
 use std::path::Path;
 use std::{env, fs};

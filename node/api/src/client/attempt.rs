@@ -17,9 +17,9 @@ use crate::{ACTOR, ACTOR_BIN};
 
 const PAUSE_FIRST: Duration = Duration::from_millis(50);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
-/// Largest number of rounds with [`Patience::Brief`].
+/// The maximum number of rounds with [`Patience::Brief`]. A round tries each node once.
 const ROUNDS_BRIEF: u32 = 3;
-/// Largest request that a node accepts: a full batch and its framing.
+/// The size of the largest request that a node accepts, which is a full batch of events plus its encoding overhead.
 const REQUEST_BYTES_MAX: usize = 5 * 1024 * 1024;
 
 impl Client {
@@ -98,7 +98,8 @@ impl Client {
         }
     }
 
-    /// Whether to start another round.
+    /// Returns whether to try all nodes again after `rounds` failed rounds. `reached` is true if a node may have read
+    /// the request in the last round.
     fn tries_again(&self, rounds: u32, reached: bool, spent: Duration) -> bool {
         match self.options.patience {
             Patience::Whole => true,
@@ -108,13 +109,14 @@ impl Client {
     }
 }
 
-/// Returns the timeout of one try. It leaves time for the other nodes, but with the default deadline of 10 s, a node
-/// that waits 5 s for a majority can still respond.
+/// Returns the timeout of one try, given the time `left` until the deadline. If more nodes remain to be tried, the try
+/// gets three fifths of that time. With the default deadline of 10 s, this is enough for a node that waits 5 s for a
+/// majority.
 fn share(left: Duration, nodes_after: usize) -> Duration {
     if nodes_after == 0 { left } else { left * 3 / 5 }
 }
 
-/// Makes one try. The time limit includes connecting, unlike the deadline of a gRPC call.
+/// Sends the request to one node, once. Unlike a gRPC deadline, the `time` limit also covers connecting.
 async fn ask<Req, Res, F>(
     node: &Node,
     time: Duration,
@@ -134,7 +136,7 @@ where
 struct FailedTries {
     repeat: Repeat,
     tried: Vec<Try>,
-    // The last response from a node, with the index of its try.
+    // The last error that a node returned, with its index in `tried`.
     answer: Option<(usize, Box<Status>)>,
     lost: Option<Lost>,
     perhaps: bool,
@@ -155,7 +157,8 @@ impl FailedTries {
         self.perhaps |= outcome::accepted(&status) == Accepted::Unknown;
         let outcome = Outcome::of(&status);
         let mut why = outcome::describe(&status);
-        // An HTTP/1 server closes a gRPC connection without responding.
+        // If this address has never responded, it may be an HTTP/1 server, which closes gRPC connections without a
+        // response. Add a hint for that case.
         if outcome == Outcome::Lost(Lost::Connection) && !node.spoke.load(Ordering::Relaxed) {
             why.push_str("; if this keeps happening, the address is probably not the client port of a node");
         }
@@ -178,8 +181,8 @@ impl FailedTries {
         failure::retry_after(&self.answer.as_ref()?.1)
     }
 
-    /// Returns the final error. A node's response is more informative than a later timeout, but the node that timed
-    /// out may still have accepted the write.
+    /// Returns the error for the whole call. An error from a node is preferred over a later timeout, because it is more
+    /// informative. The error still reports that a write may have been accepted if any try could have delivered it.
     fn over(mut self) -> ClientError {
         let accepted = match (self.repeat, self.perhaps) {
             (Repeat::Read, _) => None,

@@ -1,4 +1,5 @@
-//! All calls of the API. A write without a request id gets one, so that it can be repeated.
+//! Defines a client method for each call of the API. If a write has an empty request id, the client generates an id, so
+//! that the write is safe to retry.
 
 use super::outcome::{self, Repeat};
 use super::{Client, ClientError};
@@ -19,7 +20,7 @@ use crate::v1::stats_client::StatsClient;
 use crate::v1::tenants_client::TenantsClient;
 use crate::v1::*;
 
-/// The maximum size of a response. It exceeds that of a full page.
+/// The maximum size of a response. It is larger than a full page of any list.
 const ANSWER_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 macro_rules! calls {
@@ -115,7 +116,7 @@ calls! {
     get_event = EventsClient.get(GetEventRequest) -> GetEventResponse, |_| Repeat::Read;
     /// Lists a tenant's events. For a request with `wait`, use [`Client::waiting`].
     list_events = EventsClient.list(ListEventsRequest) -> ListEventsResponse, |_| Repeat::Read;
-    /// Explains an event.
+    /// Returns how an event was routed and what happened to its deliveries.
     explain_event = EventsClient.explain(ExplainEventRequest) -> ExplainEventResponse, |_| Repeat::Read;
 
     /// Erases an event's payload.
@@ -130,7 +131,7 @@ calls! {
     /// Starts a job that immediately retries all of a destination's waiting deliveries.
     retry_all_deliveries = DeliveriesClient.retry_all(RetryAllDeliveriesRequest) -> RetryAllDeliveriesResponse,
         |request| named(&mut request.request_id);
-    /// Counts what a replay of a time range would send.
+    /// Counts the events that a replay of a time range would send.
     count_replay = DeliveriesClient.count_replay(CountReplayRequest) -> CountReplayResponse, |_| Repeat::Read;
     /// Starts a job that replays the events of a time range.
     replay_deliveries = DeliveriesClient.replay(ReplayDeliveriesRequest) -> ReplayDeliveriesResponse,
@@ -155,12 +156,12 @@ calls! {
     /// Counts dead letters by when they failed.
     count_dead_letters = DeadLettersClient.count(CountDeadLettersRequest) -> CountDeadLettersResponse,
         |_| Repeat::Read;
-    /// Explains a dead letter.
+    /// Returns a dead letter with the details of its failure.
     get_dead_letter = DeadLettersClient.get(GetDeadLetterRequest) -> GetDeadLetterResponse, |_| Repeat::Read;
     /// Discards dead letters.
     discard_dead_letters = DeadLettersClient.discard(DiscardDeadLettersRequest) -> DiscardDeadLettersResponse,
         |_| Repeat::Harmless;
-    /// Starts a job over a destination's dead letters.
+    /// Starts a job that replays or discards a destination's dead letters.
     start_dead_letter_job = DeadLettersClient.start_job(StartDeadLetterJobRequest) -> StartDeadLetterJobResponse,
         |request| named(&mut request.request_id);
     /// Returns a job.
@@ -210,7 +211,7 @@ calls! {
     list_api_keys = ApiKeysClient.list(ListApiKeysRequest) -> ListApiKeysResponse, |_| Repeat::Read;
     /// Revokes an API key.
     revoke_api_key = ApiKeysClient.revoke(RevokeApiKeyRequest) -> RevokeApiKeyResponse, |_| Repeat::Harmless;
-    /// Creates a portal link. Nothing is stored, so the call is repeated like a read.
+    /// Creates a link to the customer portal. The call stores nothing, so the client retries it like a read.
     create_portal_link = ApiKeysClient.create_portal_link(CreatePortalLinkRequest) -> CreatePortalLinkResponse,
         |_| Repeat::Read;
     /// Lists denied requests.
@@ -222,26 +223,26 @@ calls! {
     read_backup = MaintenanceClient.read_backup(ReadBackupRequest) -> ReadBackupResponse, |_| Repeat::Read;
     /// Ends a backup.
     finish_backup = MaintenanceClient.finish_backup(FinishBackupRequest) -> FinishBackupResponse, |_| Repeat::Read;
-    /// Returns what a restored cluster would send.
+    /// Returns the deliveries that a cluster restored from a backup would send once it is resumed.
     preview_resume = MaintenanceClient.preview_resume(PreviewResumeRequest) -> PreviewResumeResponse, |_| Repeat::Read;
     /// Resumes a restored cluster.
     resume_cluster = MaintenanceClient.resume(ResumeClusterRequest) -> ResumeClusterResponse, |_| Repeat::Harmless;
     /// Starts a comparison of the nodes' states.
     verify_cluster = MaintenanceClient.verify(VerifyClusterRequest) -> VerifyClusterResponse, |_| Repeat::Harmless;
-    /// Returns the latest comparison.
+    /// Returns the result of the latest comparison of the nodes' states.
     get_verification = MaintenanceClient.get_verification(GetVerificationRequest) -> GetVerificationResponse,
         |_| Repeat::Read;
 
-    /// Drains a node, or returns the progress.
+    /// Starts draining a node. If the node is already draining, returns the progress.
     drain_node = NodesClient.drain(DrainNodeRequest) -> DrainNodeResponse, |_| Repeat::Harmless;
     /// Resumes a drained node.
     resume_node = NodesClient.resume(ResumeNodeRequest) -> ResumeNodeResponse, |_| Repeat::Harmless;
 }
 
 impl Client {
-    /// Publishes a batch. The client repeats the call only if all events have an idempotency key, or if certainly
-    /// none was accepted. If every event fails with an error that another node might not return, the whole
-    /// call is treated as failed.
+    /// Publishes a batch of events. The client retries the call only if all events have an idempotency key, or if it is
+    /// certain that no event was accepted. If every event fails with an error that another node might not return, the
+    /// whole call is treated as failed.
     pub async fn publish_batch(
         &self,
         request: PublishBatchRequest,

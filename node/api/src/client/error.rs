@@ -7,12 +7,12 @@ use tonic::Status;
 use super::TlsProblem;
 use crate::failure::Accepted;
 
-/// A failed try.
+/// A failed try to send a call to one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Try {
     /// The node's address.
     pub address: String,
-    /// Why it failed.
+    /// Why the try failed.
     pub why: String,
     /// The TLS problem, if that was the cause.
     pub tls: Option<TlsProblem>,
@@ -50,18 +50,18 @@ pub enum ClientError {
     /// The CA certificates are invalid.
     #[error("the CA certificates are not valid PEM: {why}")]
     BadAuthorities {
-        /// Why they are invalid.
+        /// Why the certificates are invalid.
         why: String,
     },
     /// The request is too large for every node; nothing was sent.
     #[error("the request is {bytes} bytes, which exceeds the limit of {bytes_max} bytes")]
     TooLarge {
-        /// Its size.
+        /// The size of the request in bytes.
         bytes: usize,
-        /// The limit.
+        /// The maximum size of a request in bytes.
         bytes_max: usize,
     },
-    /// No node could be connected to; nothing was sent.
+    /// The client could not connect to any node, so nothing was sent.
     #[error("no node can be reached ({})", trail(tried))]
     Unreachable {
         /// The failed tries, in order.
@@ -70,7 +70,7 @@ pub enum ClientError {
     /// The call was sent, but no node responded.
     #[error("no node responded ({})", trail(tried))]
     Unanswered {
-        /// How the last sent try ended.
+        /// Why the last try that was sent got no response.
         lost: Lost,
         /// Whether a write may have taken effect; `None` for a read.
         accepted: Option<Accepted>,
@@ -84,7 +84,7 @@ pub enum ClientError {
         address: String,
         /// The error; [`crate::failure`] reads its details.
         status: Box<Status>,
-        /// Whether a write may have taken effect, by this or another try; `None` for a read.
+        /// Whether a write may have taken effect in any of the call's tries. It is `None` for a read.
         accepted: Option<Accepted>,
         /// The other failed tries.
         tried: Vec<Try>,
@@ -105,7 +105,7 @@ impl ClientError {
         }
     }
 
-    /// Returns the failed tries, except the one that got the returned error.
+    /// Returns the call's failed tries. If this error is a node's response, the try that received it is not included.
     pub fn tried(&self) -> &[Try] {
         match self {
             Self::Refused { tried, .. } | Self::Unanswered { tried, .. } | Self::Unreachable { tried } => {

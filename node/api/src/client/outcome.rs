@@ -10,10 +10,10 @@ use crate::failure::{self, Accepted};
 use crate::reasons::TLS_REQUIRED;
 use crate::v1::{PublishResult, publish_result};
 
-/// Whether a call can be repeated when it is unknown whether it took effect.
+/// Whether a call is safe to repeat if the client does not know whether the first try took effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Repeat {
-    /// It changes nothing.
+    /// The call changes nothing, so it is always safe to repeat.
     Read,
     /// A write that takes effect once, even if repeated.
     Harmless,
@@ -46,7 +46,8 @@ impl Outcome {
         if caused_by::<TimeoutExpired>(status) {
             return Self::Lost(Lost::Time);
         }
-        // Only errors of the transport have a source; those of nodes come from headers.
+        // A status with a source error comes from the transport. A status from a node is parsed from the response's
+        // headers, and has no source.
         if status.source().is_some() {
             return Self::Lost(Lost::Connection);
         }
@@ -57,7 +58,7 @@ impl Outcome {
     }
 }
 
-/// Whether to try again, on another node or later.
+/// Returns whether the call should be tried again after this error, on another node or later.
 pub(super) fn again(repeat: Repeat, status: &Status) -> bool {
     match Outcome::of(status) {
         Outcome::NotTaken => true,
@@ -67,8 +68,8 @@ pub(super) fn again(repeat: Repeat, status: &Status) -> bool {
     }
 }
 
-/// Whether calls to this address will fail until the client or the node is reconfigured. This is the case if only one
-/// of them uses TLS, or if the client rejects the certificate.
+/// Returns whether calls to this address will fail until the client or the node is reconfigured. This is the case if
+/// only one side uses TLS, or if the client rejects the node's certificate.
 pub(super) fn needs_change(status: &Status) -> bool {
     let certificate_or_plain_text =
         TlsProblem::of(status).is_some_and(|problem| problem != TlsProblem::Other);
@@ -82,15 +83,16 @@ pub(super) fn accepted(status: &Status) -> Accepted {
         Outcome::Lost(_) => Accepted::Unknown,
         Outcome::Answered => match failure::accepted(status) {
             Some(accepted) => accepted,
-            // Only nodes give a reason; a proxy does not.
+            // An error with a Pushrail reason comes from a node and not from a proxy. If its code is final, the node
+            // has rejected the write.
             None if failure::reason(status).is_some() && !open(status.code()) => Accepted::No,
             None => Accepted::Unknown,
         },
     }
 }
 
-/// Returns an error for the whole batch if every event failed and another node might succeed. An error whose outcome
-/// is unknown takes precedence.
+/// Returns an error for the whole batch if every event failed and another node might succeed. If any event may have
+/// been accepted despite its error, that event's error is returned.
 pub(super) fn stuck(results: &[PublishResult]) -> Option<Status> {
     let mut stuck = None;
     for result in results {
@@ -152,8 +154,9 @@ fn cause<E: Error + 'static>(status: &Status) -> Option<&E> {
     None
 }
 
-/// Whether the connection was closed before the node read the call. HTTP/2 guarantees that for streams beyond a
-/// GOAWAY without an error and for refused ones; `hyper` cancels only requests that it has not begun to send.
+/// Returns whether the connection was closed before the node read the call. HTTP/2 guarantees this for a stream that
+/// the server refused, and for a stream that a graceful GOAWAY excluded. It also holds for a request that `hyper`
+/// canceled, because `hyper` only cancels requests that it has not begun to send.
 fn was_left_unread(status: &Status) -> bool {
     let unsent = cause::<hyper::Error>(status).is_some_and(hyper::Error::is_canceled);
     let left_out = cause::<h2::Error>(status).is_some_and(|error| {
@@ -165,7 +168,7 @@ fn was_left_unread(status: &Status) -> bool {
     unsent || left_out
 }
 
-/// Whether another node or a later try may succeed after this code.
+/// Returns whether a call that failed with this code may succeed on another node or at a later time.
 fn open(code: Code) -> bool {
     match code {
         Code::Unavailable | Code::Unknown | Code::Cancelled | Code::DeadlineExceeded | Code::Internal => true,

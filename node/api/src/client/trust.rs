@@ -14,7 +14,7 @@ use super::ClientError;
 /// The authorities that may have signed the certificates of nodes at `https://` addresses.
 #[derive(Clone, Debug, Default)]
 pub struct Trust {
-    // `None` means the public authorities.
+    // The trusted certificate authorities in PEM format, or `None` to trust the public authorities.
     authorities: Option<Vec<u8>>,
 }
 
@@ -58,12 +58,12 @@ pub enum TlsProblem {
     UnknownAuthority,
     /// The node's certificate does not match the address.
     OtherName,
-    /// Anything else.
+    /// Any other TLS error.
     Other,
 }
 
 impl TlsProblem {
-    /// Finds the reason of a failed try.
+    /// Returns the TLS problem that caused this error, or `None` if the error is unrelated to TLS.
     pub(super) fn of(status: &Status) -> Option<Self> {
         let mut cause = status.source();
         while let Some(error) = cause {

@@ -6,18 +6,18 @@ use serde_json::{Deserializer, Error};
 /// An object in the file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Object<'a> {
-    /// Its first line, from 1.
+    /// The line on which the object starts, counted from 1.
     pub(crate) line: usize,
-    /// Its text, with braces.
+    /// The object's JSON text, including its braces.
     pub(crate) json: &'a str,
 }
 
 /// A syntax error.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Fault {
-    /// Its line, from 1.
+    /// The line of the error, counted from 1.
     pub(crate) line: usize,
-    /// What is wrong.
+    /// The error message.
     pub(crate) wrong: String,
 }
 
@@ -31,7 +31,7 @@ pub(crate) fn objects(text: &str) -> Result<Vec<Object<'_>>, Fault> {
     let mut objects = Vec::new();
     for value in values.map_err(|error| not_json(&error))? {
         let json = value.get();
-        // A raw value is a part of the text that it was read from.
+        // A `RawValue` borrows from `text`, so the difference of the two pointers is the value's offset in `text`.
         let start = json.as_ptr().addr() - text.as_ptr().addr();
         line += text.get(counted..start).unwrap_or_default().matches('\n').count();
         counted = start;
@@ -54,7 +54,8 @@ pub(crate) fn without_place(error: &Error) -> String {
 fn not_json(error: &Error) -> Fault {
     let wrong = without_place(error);
     match error.column() {
-        // The parser reports a missing end on the next line.
+        // Column 0 means that the input ended early after a line break. The parser then reports the following line, so
+        // subtract 1.
         0 => Fault {
             line: error.line().saturating_sub(1).max(1),
             wrong: format!("{wrong}, at the end of the line"),

@@ -6,19 +6,19 @@ use tonic::Status;
 use crate::event_lines::Numbered;
 use crate::failure::{self, Accepted};
 
-/// The error of one event, without its position.
+/// The error of one event in a batch. Its message omits the event's position.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal {
-    /// What is wrong.
+    /// The error message.
     pub wrong: String,
-    /// The API's reason.
+    /// The API's error reason, such as `TENANT_NOT_FOUND`.
     pub reason: Option<String>,
-    /// Whether it may have been accepted.
+    /// Whether the event may have been accepted despite the error.
     pub accepted: Option<Accepted>,
 }
 
 impl Refusal {
-    /// Converts the error of an event at this position of its call.
+    /// Converts the error of the event at index `at` of a batch, and removes the prefix `events[at].` from field names.
     pub fn of(status: &Status, at: usize) -> Self {
         let path = format!("events[{at}].");
         let mut wrong = status.message().replace(&path, "");

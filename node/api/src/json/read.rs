@@ -14,9 +14,9 @@ use serde_json::{Map, Value as Json};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{field}: {why}")]
 pub struct Unreadable {
-    /// Its path, such as `retry.window`. It is empty if the error concerns the whole message.
+    /// The field's path, such as `retry.window`. It is empty if the error concerns the whole message.
     pub field: String,
-    /// What is wrong.
+    /// The error message.
     pub why: String,
 }
 
@@ -29,7 +29,7 @@ fn wrong<T>(path: &str, why: impl Into<String>) -> Read<T> {
     })
 }
 
-/// Reads a message.
+/// Parses JSON into a message of the type that `descriptor` describes.
 pub fn message(descriptor: &MessageDescriptor, json: &Json) -> Read<DynamicMessage> {
     of_message(descriptor, json, "")
 }
@@ -179,7 +179,7 @@ fn field(descriptor: &FieldDescriptor, json: &Json, path: &str) -> Read<Value> {
         return Ok(Value::Map(members.collect::<Read<_>>()?));
     }
     if descriptor.is_list() {
-        // A single value is accepted as a list of one, which query strings need.
+        // Accept a single value as a list with one element, because a query parameter that occurs once is not an array.
         let single = std::slice::from_ref(json);
         let items = json.as_array().map_or(single, Vec::as_slice);
         let items = items.iter().map(|json| value(&kind, json, path));
@@ -213,7 +213,8 @@ fn value(kind: &Kind, json: &Json, path: &str) -> Read<Value> {
         Kind::Message(descriptor) => Ok(Value::Message(of_message(descriptor, json, path)?)),
         Kind::Enum(choice) => of_choice(choice, text.as_deref().unwrap_or_default(), path),
         Kind::String => match (json, text) {
-            // Settings and credentials are JSON objects that are sent in string fields.
+            // Settings and credentials are JSON objects, but their protobuf fields are strings, so serialize the
+            // object.
             (Json::Object(_), _) => Ok(Value::String(json.to_string())),
             (_, Some(text)) => Ok(Value::String(text)),
             (_, None) => wrong(path, "must be a string"),

@@ -3,7 +3,8 @@
 use std::collections::HashMap;
 use std::sync::LazyLock;
 
-/// The comments by full name. `build.rs` writes one line for each element: its name, a tab, and its comment.
+/// The comments of the `.proto` files, keyed by each element's full name. They are parsed from a file in which
+/// `build.rs` writes one line for each element: its name, a tab, and its comment.
 static COMMENTS: LazyLock<HashMap<&str, &str>> = LazyLock::new(|| {
     let lines = include_str!(concat!(env!("OUT_DIR"), "/comments.txt")).lines();
     lines.filter_map(|line| line.split_once('\t')).collect()

@@ -21,8 +21,8 @@ pub(super) enum Side {
 #[derive(Default)]
 pub(super) struct Schemas(BTreeMap<String, Json>);
 
-/// Returns the schema of a request's string field. Fields with the same name have the same limits in all requests.
-/// Nodes validate them independently of this schema.
+/// Returns the schema of the request string field with this name, including its limits. Fields with the same name have
+/// the same limits in all requests. The schema only documents the limits; nodes have their own validation.
 pub(super) fn limited(name: &str) -> Json {
     let (pattern, example) = match name {
         "tenant" => ("^[A-Za-z0-9_.-]{0,128}$", "acme"),
@@ -124,7 +124,8 @@ impl Schemas {
 
     fn object(&mut self, message: &MessageDescriptor, side: Side, without: &[&str]) -> Json {
         let mut properties = Map::new();
-        // If the path names a nested field, its parent stays in the body.
+        // Omit the top-level fields that are in the URL path. If the path contains only a nested field, such as
+        // `event.tenant`, the parent field stays in the body.
         let outer = |field: &FieldDescriptor| !without.contains(&field.name());
         for field in message.fields().filter(outer) {
             let choice = field.containing_oneof().filter(|choice| !choice.is_synthetic());
@@ -254,7 +255,7 @@ impl Schemas {
     }
 }
 
-/// The name without the package: `NextStep_Held`.
+/// Returns the schema name for a protobuf type. `pushrail.v1.NextStep.Held` becomes `NextStep_Held`.
 fn short(full_name: &str) -> String {
     full_name.trim_start_matches("pushrail.v1.").replace('.', "_")
 }

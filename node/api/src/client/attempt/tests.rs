@@ -24,7 +24,7 @@ fn client(addresses: &[String], millis: u64, patience: Patience) -> Client {
     Client::with_options(addresses, options).unwrap()
 }
 
-/// Accepts connections and never responds.
+/// Starts a server that accepts connections and never responds.
 async fn mute() -> (String, tokio::task::JoinHandle<()>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
@@ -37,7 +37,7 @@ async fn mute() -> (String, tokio::task::JoinHandle<()>) {
     (address, task)
 }
 
-/// Accepts connections, and closes each one when a call arrives.
+/// Starts a server that accepts connections, and closes each connection as soon as a call arrives on it.
 async fn hanging_up() -> (String, tokio::task::JoinHandle<()>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
