@@ -37,7 +37,7 @@ pub struct Noun {
     pub(crate) verb: Verb,
 }
 
-/// The command.
+/// The subcommands of `pushrail attempts`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
     /// List a tenant's attempts, newest first
@@ -51,7 +51,7 @@ pub(crate) enum Verb {
     Export(export::Export),
 }
 
-/// The filters that all three commands share.
+/// The filters that `attempts list`, `attempts tail` and `attempts export` share.
 #[derive(Debug, Args)]
 struct Which {
     #[command(flatten)]
@@ -88,7 +88,7 @@ impl Which {
     }
 }
 
-/// The filters of the list.
+/// The arguments of `attempts list`.
 #[derive(Debug, Args)]
 pub(crate) struct List {
     #[command(flatten)]

@@ -114,7 +114,7 @@ pub(crate) struct Options {
 
 fn time(text: &str) -> Result<Duration, String> {
     let time = times::span_above_nothing(text)?;
-    // Every latency is kept in memory.
+    // Limit the duration, because the benchmark keeps every measured latency in memory.
     (time <= Duration::from_secs(600))
         .then_some(time)
         .ok_or_else(|| "at most 10m".to_owned())
@@ -191,7 +191,7 @@ async fn measure(
     Box::pin(run.measure(mode)).await
 }
 
-/// Creates the error for a local step that failed.
+/// Returns a function that converts a local error to a `CliError`. `tried` describes the step that failed.
 fn failed<E: std::fmt::Display>(tried: impl Into<String>) -> impl FnOnce(E) -> CliError {
     move |error| CliError::failed(tried, error.to_string())
 }

@@ -1,5 +1,5 @@
-//! Shared by commands that change or remove objects: the expected version, the confirmation, and the output for a
-//! removed object.
+//! Helpers for the commands that change or remove objects: the `--version` and `--yes` flags, and the output that
+//! reports a removal.
 
 use clap::Args;
 use pushrail_api::v1::{Consistency, consistency};
@@ -9,7 +9,7 @@ use crate::error::CliError;
 use crate::resource::index;
 use crate::session::{Output, Session};
 
-/// The expected version.
+/// The `--version` flag, with which a change fails if the object has another version.
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct Version {
     /// Fail unless the object has this version, to detect concurrent changes [default: the current version]
@@ -17,7 +17,7 @@ pub(crate) struct Version {
     pub(crate) version: Option<u64>,
 }
 
-/// The confirmation.
+/// The `--yes` flag, which confirms an irreversible command.
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct Confirm {
     /// Confirm this command, which cannot be undone
@@ -38,7 +38,7 @@ impl Confirm {
     }
 }
 
-/// Requests the latest state, because changes must not be based on an old one.
+/// Returns the consistency level that reads the latest state. Commands use it to read an object before changing it.
 pub(crate) fn linearizable() -> Option<Consistency> {
     let level = consistency::Level::Linearizable(consistency::Linearizable {});
     Some(Consistency { level: Some(level) })

@@ -34,7 +34,7 @@ pub struct Noun {
     pub(crate) verb: Verb,
 }
 
-/// The command.
+/// The subcommands of `pushrail changes`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
     /// List changes that match all filters, newest first, including changes to deleted objects
@@ -48,7 +48,7 @@ pub(crate) enum Verb {
     Verify(verify::Verify),
 }
 
-/// The filters of the list.
+/// The arguments of `changes list`.
 #[derive(Debug, Args)]
 pub(crate) struct List {
     /// Only changes in this tenant

@@ -35,7 +35,7 @@ const REPLACE_EXAMPLES: &str = "\
 Examples:
   pushrail cluster replace 2 --yes --member 4=10.0.0.4:7401,10.0.0.4:7400,10.0.0.4:7402";
 
-/// The command.
+/// The subcommands of `pushrail cluster`.
 #[derive(Debug, Subcommand)]
 pub enum Verb {
     /// Initialize a new cluster from running nodes. Repeating this command has no effect
@@ -91,7 +91,7 @@ pub fn member(text: &str) -> Result<MemberAddresses, String> {
     })
 }
 
-/// Runs a command.
+/// Runs a subcommand of `pushrail cluster`.
 pub async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
     match verb {
         Verb::Init { members } => {
@@ -140,8 +140,8 @@ pub async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
     }
 }
 
-/// Returns the status from a node that belongs to the cluster, if there is one. A node that lost its disk reports no
-/// cluster until the leader has sent it the data.
+/// Returns the cluster's status. If the first node reports that it belongs to no cluster, tries the other nodes. This
+/// happens when a node has lost its disk and the leader has not yet sent it the data.
 pub(crate) async fn status(client: &Client) -> Result<ClusterStatusResponse, ClientError> {
     let first = client.cluster_status(ClusterStatusRequest {}).await?;
     if !is_blank(&first) {
@@ -228,7 +228,8 @@ fn details(status: &ClusterStatusResponse) -> String {
             Member { leader: true, .. } => "leader",
             Member { .. } => "follower",
         };
-        // Nothing is known about a member that never reported, but a node knows itself.
+        // A member's log position is known only if the member has reported to the leader, or is the node that
+        // responded. Otherwise show "-".
         let heard = member.last_seen.is_some() || addresses.node == status.answering_node;
         let known = |figure: u64| if heard { figure.to_string() } else { "-".to_owned() };
         let live = match (member.copying, member.live) {
@@ -297,7 +298,8 @@ fn copied(copying: Copying) -> String {
     format!("copying {}%", percent.min(100))
 }
 
-/// Returns the data format. If some nodes support a newer one, adds which nodes do not, or how to raise it.
+/// Describes the cluster's data format. If some nodes support a newer format, the text also names the nodes that still
+/// need an upgrade, or the command that raises the format once none does.
 fn data_format(status: &ClusterStatusResponse) -> String {
     let present = status.format;
     let newest = status.members.iter().map(|member| member.format).max();

@@ -10,7 +10,8 @@ use crate::error::{CliError, Help};
 use crate::free_text::FreeText;
 use crate::{input, times};
 
-// Each flag names its heading, because `next_help_heading` would also apply to the flags that a command declares later.
+// The headings that group the flags in `--help`. Each flag sets its own heading, because clap's `next_help_heading`
+// would also apply to the flags that a command declares after these.
 const CONNECTION: &str = "Connection options";
 const OUTPUT: &str = "Output options";
 
@@ -117,7 +118,7 @@ impl ConnectionArgs {
     }
 }
 
-/// The tenant.
+/// The `--tenant` flag.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct TenantFlag {
     /// ID of the tenant
@@ -125,7 +126,7 @@ pub(crate) struct TenantFlag {
     pub(crate) tenant: String,
 }
 
-/// The request id.
+/// The `--request-id` flag, which makes a command safe to repeat.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct RequestId {
     /// Idempotency key for this command: repeating it with the same ID within 24 hours has no further effect [default:
@@ -134,7 +135,7 @@ pub(crate) struct RequestId {
     pub(crate) request_id: Option<String>,
 }
 
-/// The consistency of a read.
+/// The `--consistency` flag of commands that read.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Fresh {
     /// Read consistency: local (may be stale), at-least:TOKEN (includes the write that returned TOKEN) or linearizable
@@ -144,7 +145,8 @@ pub(crate) struct Fresh {
 }
 
 impl Fresh {
-    /// Adjusts the help of a *not found* error: after a linearizable read, a newer state cannot help.
+    /// Adjusts the advice of a *not found* error. If the read was already linearizable, the suggestion to retry with
+    /// `--consistency linearizable` is useless, so it is replaced.
     pub(crate) fn found(&self, error: CliError) -> CliError {
         let linearizable = matches!(self.consistency.level, Some(consistency::Level::Linearizable(_)));
         match error.help() {
@@ -157,7 +159,7 @@ impl Fresh {
     }
 }
 
-/// The size of a list.
+/// The `--limit` and `--all` flags, which set how many rows a list command prints.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Pages {
     /// Maximum number of rows to list
@@ -183,7 +185,7 @@ impl Pages {
         usize::try_from(self.limit).unwrap_or(usize::MAX)
     }
 
-    /// Returns the size of the next page, given the number of rows so far.
+    /// Returns the number of rows to request in the next page, given that `have` rows have been fetched.
     pub(crate) fn next_size(&self, have: usize) -> u32 {
         let left = self.wanted().saturating_sub(have);
         u32::try_from(left).unwrap_or(u32::MAX).clamp(1, 1000)
@@ -198,7 +200,8 @@ pub(crate) fn text(text: &str) -> Result<String, String> {
     Ok(text.to_owned())
 }
 
-/// Parses an id or an address and trims spaces. Rejects quotes, which some environment files leave in the value.
+/// Parses an id or an address, and trims whitespace. Rejects a value with quotes, because some tools that load
+/// environment files leave the quotes in the value.
 pub(crate) fn bare(given: &str) -> Result<String, String> {
     let given = text(given.trim())?;
     match stray::reason(&given) {
@@ -214,7 +217,7 @@ fn actor(given: &str) -> Result<String, String> {
     }
 }
 
-/// Parses a whole number within these bounds.
+/// Returns a parser for whole numbers from `least` to `most`, inclusive.
 pub(crate) fn number(
     least: u32,
     most: u32,

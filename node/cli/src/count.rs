@@ -59,7 +59,8 @@ pub(crate) async fn dead_letters(
     }
 }
 
-/// Converts a count of dead letters to a replay count in which all of them are replayed.
+/// Converts a count of dead letters to the response type of a replay count, so that both can be printed by the same
+/// code. Every dead letter counts as a delivery to replay.
 fn all_dead(answer: CountDeadLettersResponse) -> CountReplayResponse {
     let parts = answer.parts.into_iter().map(|part| ReplayPart {
         start: part.start,
@@ -152,7 +153,8 @@ fn render(counted: &CountReplayResponse, what: &str, rate_limit: u32, times: &Ti
     text
 }
 
-/// Draws one bar for each count; the largest has full height, and zero is empty.
+/// Draws a histogram with one character for each count. The largest count gets a full-height bar, and zero gets a
+/// space.
 fn bars(counts: &[u64]) -> String {
     let largest = counts.iter().copied().max().unwrap_or_default().max(1);
     let bar = |count: u64| {

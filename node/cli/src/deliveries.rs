@@ -37,7 +37,7 @@ pub struct Noun {
     pub(crate) verb: Verb,
 }
 
-/// The command.
+/// The subcommands of `pushrail deliveries`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
     /// List a tenant's deliveries, newest event first
@@ -51,7 +51,7 @@ pub(crate) enum Verb {
     Replay(replay::Replay),
 }
 
-/// The filters of the list.
+/// The arguments of `deliveries list`.
 #[derive(Debug, Args)]
 pub(crate) struct List {
     #[command(flatten)]

@@ -54,7 +54,7 @@ pub struct Noun {
     pub(crate) verb: Verb,
 }
 
-/// The command.
+/// The subcommands of `pushrail destinations`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
     /// Create a destination. For a webhook, this generates a signing secret and shows it once

@@ -45,7 +45,7 @@ pub struct Noun {
     pub(crate) verb: Verb,
 }
 
-/// The command.
+/// The subcommands of `pushrail dlq`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
     /// List dead letters, newest first for each destination
@@ -86,7 +86,7 @@ pub(crate) enum Verb {
     Jobs(jobs::Verb),
 }
 
-/// The filters of the list.
+/// The arguments of `dlq list`.
 #[derive(Debug, Args)]
 pub(crate) struct List {
     #[command(flatten)]

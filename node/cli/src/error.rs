@@ -45,7 +45,7 @@ pub struct CliError {
     notes: Vec<String>,
     help: Option<Help>,
     exit: Exit,
-    // Whether it is unknown if a write was accepted.
+    // True if the failed command was a write that may nevertheless have been accepted.
     open: bool,
     // Whether the node reported that the write was applied, although a later step failed.
     stands: bool,
@@ -57,7 +57,7 @@ const UNKNOWN_OF_ANOTHER: &str =
     "the request was sent more than once, and it is unknown whether another copy was accepted";
 
 impl CliError {
-    /// Creates the error of a failed command.
+    /// Creates an error that is printed as `cannot {tried}: {wrong}`.
     pub fn failed(tried: impl Into<String>, wrong: impl Into<String>) -> Self {
         Self {
             tried: tried.into(),
@@ -70,19 +70,20 @@ impl CliError {
         }
     }
 
-    /// The command is invalid.
+    /// Creates an error for invalid arguments or input, with the usage exit code.
     pub fn usage(tried: impl Into<String>, wrong: impl Into<String>) -> Self {
         Self::failed(tried, wrong).exiting(Exit::Usage)
     }
 
-    /// A local file is invalid, and the message has several lines. Other errors escape their line breaks.
+    /// Creates a usage error from a message with several lines, such as a parse error in a local file. The lines are
+    /// printed separately, whereas other errors escape line breaks.
     pub fn usage_in_lines(tried: impl Into<String>, message: &str) -> Self {
         let mut lines = message.lines();
         let this = Self::usage(tried, lines.next().unwrap_or_default());
         this.noting(lines.map(|line| line.strip_prefix("  ").unwrap_or(line).to_owned()))
     }
 
-    /// Interrupted by Ctrl-C.
+    /// Creates the error for a command that was interrupted by Ctrl-C.
     pub(crate) fn interrupted() -> Self {
         Self::failed("finish the command", "interrupted").exiting(Exit::Interrupted)
     }
@@ -116,7 +117,7 @@ impl CliError {
             return this;
         }
         this.accepted(error.accepted());
-        // Tries with the same error are reported once.
+        // List the other failed tries, except those whose error is the same as the main message.
         let others: Vec<&Try> = error.tried().iter().filter(|one| one.why != this.wrong).collect();
         this.notes.extend(told(others));
         if let ClientError::Refused { address, status, .. } = error {
@@ -132,7 +133,7 @@ impl CliError {
     pub fn of_status(tried: impl Into<String>, status: &Status) -> Self {
         let mut this = Self::failed(tried, status.message()).exiting(exit(status.code()));
         let violations = failure::violations(status);
-        // With a single invalid field, the message has the details.
+        // List the invalid fields as notes, unless there is only one and the message already describes it.
         if violations.len() > 1
             || !violations
                 .iter()
@@ -155,11 +156,11 @@ impl CliError {
         this
     }
 
-    /// Adds a note on whether the write was accepted, if that is in doubt. A node only knows about the request that it
-    /// received, so an earlier node may have accepted the write.
+    /// Adds a note on whether the failed write was accepted, unless the error already makes that clear. One node's "not
+    /// accepted" is not conclusive, because an earlier try on another node may have been accepted.
     fn accepted(&mut self, accepted: Option<Accepted>) {
         self.open |= accepted == Some(Accepted::Unknown);
-        // The message already says that it was accepted.
+        // If the node reported that the write was applied, its message says so, and no note is needed.
         if self.stands {
             return;
         }
@@ -187,7 +188,8 @@ impl CliError {
         self
     }
 
-    /// Changes a suggestion to look up a destination type so that it names the command's type.
+    /// If the advice is `pushrail kinds show webhook`, replaces `webhook` with `kind`, the destination type that the
+    /// user's command specified.
     #[must_use]
     pub(crate) fn of_kind(mut self, kind: &str) -> Self {
         if self.help == Some(Help::kind(help::USUAL_KIND)) {
@@ -196,7 +198,7 @@ impl CliError {
         self
     }
 
-    /// Replaces the description of what was tried.
+    /// Replaces the description of the operation that failed.
     #[must_use]
     pub(crate) fn trying(mut self, tried: String) -> Self {
         self.tried = tried;
@@ -210,26 +212,26 @@ impl CliError {
         self
     }
 
-    /// Suggests a command.
+    /// Sets a command for the user to try, which is printed after `try:`.
     #[must_use]
     pub fn helping(self, command: &str) -> Self {
         self.helped(Help::Command(command.to_owned()))
     }
 
-    /// Adds advice.
+    /// Sets an explanation for the user, which is printed after `help:`.
     #[must_use]
     pub fn advising(self, words: &str) -> Self {
         self.helped(Help::Words(words.to_owned()))
     }
 
-    /// Sets the help.
+    /// Sets the advice that is printed on the last line.
     #[must_use]
     pub(crate) fn helped(mut self, help: Help) -> Self {
         self.help = Some(help);
         self
     }
 
-    /// Adds notes.
+    /// Adds notes, which are printed on separate lines below the error message.
     #[must_use]
     pub(crate) fn noting(mut self, notes: impl Iterator<Item = String>) -> Self {
         self.notes.extend(notes);
@@ -245,7 +247,7 @@ impl CliError {
             .cloned()
             .chain(self.help.as_ref().map(Help::line));
         let lines = [first].into_iter().chain(others.map(|line| format!("  {line}")));
-        // Any part may contain untrusted text.
+        // Escape control characters in every line, because any line may contain untrusted text.
         lines.map(|line| format::one_line(&line) + "\n").collect()
     }
 
@@ -264,12 +266,12 @@ impl CliError {
         &self.wrong
     }
 
-    /// The notes.
+    /// The notes that are printed below the error message.
     pub(crate) fn notes(&self) -> &[String] {
         &self.notes
     }
 
-    /// The help.
+    /// The advice that is printed on the last line, if there is any.
     pub(crate) fn help(&self) -> Option<&Help> {
         self.help.as_ref()
     }
@@ -282,7 +284,8 @@ impl CliError {
     }
 }
 
-/// Summarises the failed requests. Lists each error once, with the nodes that had it and a count.
+/// Summarises a call's failed tries. Returns one line for each distinct error, with the nodes on which it occurred and
+/// how often.
 fn told<'a>(tries: impl IntoIterator<Item = &'a Try>) -> Vec<String> {
     let mut told: Vec<(&str, Vec<&str>, usize)> = Vec::new();
     for one in tries {

@@ -28,7 +28,7 @@ pub struct Noun {
     pub(crate) verb: Verb,
 }
 
-/// The command.
+/// The subcommands of `pushrail events`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
     /// List or search a tenant's events, most recently accepted first
@@ -94,7 +94,7 @@ Examples:
     },
 }
 
-/// The filters of the list.
+/// The arguments of `events list`.
 #[derive(Debug, Args)]
 pub(crate) struct List {
     #[command(flatten)]
@@ -186,7 +186,7 @@ impl Resource for Event {
     }
 
     fn json(&self) -> Value {
-        // A list has payloads only if they were requested.
+        // Events in a list have a payload only with `--payloads`, so omit the field if the payload is empty.
         json::event(self, !self.payload.is_empty())
     }
 }
@@ -294,7 +294,7 @@ fn details(session: &Session, event: &Event) -> String {
     text
 }
 
-/// Returns a text payload, or how to get a binary one.
+/// Formats a payload for display. For a binary payload, returns a hint that names the flags that print it.
 fn payload(payload: &[u8]) -> String {
     if payload.is_empty() {
         return String::new();

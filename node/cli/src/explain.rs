@@ -20,7 +20,8 @@ pub(crate) enum Routes {
     All,
 }
 
-/// Prints an explanation, with times relative to the state's clock in `times`.
+/// Formats the explanation of an event as text. The current time in `times` should be the cluster's clock, so that
+/// relative times are correct.
 pub(crate) fn render(story: &ExplainEventResponse, routes: Routes, times: &Times) -> String {
     let nothing = Event::default();
     let event = story.event.as_ref().unwrap_or(&nothing);
@@ -53,7 +54,7 @@ pub(crate) fn render(story: &ExplainEventResponse, routes: Routes, times: &Times
     text
 }
 
-/// Returns an event's optional fields.
+/// Returns the names and values of those optional fields that the event has.
 pub(crate) fn details(event: &Event, times: &Times) -> Vec<(&'static str, String)> {
     let attributes = event.attributes.iter();
     let attributes: Vec<String> = attributes
@@ -79,7 +80,7 @@ pub(crate) fn details(event: &Event, times: &Times) -> Vec<(&'static str, String
     all.into_iter().filter(|(_, value)| !value.is_empty()).collect()
 }
 
-/// Prints an idempotency key, or that there is none.
+/// Formats an idempotency key in quotes, or returns "none" if the key is empty.
 pub(crate) fn key(key: &str) -> String {
     if key.is_empty() {
         "none".to_owned()
@@ -267,7 +268,8 @@ fn next(tenant: &str, one: &ExplainedDelivery, times: &Times) -> String {
     }
 }
 
-/// The state does not record running attempts: only the shard's owner knows whether a due one has started.
+/// Returns a remark for a next attempt that is blocked or may already be running. Attempts are recorded only when they
+/// finish, so the command cannot tell whether a due attempt has started.
 fn under_way(attempt: &next_step::Attempt, owner: &Owner, times: &Times) -> String {
     if !attempt.locked.is_empty() {
         format!(

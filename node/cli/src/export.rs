@@ -1,7 +1,7 @@
 //! Exports a list as NDJSON or CSV, page by page, to stdout or a file. An export to a file can be interrupted and
-//! resumed. A position file next to it records how many bytes are complete and where the list continues.
+//! resumed. A position file next to the output records the number of complete bytes and the token of the next page.
 //!
-//! Invariant: the position is written only after the rows before it are on disk. On resuming, the file is truncated to
+//! Invariant: a position is written only after the rows before it are on disk. On resuming, the output is truncated to
 //! that position and the remaining rows are fetched again.
 
 use std::io;
@@ -66,7 +66,7 @@ pub(crate) trait Exported {
     /// The CSV column headings.
     const HEADS: &'static [&'static str];
 
-    /// One JSON object on one line.
+    /// Returns the row as a JSON object on one line.
     fn line(&self) -> String;
     /// The CSV cells, in the order of the headings.
     fn cells(&self) -> Vec<String>;
@@ -132,7 +132,8 @@ pub(crate) async fn run<R: Exported>(
                     text.push_str(&row.line());
                     text.push('\n');
                 }
-                // A line break within a cell would look like another row.
+                // On a terminal, escape line breaks in cells, because the text after a line break would look like
+                // another row.
                 Form::Csv if to_terminal => {
                     let cells: Vec<String> = row.cells().iter().map(|cell| format::one_line(cell)).collect();
                     csv::line(&mut text, cells.iter().map(String::as_str));
@@ -151,7 +152,8 @@ pub(crate) async fn run<R: Exported>(
         position.page_token.clone_from(&page.next_page_token);
         target.save(&position)?;
         asked.page_token = page.next_page_token;
-        // Another node may be behind the one that responded.
+        // The next request may go to a node that is further behind, so require a state at least as recent as the one
+        // that this page came from.
         asked.consistency = Some(Consistency {
             level: Some(consistency::Level::AtLeast(page.applied)),
         });
@@ -164,7 +166,8 @@ pub(crate) async fn run<R: Exported>(
     Ok(())
 }
 
-/// Returns the start position. Relative times are resolved here, so that a resumed export keeps its range.
+/// Returns the position at which a new export starts. Relative times such as `2h` are converted to absolute times here
+/// and saved, so that a resumed export covers the same range.
 fn begin(session: &Session, export: &Export, which: &str) -> Result<Position, CliError> {
     let read = |flag: &str, text: &Option<String>| match text {
         Some(text) => moment(session, flag, text).map(|moment| Some(moment.to_string())),
@@ -190,7 +193,7 @@ fn time(text: &Option<String>) -> Result<Option<Timestamp>, CliError> {
     read.map_err(|error| CliError::failed("read the export's position file", error.to_string()))
 }
 
-/// Returns a function that converts an I/O error.
+/// Returns a function that converts an I/O error to a `CliError`. `tried` describes the operation that failed.
 fn failed(tried: String) -> impl FnOnce(io::Error) -> CliError {
     move |error| CliError::failed(tried, error.to_string())
 }

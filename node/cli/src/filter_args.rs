@@ -8,7 +8,7 @@ use crate::connection_args::text;
 use crate::error::CliError;
 use crate::session::Session;
 
-/// Filters by event type and time, and the order.
+/// The flags that filter a list by event type and time range, and set its sort order.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct FilterArgs {
     /// Only events of this type
@@ -18,7 +18,7 @@ pub(crate) struct FilterArgs {
     pub(crate) period: Period,
 }
 
-/// Filters by time, and the order.
+/// The flags that filter a list by time range, and set its sort order.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Period {
     /// Only at or after this time, such as 2026-11-24 10:00, 08:26 (today), 2026-11-24, yesterday, or 2h (ago). Times
@@ -36,7 +36,7 @@ pub(crate) struct Period {
 type Moment = Option<prost_types::Timestamp>;
 
 impl Period {
-    /// Returns the time limits.
+    /// Parses `--since` and `--until`, and returns them in that order.
     pub(crate) fn span(&self, session: &Session) -> Result<(Moment, Moment), CliError> {
         let read = |text: &Option<String>, flag: &str| {
             let text = text.as_deref();
@@ -64,7 +64,8 @@ pub(crate) fn moment(session: &Session, flag: &str, text: &str) -> Result<prost_
 macro_rules! choices {
     ($($name:ident, $choice:ty, $prefix:literal, $count:literal;)*) => {
         $(
-            /// Parses an enum value of the API by its name in tables and JSON; shells complete it.
+            /// Returns a parser for an API enum. It accepts the names that tables and JSON output show, and lists them
+            /// for shell completion.
             pub(crate) fn $name() -> impl TypedValueParser<Value = $choice> {
                 let choices = (1..$count).filter_map(|number| <$choice>::try_from(number).ok());
                 let words = choices.map(|choice| {

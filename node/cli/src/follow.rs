@@ -1,5 +1,5 @@
-//! Shared by commands that follow new events or attempts. They run until Ctrl-C, print each item immediately, and
-//! switch to another node if the current one stops responding.
+//! Helpers for the commands that follow new events or attempts. Such commands run until Ctrl-C, print each item
+//! immediately, and switch to another node if the current node stops responding.
 
 use std::io;
 use std::time::{Duration, Instant};
@@ -13,7 +13,8 @@ use crate::stdout::{self, Reader};
 
 /// How long a node waits for new items before it returns an empty page.
 pub(crate) const WAIT: Duration = Duration::from_secs(20);
-/// The timeout of that call. The node may first have to catch up with the previous node.
+/// The timeout of a call that waits for new items. It exceeds `WAIT` because, after a switch of nodes, the new node may
+/// first have to catch up with the previous node.
 const ANSWER_TIME: Duration = Duration::from_secs(28);
 /// The delay before trying again after no node responded.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -42,10 +43,11 @@ async fn asked_to_end() -> Result<(), CliError> {
     }
 }
 
-/// Polls the nodes. After the first successful response, it retries transient failures instead of returning them.
+/// Sends repeated calls to the cluster. Once one call has succeeded, transient failures of later calls are retried
+/// instead of being returned.
 pub(crate) struct Nodes<'a> {
     session: &'a Session,
-    /// The client for these calls.
+    /// The client, whose timeout is long enough for calls that wait for new items.
     pub(crate) client: Client,
     tried: &'static str,
     has_answer: bool,

@@ -9,7 +9,8 @@ use pushrail_api::v1::{
 macro_rules! words {
     ($($name:ident, $choice:ty, $prefix:literal;)*) => {
         $(
-            /// Returns the name; `unspecified` if this version does not know it.
+            /// Returns the lowercase name of this enum value without its prefix, or `unspecified` if the value is
+            /// unknown.
             pub(crate) fn $name(number: i32) -> String {
                 let name = <$choice>::try_from(number).unwrap_or_default().as_str_name();
                 name.strip_prefix($prefix).unwrap_or(name).to_lowercase()
@@ -34,7 +35,7 @@ words! {
     change, ChangeFact, "CHANGE_FACT_";
 }
 
-/// Returns a name for people.
+/// Replaces the underscores in an enum value's name with spaces, for human-readable output.
 pub(crate) fn plain(word: &str) -> String {
     word.replace('_', " ")
 }
@@ -49,7 +50,7 @@ pub(crate) fn death_in_words(number: i32) -> &'static str {
     }
 }
 
-/// Prints a size on disk.
+/// Formats a disk size in bytes, with a unit up to GiB.
 pub fn disk_bytes(count: u64) -> String {
     match usize::try_from(count) {
         Ok(small) if small < 1 << 30 => bytes(small),
@@ -57,7 +58,7 @@ pub fn disk_bytes(count: u64) -> String {
     }
 }
 
-/// Prints a size.
+/// Formats a size in bytes, with a unit up to MiB.
 pub(crate) fn bytes(count: usize) -> String {
     let tenths = |unit: usize| {
         let tenths = (count * 10 + unit / 2) / unit;
@@ -72,7 +73,7 @@ pub(crate) fn bytes(count: usize) -> String {
     }
 }
 
-/// Escapes everything that controls the terminal or changes the direction of writing. Line breaks stay.
+/// Escapes the characters that control a terminal or change the direction of text. Line feeds and tabs are kept.
 pub(crate) fn harmless(text: &str) -> String {
     spelt(text, |letter| letter == '\n' || letter == '\t')
 }
@@ -100,7 +101,7 @@ fn spelt(text: &str, allowed: impl Fn(char) -> bool) -> String {
     safe
 }
 
-/// Prints a number with the singular or plural.
+/// Formats a number followed by the singular or plural noun, such as "1 event" or "2 events".
 pub(crate) fn count(number: usize, one: &str, many: &str) -> String {
     format!("{number} {}", if number == 1 { one } else { many })
 }

@@ -6,8 +6,8 @@ use clap::builder::TypedValueParser;
 use clap::error::ErrorKind;
 use clap::{Arg, Command, Error};
 
-/// Wraps the parser of an option with `allow_hyphen_values`. It rejects a value that is another option of the same
-/// command, because that means that the value was forgotten or a shell variable was empty.
+/// Wraps the parser of an option with `allow_hyphen_values`, and rejects a value that is the name of another option.
+/// For example, `--description --yes` means that the user forgot the value or that a shell variable was empty.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct FreeText<P>(pub(crate) P);
 

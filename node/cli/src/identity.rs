@@ -1,4 +1,5 @@
-//! Decrypts private events locally with the customer's age identities. The identities never leave this machine.
+//! Decrypts private events locally with the customer's age identities (private keys). The identities never leave this
+//! machine.
 
 use std::path::PathBuf;
 
@@ -13,7 +14,7 @@ use crate::error::CliError;
 use crate::input;
 use crate::session::{Session, Trying as _};
 
-/// The identities.
+/// The `--identity` flag, which names a file with private keys.
 #[derive(Debug, Args)]
 pub(crate) struct IdentityFlag {
     /// File with an age identity (private key) to decrypt a private event locally, or - for stdin
@@ -28,7 +29,7 @@ pub(crate) struct Opener {
 }
 
 impl IdentityFlag {
-    /// Fetches an event and decrypts its key. Returns `None` if the flag is not set or the event is not sealed.
+    /// Fetches an event and decrypts its key. Returns `None` if `--identity` is not set or the event is not encrypted.
     pub(crate) async fn fetch(
         &self,
         session: &Session,
@@ -91,8 +92,8 @@ impl Opener {
         }
     }
 
-    /// Decrypts bytes in place, and returns whether it succeeded. The response to a batch may be encrypted with another
-    /// event's key.
+    /// Decrypts `sealed` in place, and returns whether it succeeded. If the event's key fails, the identities are tried
+    /// too, because the response to a batch may be encrypted with the key of another event in the batch.
     pub(crate) fn open(&self, sealed: &mut Bytes) -> bool {
         let by_identity = || {
             self.identities
@@ -104,7 +105,7 @@ impl Opener {
     }
 }
 
-/// Returns the placeholder for sealed data, with the command that decrypts it.
+/// Returns the text that is shown instead of encrypted data. It includes the command that decrypts the data.
 pub(crate) fn sealed(verb: &str, tenant: &str, event: &str) -> String {
     format!("sealed; to decrypt it: pushrail events {verb} {event} --tenant {tenant} --identity FILE")
 }

@@ -29,7 +29,7 @@ pub(crate) fn read_text(path: &Path) -> Result<String, CliError> {
         .map_err(|error| CliError::usage(format!("read {}", path.display()), error.to_string()))
 }
 
-/// Reads NAME=VALUE.
+/// Parses an argument of the form `NAME=VALUE`.
 pub(crate) fn pair(text: &str) -> Result<(String, String), String> {
     let (name, value) = text
         .split_once('=')

@@ -1,4 +1,5 @@
-//! Converts the API's messages to JSON with [`pushrail_api::json`], and adds what only the command line prints.
+//! Converts the API's messages to JSON with [`pushrail_api::json`], and adds the fields that only the command line
+//! prints.
 
 use pushrail_api::json::of;
 use pushrail_api::v1;
@@ -6,12 +7,12 @@ use serde_json::{Value, json};
 
 use crate::resource::index;
 
-/// Converts a time, or null.
+/// Converts a time to a JSON string, or to null if it is missing.
 pub(crate) fn time(moment: Option<prost_types::Timestamp>) -> Value {
     moment.map_or(Value::Null, |moment| json!(moment.to_string()))
 }
 
-/// Converts a duration, or null.
+/// Converts a duration to a JSON string, or to null if it is missing.
 pub(crate) fn length(length: Option<prost_types::Duration>) -> Value {
     length.map_or(Value::Null, |length| json!(length.to_string()))
 }
@@ -35,7 +36,7 @@ pub(crate) fn event(event: &v1::Event, with_payload: bool) -> Value {
     value
 }
 
-/// Converts an attempt, with its outcome.
+/// Converts an attempt to JSON, and adds the field `outcome`.
 pub(crate) fn attempt(attempt: &v1::Attempt) -> Value {
     let mut value = of(attempt);
     let outcome = if attempt.failure.is_some() {
@@ -47,7 +48,7 @@ pub(crate) fn attempt(attempt: &v1::Attempt) -> Value {
     value
 }
 
-/// Converts a receipt.
+/// Converts the receipt of a published event to JSON, and adds the log index of its consistency token.
 pub(crate) fn receipt(receipt: &v1::Receipt) -> Value {
     let mut value = of(receipt);
     value["token_index"] = index(&receipt.token);
@@ -63,7 +64,7 @@ pub(crate) fn explained(story: &v1::ExplainEventResponse) -> Value {
     value
 }
 
-/// Converts an explained delivery.
+/// Converts one delivery of an event's explanation to JSON, including its attempts.
 pub(crate) fn explained_delivery(one: &v1::ExplainedDelivery) -> Value {
     let mut value = of(one);
     value["attempts"] = one.attempts.iter().map(attempt).collect();
@@ -103,7 +104,8 @@ pub(crate) fn cluster(status: &v1::ClusterStatusResponse) -> Value {
 
 fn member(member: &v1::Member, answering_node: u64) -> Value {
     let addresses = member.addresses.clone().unwrap_or_default();
-    // Nothing is known about a member that never reported, but a node knows itself.
+    // A member's log position is known only if the member has reported to the leader, or is the node that responded.
+    // Otherwise output null.
     let heard = member.last_seen.is_some() || addresses.node == answering_node;
     json!({
         "node": addresses.node,

@@ -28,7 +28,7 @@ pub struct Noun {
     pub(crate) verb: Verb,
 }
 
-/// The command.
+/// The subcommands of `pushrail keys`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
     /// Create an API key and print its secret, which is shown only once

@@ -20,7 +20,7 @@ pub struct Noun {
     pub(crate) verb: Verb,
 }
 
-/// The command.
+/// The subcommands of `pushrail kinds`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
     /// Show a destination type's settings, credential fields and response rules

@@ -139,7 +139,7 @@ pub fn run(verb: Verb) -> Result<(), CliError> {
     }
 }
 
-/// A running command.
+/// The boxed future that runs a command.
 pub type Work<'a> = std::pin::Pin<Box<dyn Future<Output = Result<(), CliError>> + 'a>>;
 
 /// Runs a client command on one thread. Ctrl-C interrupts it at any point.
@@ -164,8 +164,9 @@ async fn or_interrupted(
     work: impl for<'a> FnOnce(&'a mut Session) -> Work<'a>,
 ) -> Result<(), CliError> {
     let outcome = tokio::select! {
-        // Order: the work is polled first. Ctrl-C therefore keeps its default effect while the work reads stdin,
-        // and finished work is not reported as interrupted.
+        // Order: `work` is polled before `interrupted`, whose first poll installs the Ctrl-C handler. Ctrl-C therefore
+        // still kills the process while a command blocks on stdin at its start. The order also ensures that a finished
+        // command is not reported as interrupted.
         biased;
         outcome = work(session) => Some(outcome),
         _ = interrupted => None,
@@ -191,7 +192,7 @@ mod tests {
         Cli::try_parse_from(line.split_whitespace())
     }
 
-    /// Interrupts a command right after it starts. Its server accepts connections but never responds.
+    /// Runs a command against a server that never responds, interrupts it immediately, and returns its error.
     async fn interrupted(line: &str) -> CliError {
         let mute = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let line = format!("{line} --server {}", mute.local_addr().unwrap());

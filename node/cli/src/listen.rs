@@ -141,12 +141,12 @@ async fn newest(session: &Session, tenant: &str) -> Result<String, CliError> {
     Ok(before_all.to_string())
 }
 
-/// A run of the command.
+/// The state of a running `listen` command.
 struct Listener<'a> {
     session: &'a Session,
     forwarder: Option<Forwarder>,
     request: ListEventsRequest,
-    /// The last event that was handled.
+    /// The id of the last event that was printed or forwarded.
     last: String,
 }
 
@@ -168,8 +168,8 @@ impl Listener<'_> {
         }
     }
 
-    /// Explains how to resume. If no event arrived, it prints a relative `--since` as an absolute time, so that the
-    /// start does not move.
+    /// Returns a message that tells the user how to resume. If no event has arrived yet, the message gives `--since` as
+    /// an absolute time, because a relative time would mean a later start in the next run.
     fn resumption(&self) -> String {
         let from = match &self.request.since {
             Some(since) if self.last.is_empty() => format!("--since {since}"),
@@ -203,7 +203,8 @@ impl Listener<'_> {
             }
         }
         self.request.page_token = answer.next_page_token;
-        // Another node may be behind the one that responded.
+        // The next request may go to a node that is further behind, so require a state at least as recent as the one
+        // that this response came from.
         self.request.consistency = Some(Consistency {
             level: Some(consistency::Level::AtLeast(answer.applied)),
         });

@@ -25,7 +25,7 @@ pub struct Noun {
     pub(crate) verb: Verb,
 }
 
-/// The command.
+/// The subcommands of `pushrail node`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
     /// Move a node's shards and leadership to other nodes. It stays drained until it is resumed or restarted
@@ -43,7 +43,7 @@ pub(crate) enum Verb {
     },
 }
 
-/// The node.
+/// The argument that selects the node to drain or resume.
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct Which {
     /// The node's ID; required if --server lists several nodes
@@ -88,7 +88,8 @@ async fn drain(session: &Session, which: Which, within: Duration) -> Result<(), 
         tokio::time::sleep(LOOK_EVERY).await;
         match client.drain_node(DrainNodeRequest { node }).await.trying(tried) {
             Ok(seen) => answer = seen,
-            // The drain continues during a change of leader and on a busy node.
+            // The drain continues even if a poll fails during a leader change or because the node is busy, so keep
+            // polling.
             Err(error) if error.may_pass() && Instant::now() < until => {}
             Err(error) => return Err(session.with_pending(error)),
         }
@@ -122,8 +123,9 @@ impl Which {
         }
     }
 
-    /// Calls the selected node. With an ID, it tries each server, and all other nodes reject the call. Without an ID,
-    /// it calls the only server.
+    /// Sends a call to the node that the user selected. With a node ID, tries each address in `--server` until one
+    /// accepts the call, because nodes with another ID reject it. Without an ID, `--server` must have exactly one
+    /// address.
     async fn ask<T>(
         self,
         session: &Session,

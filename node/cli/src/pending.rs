@@ -1,38 +1,39 @@
-//! Tracks requests that are still pending when a command exits early, because of Ctrl-C or a closed output. The error
-//! message then explains how to repeat or check them.
+//! Tracks requests that are still pending when a command exits early, for example because of Ctrl-C or a closed output.
+//! The command's error message then explains how to repeat the request or check its result.
 
 use crate::error::CliError;
 
 /// A request that may still take effect.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Pending {
-    /// A write. If the command is repeated with this flag, the write takes effect only once.
+    /// A write that may have been accepted. If the user repeats the command with `flag` set to `value`, the write takes
+    /// effect only once.
     Write {
-        /// The flag.
+        /// The flag that identifies the write: `--request-id` or `--idempotency-key`.
         flag: &'static str,
-        /// Its value, which may be generated and not printed yet.
+        /// The flag's value. The command may have generated it, in which case the user has not seen it yet.
         value: String,
     },
-    /// A change of the cluster's members, which continues.
+    /// A change of the cluster's members, which continues after the command exits.
     Members,
-    /// A benchmark's tenant, which has not been deleted.
+    /// A tenant that `pushrail bench` has created and not yet deleted.
     Tenant(String),
-    /// A job, which continues.
+    /// A job, which continues after the command exits.
     Job {
-        /// Its tenant.
+        /// The job's tenant.
         tenant: String,
-        /// Its id.
+        /// The job's id.
         job: String,
     },
-    /// A drain, which continues.
+    /// The drain of a node, which continues after the command exits.
     Drain {
-        /// The node.
+        /// The id of the node that is being drained.
         node: u64,
     },
 }
 
 impl Pending {
-    /// Adds the pending request to the command's error.
+    /// Adds a note about this pending request to the command's error, and suggests how to repeat or check the request.
     pub(crate) fn tell(&self, error: CliError) -> CliError {
         match self {
             Self::Write { flag, value } => error

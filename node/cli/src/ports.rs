@@ -2,7 +2,8 @@
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 
-/// The range is below the ephemeral ports, so that no outgoing connection takes a port before it is used.
+/// The start of the range that is searched for free ports. The range is below the kernel's ephemeral ports, so that an
+/// outgoing connection cannot take a chosen port before a node binds it.
 const FIRST_PORT: u16 = 10_000;
 const LAST_PORT: u16 = 18_000;
 

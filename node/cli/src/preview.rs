@@ -33,7 +33,7 @@ pub(crate) struct FilterFlags {
 }
 
 impl FilterFlags {
-    /// Returns the source if any of the flags is set. An empty string means no filter.
+    /// Returns the filter's source code, or `None` if no filter flag was given. `--no-filter` gives an empty string.
     pub(crate) fn source(self) -> Option<String> {
         self.filter
             .or(self.filter_file)
@@ -57,7 +57,8 @@ pub(crate) struct TransformFlags {
 }
 
 impl TransformFlags {
-    /// Returns the source if any of the flags is set. An empty string means no transform.
+    /// Returns the transform's source code, or `None` if no transform flag was given. `--no-transform` gives an empty
+    /// string.
     pub(crate) fn source(self) -> Option<String> {
         self.transform
             .or(self.transform_file)

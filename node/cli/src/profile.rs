@@ -39,7 +39,8 @@ pub fn apply(mut args: Vec<OsString>) -> Result<(), CliError> {
     let program = std::env::current_exe().map_err(|error| wrong(error.to_string()))?;
     let mut command = Command::new(program);
     command.args(args.into_iter().skip(1)).env_remove(VARIABLE);
-    // Two variables can supply the key. If either is set, it overrides both keys of the profile.
+    // The API key can come from either of two variables. If the user has set either variable, ignore both `api_key` and
+    // `api_key_file` in the profile.
     let is_key = |variable: &str| variable.starts_with("PUSHRAIL_API_KEY");
     let has_key = ["PUSHRAIL_API_KEY", "PUSHRAIL_API_KEY_FILE"]
         .iter()

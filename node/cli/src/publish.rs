@@ -41,7 +41,7 @@ pub struct Publish {
     pub(crate) connection: ConnectionArgs,
 }
 
-/// The events.
+/// The arguments that describe the events to publish.
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("payload").required(true).args(["data", "data_file", "batch_file"])))]
 pub(crate) struct What {

@@ -1,5 +1,5 @@
-//! Prints the API's resources as rows of a list, as JSON or with details. A new command only defines its call; the
-//! output is defined here once.
+//! Prints the API's resources, such as tenants and routes, as table rows, as JSON or in detail. The output code is
+//! shared, so a command only has to make its API call.
 
 use std::future::Future;
 
@@ -17,48 +17,48 @@ use crate::session::{Output, Session, Trying as _};
 use crate::table::{fitted, pairs};
 use crate::times::Times;
 
-/// A resource in a list.
+/// An API object, such as a tenant or a route, that can be printed as a row of a list.
 pub(crate) trait Resource {
-    /// Its name in JSON.
+    /// The JSON key for one resource of this type, such as `tenant`.
     const ONE: &'static str;
-    /// The name of a list of them in JSON.
+    /// The JSON key for a list of resources of this type, such as `tenants`.
     const MANY: &'static str;
-    /// The column headings of its table.
+    /// The column headings of a table of these resources.
     const HEADS: &'static [&'static str];
     /// The headings of the extra columns that `--wide` adds.
     const WIDE: &'static [&'static str] = &[];
     /// The columns to omit on a narrow terminal, in this order.
     const OPTIONAL: &'static [&'static str] = &[];
 
-    /// Its id, which `-o name` prints.
+    /// Returns the resource's id, which `-o name` prints.
     fn id(&self) -> String;
-    /// Its table row.
+    /// Returns the cells of the resource's table row.
     fn row(&self, times: &Times) -> Vec<String>;
-    /// The extra cells that `--wide` adds to its row.
+    /// Returns the extra cells that `--wide` adds to the resource's row.
     fn wide(&self) -> Vec<String> {
         Vec::new()
     }
-    /// Its JSON representation.
+    /// Returns the resource as JSON.
     fn json(&self) -> Value;
 }
 
-/// A resource that can also be shown alone.
+/// A resource that also has a detailed view, which commands such as `get` print.
 pub(crate) trait Detailed: Resource {
-    /// Names and values, one pair per line.
+    /// Returns the resource's fields as names and values. Each pair is printed on its own line.
     fn details(&self, times: &Times) -> Vec<(&'static str, String)>;
 }
 
-/// The state that a response reflects.
+/// Describes how recent the node's state was when the node served a read.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct StateInfo {
-    /// The token of the state.
+    /// The consistency token of the state that was read.
     pub(crate) applied: String,
     /// An upper bound on the state's age.
     pub(crate) age: Option<Duration>,
 }
 
 impl StateInfo {
-    /// Creates it from the fields of a response.
+    /// Creates a `StateInfo` from the `applied` and `age` fields of a response.
     pub(crate) fn new(applied: &str, age: Option<Duration>) -> Self {
         Self {
             applied: applied.to_owned(),
@@ -66,14 +66,14 @@ impl StateInfo {
         }
     }
 
-    /// Adds token, log index and age to a response's JSON.
+    /// Adds the state's consistency token, log index and age to a JSON object.
     pub(crate) fn add(&self, object: &mut Map<String, Value>) {
         object.insert("applied".to_owned(), json!(self.applied));
         object.insert("applied_index".to_owned(), index(&self.applied));
         object.insert("age".to_owned(), to_json::length(self.age));
     }
 
-    /// Returns a response with one named value.
+    /// Returns a JSON object that contains `value` under the key `name`, plus the state's token, log index and age.
     pub(crate) fn beside(&self, name: &str, value: Value) -> Value {
         let mut object = Map::new();
         object.insert(name.to_owned(), value);
@@ -82,7 +82,7 @@ impl StateInfo {
     }
 }
 
-/// Returns the log index in a token; null if this version cannot read it.
+/// Returns the log index in a consistency token as JSON, or null if this version cannot parse the token.
 pub(crate) fn index(token: &str) -> Value {
     let token = token.parse::<Token>();
     token.map_or(Value::Null, |token| json!(token.index.0))
@@ -92,9 +92,9 @@ pub(crate) fn index(token: &str) -> Value {
 pub(crate) trait ListResponse {
     /// The listed resource.
     type Row: Resource;
-    /// Returns the rows, the token of the next page, and the state that it reflects.
+    /// Returns the page's rows, the token of the next page, and how recent the node's state was.
     fn open(self) -> (Vec<Self::Row>, String, StateInfo);
-    /// Returns the time that an unfinished search has reached.
+    /// For a search that is not finished, returns the point in time up to which the records have been searched.
     fn searched_to(&self) -> Option<Timestamp> {
         None
     }
@@ -104,7 +104,7 @@ pub(crate) trait ListResponse {
 pub(crate) trait GetResponse {
     /// The resource.
     type One: Detailed;
-    /// Returns the resource and the state that it reflects.
+    /// Returns the resource, and how recent the node's state was.
     fn open(self) -> (Self::One, StateInfo);
 }
 
@@ -112,7 +112,7 @@ pub(crate) trait GetResponse {
 pub(crate) trait ChangeResponse {
     /// The changed resource.
     type One: Detailed;
-    /// Returns the resource and the token of a state with the change.
+    /// Returns the changed resource, and a consistency token for reads that must include the change.
     fn open(self) -> (Self::One, String);
 }
 
@@ -193,7 +193,7 @@ changed! {
 }
 
 impl Session {
-    /// Prints a list, page by page. `call` gets the size and the token of a page.
+    /// Fetches a list page by page, and prints it. `ask` requests one page, given the page size and the page token.
     pub(crate) async fn list<P, F>(
         &self,
         pages: &Pages,
@@ -281,7 +281,8 @@ impl Session {
         self.show_change_with(answer, &[])
     }
 
-    /// Like [`Self::show_change`], with extra values, each given as a name, a text form and a JSON form.
+    /// Like [`Self::show_change`], but also prints the fields in `more`. Each field is a tuple of its name, its value
+    /// for text output, and its value for JSON output.
     pub(crate) fn show_change_with<A: ChangeResponse>(
         &self,
         answer: A,

@@ -26,8 +26,8 @@ pub(crate) struct RetentionArgs {
 }
 
 impl RetentionArgs {
-    /// Converts the flags for the API. Omitted ones get the default of a new tenant, or keep the value of an
-    /// existing one.
+    /// Converts the flags to the API's message. If a flag is omitted, a new tenant gets the default period, and an
+    /// existing tenant keeps its current period.
     pub(crate) fn to_message(&self) -> Retention {
         let length = |length: Option<Duration>| length.map(times::duration);
         Retention {

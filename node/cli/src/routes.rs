@@ -25,7 +25,7 @@ pub struct Noun {
     pub(crate) verb: Verb,
 }
 
-/// The command.
+/// The subcommands of `pushrail routes`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
     /// Create a route, which sends matching events to a destination from now on

@@ -11,19 +11,19 @@ use crate::format;
 use crate::session::Session;
 use crate::times::Times;
 
-/// One search.
+/// The progress and the deadline of a search that spans several pages.
 pub(crate) struct Search<'a> {
     times: &'a Times,
     deadline: Option<Instant>,
     searched_to: Option<Timestamp>,
-    // Progress is printed to a terminal only, in one line.
+    // Whether to show a progress line, which is only done if stderr is a terminal.
     prints: bool,
     has_printed: bool,
     is_out_of_time: bool,
 }
 
 impl<'a> Search<'a> {
-    /// Starts the clock.
+    /// Starts tracking a search. Its `--timeout` is counted from now.
     pub(crate) fn begin(session: &'a Session) -> Self {
         Self {
             times: &session.times,
@@ -35,7 +35,7 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Records the time that a page has reached.
+    /// Records the point in time up to which the records have been searched, as reported by the latest page.
     pub(crate) fn has_come(&mut self, searched_to: Option<Timestamp>) {
         self.searched_to = searched_to.or(self.searched_to);
     }
@@ -54,7 +54,7 @@ impl<'a> Search<'a> {
     fn print(&mut self) {
         if let Some(place) = self.place().filter(|_| self.prints) {
             self.has_printed = true;
-            // A closed stderr is not an error.
+            // Ignore write errors, because a closed stderr must not fail the command.
             drop(write!(io::stderr().lock(), "\r\x1b[K{place} …"));
         }
     }

@@ -1,4 +1,5 @@
-//! One run of a client command: the client and the output. Data goes to stdout, everything else to stderr.
+//! The context of a running client command: its API client and its output. Data goes to stdout, and everything else to
+//! stderr.
 
 use std::cell::RefCell;
 use std::io::{self, Write as _};
@@ -22,23 +23,23 @@ pub struct Output {
     pub text: String,
     /// The JSON output.
     pub json: Value,
-    /// Ids only.
+    /// The ids that `-o name` prints, one per line.
     pub names: Vec<String>,
 }
 
-/// One run of a command.
+/// The context of a running command: its API client and its output settings.
 pub struct Session {
     /// The client.
     pub client: Client,
     /// The output format.
     pub(crate) format: Format,
-    /// The format of times.
+    /// The time zone and the current time, for printing and parsing times.
     pub(crate) times: Times,
-    /// Whether tables have all of their columns.
+    /// Whether `--wide` was given, so that tables show all their columns.
     pub(crate) wide: bool,
-    /// The time limit of the whole list.
+    /// The value of `--timeout`. For a list, it limits the total time of all pages.
     pub(crate) timeout: Option<Duration>,
-    // Reported if the command ends early.
+    // The request that may still take effect. If the command ends early, its error message describes this request.
     pending: RefCell<Option<Pending>>,
 }
 
@@ -82,13 +83,15 @@ impl Session {
         self.pending.replace(pending);
     }
 
-    /// Records a write that can be retried safely with this flag.
+    /// Records that a write is in flight. If the command ends early, its error tells the user to retry with `flag` set
+    /// to `value`.
     pub(crate) fn set_pending_write(&self, flag: &'static str, value: &str) {
         let value = value.to_owned();
         self.set_pending(Some(Pending::Write { flag, value }));
     }
 
-    /// Returns a command that shows the full result of a write, if the output format prints only IDs.
+    /// With `-o name`, which prints only IDs, returns a command that shows the full result of the pending write.
+    /// Returns `None` for the other output formats.
     pub(crate) fn unseen(&self) -> Option<String> {
         match &*self.pending.borrow() {
             Some(Pending::Write { flag, value }) if self.format == Format::Name => {
@@ -106,10 +109,10 @@ impl Session {
         }
     }
 
-    /// Prints data.
+    /// Prints a command's result to stdout, in the selected output format.
     pub fn show(&self, shown: &Output) -> Result<(), CliError> {
         match self.format {
-            // The text may contain customers' data.
+            // Escape control characters, because the text may contain untrusted data from customers.
             Format::Table => self.write(format::harmless(&shown.text).as_bytes()),
             Format::Json => {
                 let text = serde_json::to_string_pretty(&shown.json)
@@ -132,7 +135,7 @@ impl Session {
         write(bytes).map_err(|error| self.with_pending(error))
     }
 
-    /// Prints a note to stderr, only with the table format.
+    /// Prints a note to stderr if the output format is `table`, and does nothing otherwise.
     pub fn note(&self, text: &str) {
         if self.format == Format::Table {
             self.warn(text);
@@ -141,19 +144,19 @@ impl Session {
 
     /// Prints a warning to stderr, on one line.
     pub fn warn(&self, text: &str) {
-        // A closed stderr is not an error.
+        // Ignore write errors, because a closed stderr must not fail the command.
         drop(writeln!(io::stderr().lock(), "{}", format::one_line(text)));
     }
 
     /// Reports that a list has more rows.
     pub(crate) fn more(&self, page_token: &str) {
         if !page_token.is_empty() {
-            // Scripts get this, too, because they would not notice missing rows.
+            // Warn in every output format, because a script would otherwise not notice that rows are missing.
             self.warn("there are more results; use --limit NUMBER or --all to see them");
         }
     }
 
-    /// Reports the state that a response reflects.
+    /// Prints a note with the log index and the age of the state from which the node served a read.
     pub(crate) fn reflects(&self, reflected: &StateInfo) {
         self.note(&reflects(reflected));
     }
@@ -165,14 +168,14 @@ fn trust(path: &str) -> Result<Trust, CliError> {
     Trust::only(&pem).map_err(|error| CliError::of(tried(), &error))
 }
 
-/// Writes bytes to stdout, also for commands that contact no node.
+/// Writes bytes to stdout without a `Session`, so that commands that contact no node can use it too.
 pub fn write(bytes: &[u8]) -> Result<(), CliError> {
     stdout::write(bytes).map(drop)
 }
 
 /// Adds context to errors.
 pub trait Trying<T> {
-    /// Adds what was tried to the error.
+    /// Converts the error to a `CliError`. `tried` describes the operation that failed, such as "list tenants".
     fn trying(self, tried: impl FnOnce() -> String) -> Result<T, CliError>;
 }
 

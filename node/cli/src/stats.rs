@@ -27,7 +27,7 @@ pub struct Stats {
     pub(crate) connection: ConnectionArgs,
 }
 
-/// What to count.
+/// The flags that select and group the statistics.
 #[derive(Debug, Args)]
 pub(crate) struct What {
     /// Only this tenant
@@ -113,7 +113,8 @@ fn sentence(row: &StatsRow) -> String {
     parts.join(", ")
 }
 
-/// Formats the share of delivered among delivered and dead. It is rounded down, so 100 % means that none is dead.
+/// Formats the success rate, `delivered / (delivered + dead)`, as a percentage. It is rounded down, so 100 % means that
+/// there are no dead letters.
 fn share(row: &StatsRow) -> Option<String> {
     let ended = row.delivered + row.dead;
     let share = row.delivered.saturating_mul(10_000).checked_div(ended)?;
@@ -136,7 +137,7 @@ fn grouped(number: u64) -> String {
     text
 }
 
-/// The table, without columns that would be empty.
+/// Returns the headings and the rows of the statistics table, without the columns that would be empty.
 fn columns(session: &Session, rows: &[StatsRow]) -> (Vec<&'static str>, Vec<Vec<String>>) {
     type Column<'a> = (&'static str, Box<dyn Fn(&StatsRow) -> String + 'a>);
     let length = |length| times::length_of(length).map_or_else(|| "-".to_owned(), times::length);

@@ -1,7 +1,7 @@
-//! The only writer of stdout.
+//! Writes to stdout. All output of the command line goes through this module.
 //!
-//! Invariant: a terminal gets no control character other than line feed and tab, and no bidirectional control. A pipe
-//! or a file gets the bytes unchanged.
+//! Invariant: a terminal gets no control character other than line feed and tab, and no character that changes the
+//! direction of text. A pipe or a file gets the bytes unchanged.
 
 use std::io::{self, IsTerminal as _, Write as _};
 
@@ -16,7 +16,7 @@ pub(crate) enum Reader {
     Gone,
 }
 
-/// Writes and flushes.
+/// Writes bytes to stdout and flushes it. Returns `Reader::Gone` if the pipe has been closed.
 pub(crate) fn write(bytes: &[u8]) -> Result<Reader, CliError> {
     let mut out = io::stdout().lock();
     let written = match out.is_terminal() {
@@ -35,7 +35,7 @@ pub(crate) fn is_terminal() -> bool {
     io::stdout().is_terminal()
 }
 
-/// On a terminal, puts a bar before each line of a payload, so that none can pass for the command's own output.
+/// On a terminal, prefixes each line of a payload with `| `, so that a payload cannot imitate the command's own output.
 pub(crate) fn quoted(payload: &str) -> String {
     match is_terminal() {
         true => format!("| {}", payload.replace('\n', "\n| ")),
@@ -43,7 +43,8 @@ pub(crate) fn quoted(payload: &str) -> String {
     }
 }
 
-/// Uses the escapes of JSON, so that JSON stays valid and keeps its value.
+/// Replaces control characters with `\uXXXX`. This is JSON's escape syntax, so JSON output stays valid and keeps its
+/// value.
 fn escaped(bytes: &[u8]) -> String {
     let mut safe = String::with_capacity(bytes.len());
     for character in String::from_utf8_lossy(bytes).replace("\r\n", "\n").chars() {

@@ -4,10 +4,12 @@ use comfy_table::{ColumnConstraint, ContentArrangement, Table, Width};
 
 use crate::format;
 
-/// Narrower than this, a wrapped column is harder to read than a long line.
+/// The minimum width of a wrapped column. If less room is left, the column is not wrapped, because a long line is then
+/// easier to read.
 const WRAPPED_WIDTH_MIN: u16 = 20;
 
-/// Prints a table. On a terminal that is too narrow it omits the `optional` columns. A pipe gets all columns.
+/// Formats a table. If the terminal is too narrow, the `optional` columns are omitted in order until the table fits.
+/// Output to a pipe has all columns.
 pub(crate) fn fitted(
     heads: &[&str],
     optional: &[&str],
@@ -38,7 +40,7 @@ fn leave_out(heads: &mut Vec<&str>, rows: &mut [Vec<String>], optional: &[&str],
     }
 }
 
-/// Prints a table. On a terminal its last column wraps.
+/// Formats a table. On a terminal, the last column is wrapped to fit the width.
 pub fn table(heads: &[&str], rows: impl IntoIterator<Item = Vec<String>>) -> String {
     let mut table = Table::new();
     table.load_style(comfy_table::presets::NOTHING);
@@ -74,7 +76,7 @@ pub fn table(heads: &[&str], rows: impl IntoIterator<Item = Vec<String>>) -> Str
     text
 }
 
-/// Prints names and values, one pair per line.
+/// Formats names and values as two aligned columns, one pair per line.
 pub fn pairs(pairs: &[(&str, String)]) -> String {
     let width = pairs.iter().map(|(name, _)| name.len()).max().unwrap_or_default();
     pairs

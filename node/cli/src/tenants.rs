@@ -29,7 +29,7 @@ pub struct Noun {
     pub(crate) verb: Verb,
 }
 
-/// The command.
+/// The subcommands of `pushrail tenants`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
     /// Create a tenant

@@ -7,7 +7,7 @@ use jiff::fmt::temporal::Pieces;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, SpanRelativeTo, Timestamp};
 
-/// What [`Times::read`] accepts.
+/// The formats that [`Times::read`] accepts, as listed in error messages.
 const MOMENT_FORMS: &str = "a time (2026-11-24 10:00, 2026-11-24T10:00:00Z, or 10:00 for today), a date \
                             (2026-11-24, yesterday) or a duration (2h)";
 
@@ -19,7 +19,7 @@ pub(crate) struct Times {
 }
 
 impl Times {
-    /// Uses local time or UTC.
+    /// Creates a `Times` for the current time, in UTC if `utc` is set and otherwise in the local time zone.
     pub(crate) fn new(utc: bool) -> Self {
         Self {
             zone: if utc { TimeZone::UTC } else { TimeZone::system() },
@@ -27,7 +27,8 @@ impl Times {
         }
     }
 
-    /// Uses the state's clock as the current time, so that relative times are correct on any machine.
+    /// Returns a copy that uses `now`, the cluster's clock, as the current time. Relative times are then correct even
+    /// if this machine's clock is wrong.
     #[must_use]
     pub(crate) fn at(&self, now: Option<prost_types::Timestamp>) -> Self {
         Self {
@@ -85,11 +86,11 @@ impl Times {
         moment.and_then(of_proto).is_some_and(|moment| moment <= self.now)
     }
 
-    /// Parses a time as typed or as copied from a table: a day, a time of day or both, with or without an offset,
-    /// or a relative time. Without an offset it uses the zone of the tables.
+    /// Parses a time that the user typed or copied from a table. It can be a date, a time of day or both, with an
+    /// optional UTC offset, or a relative time. Without an offset, the time zone of the output applies.
     pub(crate) fn read(&self, text: &str) -> Result<prost_types::Timestamp, String> {
         let text = text.trim();
-        // Tables may print the relative time after the time.
+        // A time that was copied from the output may end with a relative time, such as ", 2 h ago". Ignore that part.
         let moment = match text.split_once(", ") {
             Some((moment, behind)) if distance(behind).is_some() => moment,
             Some(_) | None => text,
@@ -122,7 +123,8 @@ impl Times {
             Some(offset) => offset.to_time_zone(),
             None => pieces.to_time_zone().ok()?.unwrap_or_else(|| self.zone.clone()),
         };
-        // With an offset, today may be another day.
+        // If only a time of day was given, use today's date in the given time zone, which may differ from the local
+        // date.
         let date = match only_time {
             true => self.now.to_zoned_datetime(zone.clone()).date(),
             false => pieces.date(),
@@ -149,7 +151,7 @@ fn distance(text: &str) -> Option<SignedDuration> {
 /// Parses a duration: "1s", "250ms", "2h", "1h 30m". Rejects a number without a unit.
 pub(crate) fn span(text: &str) -> Result<Duration, String> {
     let wrong = || "expected a duration with a unit, such as 250ms, 5s, 2h or 1d".to_owned();
-    // A time of day would be read as hours, minutes and seconds.
+    // Reject a time of day such as `08:26:23`, which jiff would parse as a duration in hours, minutes and seconds.
     if text.contains(':') {
         return Err(wrong());
     }
@@ -176,7 +178,8 @@ pub(crate) fn length(length: Duration) -> String {
     if millis < 100 {
         return format!("{millis} ms");
     }
-    // Longer durations are rounded to tenths of a second, and then to seconds, so 59.97 s prints as a minute.
+    // Round to tenths of a second below 10 s, and to whole seconds above. Rounding happens before the units are chosen,
+    // so 59.97 s prints as "1 m".
     if millis < 9_950 {
         let tenths = (millis + 50) / 100;
         return format!("{}.{} s", tenths / 10, tenths % 10);
@@ -198,17 +201,17 @@ pub(crate) fn length(length: Duration) -> String {
     shown.join(" ")
 }
 
-/// Converts a duration of the API.
+/// Converts a protobuf duration to a `Duration`. Returns `None` if it is missing or negative.
 pub(crate) fn length_of(length_: Option<prost_types::Duration>) -> Option<Duration> {
     Duration::try_from(length_?).ok()
 }
 
-/// Prints a duration with its sign; "0 ms" has none.
+/// Formats a duration with a leading `+` or `-`. Less than a millisecond is shown as "0 ms", without a sign.
 pub(crate) fn signed(length_: prost_types::Duration) -> String {
     match Duration::try_from(length_) {
         Ok(ahead) if ahead < Duration::from_millis(1) => length(Duration::ZERO),
         Ok(ahead) => format!("+{}", length(ahead)),
-        // The error holds how far it is below zero.
+        // The conversion fails for a negative duration, and the error contains the absolute value.
         Err(prost_types::DurationError::NegativeDuration(behind)) if behind < Duration::from_millis(1) => {
             length(Duration::ZERO)
         }
@@ -237,7 +240,7 @@ fn to_proto(moment: Timestamp) -> prost_types::Timestamp {
 pub(crate) mod tests {
     use super::*;
 
-    /// 14:03:11 in a zone two hours ahead.
+    /// Returns a `Times` whose clock is fixed at 14:03:11 on 2026-11-24, in the time zone UTC+2.
     pub(crate) fn fixed() -> Times {
         Times {
             zone: TimeZone::fixed(jiff::tz::offset(2)),

@@ -12,8 +12,8 @@ use crate::format;
 use crate::json;
 use crate::session::Session;
 
-/// The filters and the output file. The time range selects attempts by when they were recorded, so a past range never
-/// gains attempts.
+/// The arguments of `attempts export`. The time range selects attempts by when they were recorded, not when they
+/// started, so exporting a past range again finds no new attempts.
 #[derive(Debug, Args)]
 pub(crate) struct Export {
     #[command(flatten)]

@@ -21,7 +21,7 @@ const WIDTH: usize = 80;
 /// The maximum number of attempts per request.
 const PAGE: u32 = 500;
 
-/// The filters and the start time.
+/// The arguments of `attempts tail`.
 #[derive(Debug, Args)]
 pub(crate) struct Tail {
     #[command(flatten)]
@@ -40,7 +40,8 @@ pub(super) async fn run(session: &Session, tail: Tail) -> Result<(), CliError> {
         event_type: tail.event_type.unwrap_or_default(),
         since: since.map(|text| moment(session, "--since", text)).transpose()?,
         by_record: true,
-        // The first request returns immediately, so that its page token is available if the node fails.
+        // Make the first request return immediately. Its page token lets the command continue from the same position on
+        // another node if this node fails.
         wait: Some(times::duration(std::time::Duration::from_millis(1))),
         page_size: PAGE,
         consistency: linearizable(),
@@ -72,7 +73,8 @@ async fn show(session: &Session, mut request: ListAttemptsRequest) -> Result<(),
         }
         request.page_token = answer.next_page_token;
         request.wait = Some(times::duration(follow::WAIT));
-        // Another node may be behind the one that responded.
+        // The next request may go to a node that is further behind, so require a state at least as recent as the one
+        // that this response came from.
         request.consistency = Some(Consistency {
             level: Some(consistency::Level::AtLeast(answer.applied)),
         });

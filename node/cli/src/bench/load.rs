@@ -15,7 +15,8 @@ use crate::session::Trying as _;
 
 /// The smallest payload that has room for the fixed fields.
 pub(super) const PAYLOAD_BYTES_MIN: usize = 128;
-/// Payloads are random slices of a text of this size, so that adjacent payloads do not compress well together.
+/// The size of the generated text from which payloads are cut at random offsets. It is large so that consecutive
+/// payloads rarely overlap, which would make them compress unrealistically well.
 const TEXT_BYTES: usize = 4 * 1024 * 1024;
 
 /// Generates the load for one measurement. Calls are distributed round-robin over all nodes that the client knows.
@@ -121,7 +122,8 @@ impl<'a> Load<'a> {
     fn event(&self) -> v1::NewEvent {
         let number = self.made.replace(self.made.get() + 1);
         let webhooks = &self.tenants.webhooks;
-        // The first events reach every webhook once. After that, tenants publish independently of each other.
+        // With many tenants, the first events go to each webhook once, and later events go to random webhooks. With one
+        // tenant, events go to the webhooks in turn.
         let webhook = match self.options.many_tenants && number >= webhooks.len() {
             true => &webhooks[rand::random_range(0..webhooks.len())],
             false => &webhooks[number % webhooks.len()],

@@ -58,7 +58,7 @@ fn sync_rate(mut file: std::fs::File, payload: &[u8], time: Duration) -> io::Res
     Ok(syncs / began.elapsed().as_secs_f64())
 }
 
-/// Returns the number of requests that one connection made.
+/// Posts `payload` repeatedly on one connection until the time `until`, and returns the number of requests.
 async fn post(address: SocketAddr, payload: &Bytes, until: Instant) -> Result<f64, Box<dyn Error>> {
     let stream = tokio::net::TcpStream::connect(address).await?;
     stream.set_nodelay(true)?;

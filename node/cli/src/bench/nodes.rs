@@ -15,7 +15,7 @@ use crate::session::Trying as _;
 
 const START_LIMIT: Duration = Duration::from_secs(30);
 const POLL: Duration = Duration::from_millis(50);
-/// The unit of times in `/proc`.
+/// The length of a clock tick, the unit in which `/proc` reports CPU times.
 const TICK: Duration = Duration::from_millis(10);
 
 /// A running cluster. Dropping it kills the nodes and deletes their data.
@@ -30,7 +30,7 @@ pub(super) struct Nodes {
 pub(super) struct CpuTime {
     /// The time used by the nodes and their child processes.
     pub(super) nodes: Duration,
-    /// The time used by the callers and the receiver.
+    /// The time used by the benchmark's own process, which publishes the events and receives the webhooks.
     pub(super) benchmark: Duration,
 }
 
@@ -44,8 +44,8 @@ impl CpuTime {
 }
 
 impl Nodes {
-    /// Starts the nodes, forms their cluster, and waits until the shards are spread. The nodes trust the
-    /// certificate `trusted`, which is in PEM format.
+    /// Starts the nodes, forms their cluster, and waits until the shards are evenly distributed. `trusted` is an
+    /// optional certificate in PEM format, which the nodes trust when they connect to webhooks.
     pub(super) async fn start(
         count: u32,
         options: &Options,
@@ -131,7 +131,7 @@ impl Nodes {
         }
     }
 
-    /// Returns the CPU time so far.
+    /// Returns the CPU time that the nodes and the benchmark have used so far.
     pub(super) fn cpu_time(&self) -> Option<CpuTime> {
         let nodes: Vec<u32> = self.processes.iter().map(Child::id).collect();
         let mut time = CpuTime::default();
@@ -170,7 +170,8 @@ impl Nodes {
 fn process(dir: &Path) -> Option<(u32, u32, Duration)> {
     let pid = dir.file_name()?.to_str()?.parse().ok()?;
     let stat = fs::read_to_string(dir.join("stat")).ok()?;
-    // The fields are numbered as in proc_pid_stat(5). The name before them may contain spaces.
+    // `field` takes the field numbers of proc_pid_stat(5). Split after the process name (field 2), because the name may
+    // contain spaces.
     let fields = stat.rsplit_once(") ")?.1.split(' ');
     let field = |number: usize| fields.clone().nth(number - 3)?.parse::<u32>().ok();
     Some((pid, field(4)?, TICK * (field(14)? + field(15)?)))
@@ -207,7 +208,7 @@ fn spawn(
 impl Drop for Nodes {
     fn drop(&mut self) {
         for process in &mut self.processes {
-            // An error means that it has already exited.
+            // Ignore errors, which mean that the process has already exited.
             drop(process.kill().and_then(|()| process.wait()));
         }
     }

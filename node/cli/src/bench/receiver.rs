@@ -26,7 +26,7 @@ use crate::error::CliError;
 /// The prefix of every payload.
 const HEAD: &str = r#"{"number":"#;
 const BODY_BYTES_MAX: usize = 1024 * 1024;
-/// After this long without an arrival, the remaining events count as missing.
+/// If no event arrives for this long, the receiver stops waiting and reports the remaining events as missing.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
 
 /// The response time of a slow webhook.
@@ -73,7 +73,7 @@ impl Behavior {
 /// A running receiver; it stops when it is dropped.
 pub(super) struct Receiver {
     pub(super) address: SocketAddr,
-    /// Its self-signed certificate in PEM format, if it uses TLS.
+    /// The receiver's self-signed certificate in PEM format, if the receiver uses TLS.
     pub(super) certificate: Option<String>,
     arrivals: Arc<Mutex<Arrivals>>,
     _serving: AbortOnDropHandle<()>,
@@ -81,11 +81,12 @@ pub(super) struct Receiver {
 
 #[derive(Default)]
 struct Arrivals {
-    /// When each event was published, by its number; `None` once it has arrived, or if its webhook never accepts it.
+    /// The time at which each event was published, indexed by the event's number. An entry is `None` once the event has
+    /// arrived, or if the event goes to a failing or hanging webhook.
     published: Vec<Option<Instant>>,
-    /// The number of published events whose webhooks accept them.
+    /// The number of published events that must arrive. Events for failing and hanging webhooks are not counted.
     expected: usize,
-    /// The latencies from call to arrival, in order of arrival.
+    /// The time from each event's publish call to its arrival, in order of arrival.
     latencies: Vec<Duration>,
 }
 
@@ -119,7 +120,8 @@ impl Receiver {
         format!("{scheme}://{}{}", self.address, behavior.path())
     }
 
-    /// Notes that an event is published now for a webhook with this behavior, and returns the start of its payload.
+    /// Records that an event is being published to a webhook with this behavior. Returns the start of the event's
+    /// payload, which contains the number that identifies the event on arrival.
     pub(super) fn expect(&self, behavior: Behavior) -> String {
         let is_accepted = matches!(behavior, Behavior::Instant | Behavior::Slow);
         let mut arrivals = lock(&self.arrivals);
@@ -133,7 +135,7 @@ impl Receiver {
         lock(&self.arrivals).latencies.len()
     }
 
-    /// Returns the latencies from call to arrival, except for the first `skipped`.
+    /// Returns the time from each event's publish call to its arrival, omitting the first `skipped` arrivals.
     pub(super) fn latencies(&self, skipped: usize) -> Vec<Duration> {
         lock(&self.arrivals).latencies[skipped..].to_vec()
     }

@@ -26,7 +26,7 @@ pub(super) struct Webhook {
 
 /// The tenants of one measurement.
 pub(super) struct Tenants {
-    /// The id of the only tenant, or the prefix of all ids.
+    /// The tenant's id if there is one tenant, or the common prefix of the ids if there are many.
     pub(super) name: String,
     ids: Vec<String>,
     pub(super) webhooks: Vec<Webhook>,
@@ -34,7 +34,8 @@ pub(super) struct Tenants {
 }
 
 impl Tenants {
-    /// Chooses the names. On new nodes they are always the same, so that every run uses the same shards.
+    /// Chooses the names of the tenants and webhooks. If the benchmark starts its own nodes, the names are fixed, so
+    /// that every run uses the same shards.
     pub(super) fn new(options: &Options) -> Self {
         let name = match options.nodes {
             Some(_) => "bench".to_owned(),

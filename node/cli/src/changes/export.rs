@@ -11,7 +11,8 @@ use crate::export::{self, Exported, Page};
 use crate::format;
 use crate::session::Session;
 
-/// The tenant and the output file. There are no other filters, because an export with gaps could not be verified.
+/// The arguments of `changes export`. There are no filters besides the tenant and the time range, because an export
+/// with gaps could not be verified.
 #[derive(Debug, Args)]
 pub(crate) struct Export {
     /// Only changes in this tenant [default: all tenants, and the cluster itself]

@@ -40,9 +40,9 @@ pub(super) fn run(session: &Session, verify: &Verify) -> Result<(), CliError> {
 struct Chain {
     /// The number of changes from before data format 2, which have no hash.
     unchecked: u64,
-    /// The number of the first change.
+    /// The sequence number of the tenant's first change in the file.
     first: u64,
-    /// The number of the last change, or 0 if there is none yet.
+    /// The sequence number of the last verified change, or 0 if none has been verified yet.
     last: u64,
     /// The hash of the last change.
     hash: String,
@@ -87,7 +87,7 @@ fn check(mut lines: impl BufRead) -> Result<BTreeMap<String, Chain>, String> {
     Ok(chains)
 }
 
-/// Checks the next change of a chain.
+/// Checks that `line` is unaltered and is the next change of the tenant's hash chain, and appends it to `chain`.
 fn follow(chain: &mut Chain, line: &Line, text: &[u8]) -> Result<(), String> {
     if line.hash.is_empty() {
         if line.number > 0 || chain.last > 0 {
@@ -197,7 +197,8 @@ fn output(chains: &BTreeMap<String, Chain>) -> Output {
 mod tests {
     use super::*;
 
-    /// Four changes of `acme` with one of `globex` between them, and one of `acme` from before there were hashes.
+    /// Returns the lines of a valid export. It starts with a change of `acme` that has no hash, as in data format 1.
+    /// Four hashed changes of `acme` follow, with a change of `globex` in the middle.
     fn export() -> Vec<String> {
         let mut lines = vec!["{\"change\":\"chg_0\",\"tenant\":\"acme\"}".to_owned()];
         let mut heads: BTreeMap<&str, (u64, String)> = BTreeMap::new();
@@ -257,7 +258,7 @@ mod tests {
         let mut bare = export();
         let end = bare[2].find(",\"hash\"").unwrap();
         bare[2].replace_range(end.., "}");
-        // A forged change has a valid hash of its own.
+        // Forge a change whose own hash is valid, but which does not contain the hash of the previous change.
         let mut forged = export();
         let record = "{\"change\":\"chg_2\",\"number\":2,\"tenant\":\"acme\",\"object\":\"x\"";
         let hash: String = Sha256::digest(format!("{record}}}").as_bytes())

@@ -17,9 +17,9 @@ use crate::pending::Pending;
 use crate::resource::index;
 use crate::session::{Output, Session, Trying as _};
 
-/// How often the status is checked.
+/// How often the command polls the cluster's status while it waits for a membership change.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// The number of consecutive checks that may fail, for example during an election or a restart.
+/// The number of consecutive status polls that may fail, for example during an election or a restart.
 const LOOKS_FAILED_MAX: u32 = 20;
 
 /// A node and its addresses.
@@ -56,7 +56,7 @@ pub struct Replace {
     put: Put,
 }
 
-/// Whether to wait.
+/// The `--no-wait` flag of the commands that change the cluster's members.
 #[derive(Clone, Copy, Debug, Args)]
 struct Patience {
     /// Do not wait until the change is complete
@@ -64,12 +64,12 @@ struct Patience {
     no_wait: bool,
 }
 
-/// The expected result of a change.
+/// The condition under which a membership change is complete.
 #[derive(Clone, Debug)]
 enum Goal {
     /// The joining node is a voter, and the leaving node is no longer a member.
     Members { joins: Option<u64>, leaves: Option<u64> },
-    /// The member reports from its new addresses.
+    /// The member has these new addresses and is live.
     Reached(MemberAddresses),
 }
 
@@ -138,7 +138,7 @@ pub(super) async fn update(session: &mut Session, put: Put) -> Result<(), CliErr
     .await
 }
 
-/// Waits for the change and prints the members.
+/// Waits until the membership change is complete, unless `--no-wait` was given, and prints the result.
 async fn done(
     session: &mut Session,
     tried: &str,
@@ -170,7 +170,7 @@ async fn watch(session: &Session, tried: &str, goal: &Goal) -> Result<ClusterSta
     let (mut failed, mut told) = (0, String::new());
     loop {
         match status(&session.client).await.trying(|| tried.to_owned()) {
-            // Without a leader the members' reports are unknown.
+            // Without a leader, the status has no current data about the members, so count this poll as failed.
             Ok(status) if status.leader_node == 0 && failed < LOOKS_FAILED_MAX => failed += 1,
             Ok(status) => {
                 failed = 0;

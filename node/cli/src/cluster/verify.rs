@@ -14,11 +14,12 @@ use crate::times;
 
 /// How often the result is polled.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
-/// If a node has no record of the comparison after this long, it must have restarted.
+/// If the polled node still does not know the comparison after this long, it must have restarted, so the command stops
+/// waiting.
 const UNKNOWN_MAX: Duration = Duration::from_secs(15);
 const TRIED: &str = "verify the nodes' states";
 
-/// The options of a comparison.
+/// The arguments of `cluster verify`.
 #[derive(Debug, Args)]
 pub struct Verify {
     /// How long to wait for the result. Each node has to read all its data
@@ -75,7 +76,8 @@ pub(super) async fn run(session: &Session, args: Verify) -> Result<(), CliError>
         .helping("pushrail doctor"))
 }
 
-/// Waits for the result at `index`, or for that of a comparison that has replaced it.
+/// Waits for the result of the comparison at log index `index`. If a later comparison has replaced it, returns the
+/// later result.
 async fn wait(session: &Session, index: u64, within: Duration) -> Result<GetVerificationResponse, CliError> {
     let began = Instant::now();
     while began.elapsed() < within {

@@ -67,10 +67,11 @@ pub(crate) struct Rotate {
     request: RequestId,
 }
 
-/// Reads a destination and updates it, unless its version has changed in between.
+/// Updates a destination. It reads the destination first, and the update fails if the version has changed since then.
 pub(super) async fn update(session: &Session, update: Update) -> Result<(), CliError> {
     let tried = format!("update destination {}", update.destination);
-    // Order: stdin is read before the first call, while Ctrl-C still has its default effect.
+    // Order: read the settings, which may come from stdin, before the first API call. After that call, the command
+    // handles Ctrl-C itself, so Ctrl-C could no longer interrupt a blocking read.
     let settings = update.settings()?;
     let present = present(session, &update, &tried).await?;
     let settings = update.set(settings, &present);
@@ -97,7 +98,7 @@ async fn present(session: &Session, update: &Update, tried: &str) -> Result<Dest
 }
 
 impl Update {
-    /// Returns the changed settings.
+    /// Returns the settings from `--settings-file` and `--url` as a JSON object, or `None` if neither flag was given.
     fn settings(&self) -> Result<Option<String>, CliError> {
         let mut settings = match &self.settings_file {
             Some(path) => object(&input::read_text(path)?, "settings")?,
@@ -110,7 +111,8 @@ impl Update {
         Ok(Some(Value::Object(settings).to_string()))
     }
 
-    /// Adds the values of `--set`. Changed fields of an object are merged into the current object.
+    /// Adds the values of `--set` to `settings`. If `--set` changes one field of an object, such as `headers.x`, the
+    /// object's other fields are copied from the current destination, `present`.
     fn set(&self, settings: Option<String>, present: &Destination) -> Option<String> {
         if self.set.is_empty() {
             return settings;
@@ -132,7 +134,8 @@ impl Update {
         Some(Value::Object(changed).to_string())
     }
 
-    /// Returns the request without its id. The version defaults to that of the current destination.
+    /// Builds the update request, without a request id. Unless `--version` was given, the request expects the version
+    /// of `present`, the destination as it was just read.
     fn request_on(&self, present: &Destination, settings: Option<String>) -> UpdateDestinationRequest {
         let request = UpdateDestinationRequest {
             tenant: self.tenant.tenant.clone(),

@@ -47,7 +47,7 @@ pub(crate) struct Create {
 }
 
 impl Create {
-    /// Returns the request without its id.
+    /// Builds the create request from the flags. The caller adds the request id.
     pub(super) fn request(&self) -> Result<CreateDestinationRequest, CliError> {
         let mut settings = match &self.settings_file {
             Some(path) => object(&input::read_text(path)?, "settings")?,
@@ -83,7 +83,7 @@ pub(super) fn set(settings: &mut Map<String, Value>, kind: &str, name: &str, val
     };
     let mut members = match settings.remove(object) {
         Some(Value::Object(members)) => members,
-        // The object was given as a JSON string.
+        // The setting holds its object as a string of JSON, so parse the string.
         Some(Value::String(text)) => pushrail_model::json::parse_object(&text).unwrap_or_default(),
         None | Some(_) => registry::default_members(kind, object),
     };
@@ -91,11 +91,13 @@ pub(super) fn set(settings: &mut Map<String, Value>, kind: &str, name: &str, val
     settings.insert(object.to_owned(), Value::Object(members));
 }
 
-/// Reads a credential from one of the two files. Returns an empty string if neither is given.
+/// Reads a credential from `whole`, a file with the full JSON object, or from `secret`, a file with only the secret.
+/// Returns an empty string if neither path is given.
 pub(super) fn credential(whole: Option<&Path>, secret: Option<&Path>) -> Result<String, CliError> {
     match (whole, secret) {
         (Some(path), _) => match input::read_text(path)? {
-            // The server would treat an empty credential as omitted, and generate one.
+            // Reject an empty file. The server would treat an empty credential as omitted, and generate a new
+            // credential.
             text if text.trim().is_empty() => Err(CliError::usage(
                 "read the credential",
                 format!("{} is empty", path.display()),
@@ -119,8 +121,8 @@ pub(super) fn object(text: &str, what: &str) -> Result<Map<String, Value>, CliEr
     }
 }
 
-/// Prints a destination with its new credential. The text output shows only the fields that Pushrail
-/// generated, because the user already knows the others and terminals may be recorded.
+/// Prints a destination with its new credential. The text output shows only the credential fields that Pushrail
+/// generated. The user already knows the other fields, and the terminal session might be recorded.
 pub(super) fn once(
     session: &Session,
     answer: impl ChangeResponse,

@@ -25,7 +25,7 @@ use crate::preview::TransformFlags;
 use crate::session::Session;
 use crate::times;
 
-/// The shared flags.
+/// The flags that `destinations create` and `destinations update` share.
 #[derive(Debug, Args)]
 pub(super) struct FieldArgs {
     /// Maximum number of concurrent requests, from 1 to 256. For Snowflake, the default is 2, and setting 16 also
@@ -106,7 +106,7 @@ impl FieldArgs {
     }
 }
 
-/// The filters of the list.
+/// The arguments of `destinations list`.
 #[derive(Debug, Args)]
 pub(crate) struct List {
     /// ID of the tenant [default: all tenants]
@@ -155,7 +155,7 @@ pub(super) async fn list(session: &Session, list: List) -> Result<(), CliError> 
     session.list(&list.pages, tried, page).await
 }
 
-/// Returns the labels and values that show these fields of a destination.
+/// Returns the output rows, as names and values, for the destination fields that the flags in `FieldArgs` set.
 pub(super) fn rows(destination: &Destination) -> Vec<(&'static str, String)> {
     let labels = destination.labels.iter();
     let labels = labels.map(|(name, text)| format!("{name}={text}"));

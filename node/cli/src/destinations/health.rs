@@ -57,7 +57,8 @@ pub(super) fn word(destination: &Destination) -> String {
     }
 }
 
-/// Returns a destination's health status with its reason and the recent counts.
+/// Describes a destination's health: the status, its reason, and how many attempts succeeded and failed in the last 15
+/// minutes.
 pub(super) fn in_words(destination: &Destination, times: &Times) -> String {
     let Some(health) = &destination.health else {
         return "-".to_owned();

@@ -1,5 +1,5 @@
-//! The retry flags of a destination. For omitted flags, the cluster uses the defaults for a new destination and the
-//! current values for an existing one.
+//! The flags that set a destination's retry policy. If a flag is omitted, a new destination gets the default, and an
+//! existing destination keeps its current value.
 
 use std::time::Duration;
 
@@ -11,7 +11,8 @@ use pushrail_model::limits;
 use crate::connection_args::number;
 use crate::times;
 
-/// The retry flags. Flatten them last, because their help heading also applies to any flags that follow.
+/// The flags for a retry policy. Put this struct last in a command's arguments, because clap also lists any later flags
+/// under its help heading.
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Retry options")]
 pub(super) struct Retry {
@@ -60,7 +61,7 @@ fn waits(text: &str) -> Result<Delays, String> {
 }
 
 impl Retry {
-    /// Returns the retry policy that the flags describe, or `None` if none was given.
+    /// Returns the retry policy that the flags describe, or `None` if no retry flag was given.
     pub(super) fn given(&self) -> Option<RetryPolicy> {
         let growing = ExponentialWaits {
             first: self.retry_first.map(times::duration),

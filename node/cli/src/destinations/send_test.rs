@@ -12,7 +12,7 @@ use crate::error::CliError;
 use crate::session::{Output, Session, Trying as _};
 use crate::{format, times};
 
-/// How long to wait for the result: slightly more than the longest attempt that can be configured.
+/// How long to wait for the test's result. This is slightly longer than the highest configurable timeout of an attempt.
 const ANSWER_TIME: Duration = Duration::from_secs(6 * 60);
 
 /// The destination to test.
@@ -50,7 +50,8 @@ pub(super) async fn run(session: &Session, trial: SendTest) -> Result<(), CliErr
     }
 }
 
-/// Prints the request with `>`, the response with `<`, and the outcome.
+/// Formats a test's result as text: the request's lines prefixed with `>`, the response's lines prefixed with `<`, and
+/// then the outcome.
 fn in_words(answer: &TestDestinationResponse) -> String {
     let mut out = String::new();
     if let Some(request) = &answer.request {

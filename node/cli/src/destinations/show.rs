@@ -95,7 +95,7 @@ impl Detailed for Destination {
     }
 }
 
-/// Describes how the credential is encrypted, and whether a previous one is still valid.
+/// Describes how the destination's credential is encrypted, and until when any previous credentials remain valid.
 fn sealed(destination: &Destination, times: &Times) -> String {
     let lies = match destination.credential_key.as_str() {
         "" => "not encrypted: no key ring was configured (credentials.keys_file)".to_owned(),
@@ -110,7 +110,7 @@ fn sealed(destination: &Destination, times: &Times) -> String {
     }
 }
 
-/// Returns a destination's URL, or its settings.
+/// Returns a destination's URL, or all its settings as JSON if it has no URL.
 pub(crate) fn target(destination: &Destination) -> String {
     let settings = pushrail_model::json::parse(&destination.settings).unwrap_or_default();
     match settings.get("url").and_then(Value::as_str) {

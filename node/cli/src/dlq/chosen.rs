@@ -20,10 +20,11 @@ use crate::{format, input};
 
 /// The maximum number of deliveries in one call.
 const CHOSEN_MAX: usize = 256;
-/// The only verb that applies to waiting deliveries. The others apply to dead letters.
+/// The name of the retry operation. It applies to deliveries that are waiting for a retry, whereas replay and discard
+/// apply to dead letters.
 const RETRY: &str = "retry";
 
-/// Replays chosen dead letters.
+/// Replays the dead letters with the given delivery ids.
 pub(crate) async fn replay(
     session: &Session,
     tenant: &str,
@@ -46,7 +47,7 @@ pub(crate) async fn replay(
     order.run(session, ask).await
 }
 
-/// Immediately sends chosen deliveries that are waiting for a retry.
+/// Immediately sends the deliveries with the given ids, if they are waiting for a retry.
 pub(crate) async fn retry(
     session: &Session,
     tenant: &str,
@@ -67,7 +68,7 @@ pub(crate) async fn retry(
     order.run(session, ask).await
 }
 
-/// Discards chosen dead letters.
+/// Discards the dead letters with the given delivery ids.
 pub(crate) async fn discard(
     session: &Session,
     tenant: &str,
@@ -88,7 +89,7 @@ pub(crate) async fn discard(
     order.run(session, ask).await
 }
 
-/// The chosen dead letters, split into calls.
+/// A replay, retry or discard of a list of deliveries. A long list is split into several API calls.
 #[derive(Debug)]
 struct ChosenLetters {
     verb: &'static str,
@@ -97,16 +98,17 @@ struct ChosenLetters {
     id: String,
 }
 
-/// The request ids of the calls.
+/// How request ids are assigned if a command needs several API calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Ids {
-    /// All calls share one id, which groups them in the change log.
+    /// All calls use the same request id, so that the change log shows them as one operation.
     OneForAll,
-    /// Each call has its own id, derived from one, so the whole command can be repeated.
+    /// Each call gets its own request id, such as `ID`, `ID.1` and `ID.2`. Repeating the command with the same `ID`
+    /// therefore repeats each call safely.
     OneEach,
 }
 
-/// The results so far.
+/// The results of the calls that have completed, and the consistency token of the last call.
 #[derive(Debug, Default)]
 struct Results {
     came: Vec<LetterResult>,
@@ -114,7 +116,8 @@ struct Results {
 }
 
 impl ChosenLetters {
-    /// Checks all ids before the first call, so that no error stops the command halfway.
+    /// Creates the operation. Fails if the request id of any of its calls would be too long, so that this error cannot
+    /// stop the command after some calls have taken effect.
     fn new(
         verb: &'static str,
         ids: Ids,
@@ -149,7 +152,7 @@ impl ChosenLetters {
         }
     }
 
-    /// Makes the calls until one fails, and prints all results so far.
+    /// Sends the API calls in order, and stops at the first call that fails. Prints the results of the completed calls.
     async fn run<F>(self, session: &Session, ask: impl Fn(Vec<String>, String) -> F) -> Result<(), CliError>
     where
         F: Future<Output = Result<(Vec<LetterResult>, String), ClientError>>,
@@ -301,7 +304,7 @@ fn show(session: &Session, results: &Results) -> Result<(), CliError> {
     })
 }
 
-/// Returns the given ids, or for `-` those on stdin.
+/// Returns the given delivery ids. If the only argument is `-`, reads the ids from stdin, one per line.
 fn named(deliveries: Vec<String>) -> Result<Vec<String>, CliError> {
     if deliveries != ["-"] {
         return Ok(deliveries);
@@ -311,7 +314,8 @@ fn named(deliveries: Vec<String>) -> Result<Vec<String>, CliError> {
     Ok(lines.map(str::to_owned).collect())
 }
 
-/// Returns an error unless everything succeeded; its exit code depends on the results.
+/// Returns an error unless the operation succeeded for every delivery. The error's exit code depends on how many
+/// deliveries failed, and why.
 fn check_outcomes(outcomes: &[Outcome], verb: &str) -> Result<(), CliError> {
     let failed = outcomes
         .iter()

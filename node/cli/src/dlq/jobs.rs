@@ -19,7 +19,7 @@ use crate::session::{Output, Session, Trying as _};
 use crate::table::table;
 use crate::times::Times;
 
-/// The command.
+/// The subcommands of `pushrail jobs`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
     /// List a tenant's running and finished jobs, newest first. Up to 100 are kept
@@ -71,7 +71,7 @@ pub(crate) enum Verb {
     },
 }
 
-/// Runs a command.
+/// Runs a subcommand of `pushrail jobs`.
 pub(crate) async fn run(session: &Session, verb: Verb) -> Result<(), CliError> {
     match verb {
         Verb::List { tenant, fresh } => {
@@ -191,7 +191,8 @@ pub(crate) async fn started(
         .clone()
         .filter(|job| job.kind() != DeadLetterJobKind::Discard);
     session.show_change(answer)?;
-    // A job only schedules deliveries, so warn if their destination is paused or disabled.
+    // A job only schedules deliveries. If their destination is paused or disabled, nothing will be sent, so warn the
+    // user.
     if let Some(job) = replayed
         && let Some(why) = held(session, &job).await
     {

@@ -15,9 +15,9 @@ use crate::session::{Session, Trying as _};
 
 /// How often a job is checked.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// The number of checks without progress after which the reason is looked up.
+/// If a job makes no progress for this many polls, the command checks whether the job or its destination is paused.
 const LOOKS_STILL: u32 = 4;
-/// The number of consecutive checks that may fail. Together they last longer than an election.
+/// The number of consecutive polls that may fail. This many polls take longer than a leader election.
 const LOOKS_FAILED_MAX: u32 = 20;
 
 /// Waits for a job to finish. Errors explain how to check the job later.
@@ -30,7 +30,7 @@ pub(super) async fn watch(
         tenant: job.tenant.clone(),
         job: job.job.clone(),
     }));
-    // A node that is behind would not know the job yet.
+    // Read with the token from the job's start, because a node that is behind would report the job as not found.
     let level = consistency::Level::AtLeast(token.to_owned());
     let consistency = Consistency { level: Some(level) };
     let request = GetDeadLetterJobRequest {
@@ -62,7 +62,7 @@ pub(super) async fn watch(
     Ok(ended)
 }
 
-/// What earlier checks have found, to report progress once and to notice a job without progress.
+/// The job's progress at earlier polls. It is used to print each new count only once, and to detect a stalled job.
 #[derive(Debug, Default)]
 struct Seen {
     told: Option<u64>,
@@ -75,7 +75,8 @@ impl Seen {
         self.told.replace(job.taken) != Some(job.taken)
     }
 
-    /// Whether the job has made no progress for too many checks; returns `true` once for each position.
+    /// Records a poll, and returns `true` if the job has now made no progress for `LOOKS_STILL` polls. It returns
+    /// `true` only once for each stall.
     fn stands_still(&mut self, job: &DeadLetterJob) -> bool {
         if job.taken != self.taken {
             (self.taken, self.looks) = (job.taken, 0);
@@ -139,7 +140,7 @@ where
                 job = seen;
                 failed = 0;
             }
-            // The job survives a failed node and an election, so the wait continues.
+            // A node failure or a leader election does not stop the job, so keep polling after a transient error.
             Err(error) if failed < LOOKS_FAILED_MAX && error.may_pass() => failed += 1,
             Err(error) => return Err(error),
         }
@@ -184,7 +185,7 @@ mod tests {
         }
     }
 
-    /// Polls a job that returns these responses in order. The last one is repeated.
+    /// Runs the polling loop against a fake job that returns `answers` in order, and then repeats the last answer.
     async fn watched(answers: &[Result<DeadLetterJob, Exit>]) -> Result<DeadLetterJobState, Exit> {
         let looks = std::cell::Cell::new(0);
         let look = || {

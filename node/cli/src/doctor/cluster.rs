@@ -17,7 +17,8 @@ use crate::format::disk_bytes;
 use crate::session::Trying as _;
 use crate::times;
 
-/// The lag that causes a warning. It is more entries than are in flight at full load.
+/// A node that is more than this many log entries behind causes a warning. Even at full load, fewer entries than this
+/// are in flight.
 const LAG_ENTRIES_MAX: u64 = 5000;
 /// A delivery that is overdue for longer than this indicates a backlog.
 const DUE_AGE_MAX: Duration = Duration::from_secs(300);
@@ -71,7 +72,8 @@ async fn each_server(report: &mut Report, client: &Client, first: &ClusterStatus
         .others()
         .map(|other| async move { other.cluster_status(ClusterStatusRequest {}).await });
     let others = join_all(others).await;
-    // If a node is down, another responds in its place, so responses can repeat.
+    // If a node is down, the client falls back to another node, so the same node can respond twice. Skip such
+    // duplicates.
     let mut seen = BTreeSet::new();
     for status in others.iter().flatten().chain([first]) {
         let node = status.answering_node;

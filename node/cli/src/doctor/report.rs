@@ -10,7 +10,7 @@ use crate::table::pairs;
 const ERROR: &str = "error";
 const WARNING: &str = "warning";
 
-/// The result of an examination.
+/// The facts and problems that `pushrail doctor` has found.
 #[derive(Default)]
 pub struct Report {
     facts: Vec<(&'static str, Value)>,
@@ -25,7 +25,7 @@ struct Finding {
 }
 
 impl Report {
-    /// Adds a fact.
+    /// Adds a named value, such as the leader's id, which is printed above the problems.
     pub fn fact(&mut self, name: &'static str, value: impl Serialize) {
         self.facts.push((name, json!(value)));
     }

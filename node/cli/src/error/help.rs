@@ -5,7 +5,8 @@ use pushrail_api::{TlsProblem, Try, Violation};
 
 /// The most common destination type.
 pub(super) const USUAL_KIND: &str = "webhook";
-/// Parts of messages that already say what is allowed.
+/// If an error message contains one of these phrases, it already states which values are allowed, so it needs no
+/// further advice.
 const ALLOWANCES: [&str; 6] = [
     "valid types:",
     "valid fields:",
@@ -88,11 +89,11 @@ impl Help {
         unsaid.then(|| Self::kind(USUAL_KIND))
     }
 
-    /// Returns advice for a reason: a command, or the reason's own remedy. The remedies are written for API callers, so
-    /// some are replaced here.
+    /// Returns the advice for an API error reason. The default is the remedy from `pushrail_api::reasons`. Those
+    /// remedies are written for API callers, so many reasons get a command to run instead.
     pub(super) fn against(reason: &str) -> Option<Self> {
         let command = match reason {
-            // The message has all details.
+            // These errors need no advice, because their message has all the details.
             "FIELD_INVALID" | "NOT_EMPTY" => return None,
             "PAGE_TOKEN_INVALID" | "ROUTING_UNSETTLED" => "the same command again",
             "TENANT_NOT_FOUND" => "pushrail tenants list; pushrail tenants create <id>",
@@ -140,7 +141,8 @@ fn bare(address: &str) -> &str {
     address.split_once("://").map_or(address, |(_, rest)| rest)
 }
 
-/// Converts a single sentence to the style of the command line.
+/// Converts a sentence to the style of CLI messages, with a lowercase start and no full stop. Text with several
+/// sentences is left unchanged.
 fn fragment(sentence: &str) -> String {
     let sentence = sentence.trim();
     let bare = sentence.strip_suffix('.').unwrap_or(sentence);
@@ -168,7 +170,7 @@ mod tests {
                     reason.name
                 ),
                 Some(Help::Words(words)) => {
-                    // These API concepts mean nothing to users of the command line.
+                    // The advice must not mention these API terms, which users of the command line never see.
                     for unheard in ["metadata", "token", "page", "Nothing"] {
                         assert!(!words.contains(unheard), "{}: {words}", reason.name);
                     }

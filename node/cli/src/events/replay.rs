@@ -14,7 +14,7 @@ use crate::resource::index;
 use crate::session::{Output, Session};
 use crate::table::table;
 
-/// The event.
+/// The arguments of `events replay`.
 #[derive(Debug, Args)]
 pub(crate) struct Replay {
     /// The event's ID

@@ -1,6 +1,6 @@
 //! Writes CSV according to RFC 4180, for use in spreadsheets.
 
-/// Appends a line.
+/// Appends one CSV row with these cells to `into`.
 pub(super) fn line<'a>(into: &mut String, cells: impl Iterator<Item = &'a str>) {
     for (place, text) in cells.enumerate() {
         if place > 0 {
@@ -12,7 +12,8 @@ pub(super) fn line<'a>(into: &mut String, cells: impl Iterator<Item = &'a str>) 
 }
 
 fn cell(into: &mut String, text: &str) {
-    // The text comes from customers, and a spreadsheet would run it as a formula.
+    // Spreadsheets run a cell that starts with one of these characters as a formula. The text comes from customers, so
+    // prefix such a cell with an apostrophe.
     let guard = if text.starts_with(['=', '+', '-', '@', '\t', '\r']) {
         "'"
     } else {

@@ -14,14 +14,14 @@ use crate::stdout::{self, Reader};
 /// The progress of an export.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Position {
-    /// What is exported, and how.
+    /// A description of the export's filters and format. An export is resumed only if this description matches.
     pub(super) export: String,
     /// The time range, in RFC 3339.
     pub(super) since: Option<String>,
     pub(super) until: Option<String>,
     /// The number of bytes of the file that are complete and on disk.
     pub(super) bytes: u64,
-    /// The number of rows in those bytes.
+    /// The number of rows that are complete and on disk.
     pub(super) rows: usize,
     /// The token of the next page.
     pub(super) page_token: String,

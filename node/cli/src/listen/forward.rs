@@ -24,7 +24,8 @@ use crate::error::CliError;
 use crate::input;
 
 const KIND: &str = "webhook";
-/// The networks that are allowed in addition to public addresses. This is safe because the user chooses the URL.
+/// The loopback and private networks to which events may be forwarded, in addition to public addresses. Allowing them
+/// is safe because the user who runs the command also chooses the URL.
 const OWN_NETWORKS: [&str; 6] = [
     "127.0.0.0/8",
     "10.0.0.0/8",
@@ -109,7 +110,8 @@ impl Forwarder {
         });
         let dispatch = Dispatch {
             event_id: event.event.clone(),
-            // No destination type sends this ID to the receiver.
+            // A forwarded event has no real delivery. A placeholder is fine, because the delivery ID is never sent to
+            // the receiver.
             delivery: DeliveryId { event: id, place: 0 },
             number: AttemptNumber(1),
             tenant: &event.tenant,
@@ -126,7 +128,8 @@ impl Forwarder {
     }
 }
 
-/// The wall clock, which receivers compare with theirs.
+/// Returns the current wall-clock time. It becomes the webhook's timestamp, which receivers check against their own
+/// clock.
 fn now() -> Timestamp {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     Timestamp::ZERO.plus(Span::from_duration(since))

@@ -52,7 +52,8 @@ fn answer(came: &TestDestinationResponse) -> String {
     text
 }
 
-/// Returns the event and the response as one JSON object. The response has the fields of `destinations test`.
+/// Returns the event and the local program's response as one JSON object. The response has the same fields as in the
+/// output of `destinations test`.
 pub(super) fn json(event: &Event, came: Option<&TestDestinationResponse>) -> Value {
     let mut object = serde_json::Map::new();
     object.insert("event".to_owned(), to_json::event(event, true));

@@ -54,7 +54,8 @@ pub(super) async fn publish(session: &Session, batch: Batch, key: &str) -> Resul
         if let Some(whole) = &whole {
             tally.stop(whole);
         }
-        // The next calls would fail, too, each after its time limit.
+        // If a whole call failed, stop. The remaining calls would probably fail too, and each could take its full
+        // timeout.
         if whole.is_some() {
             break;
         }
@@ -65,7 +66,7 @@ pub(super) async fn publish(session: &Session, batch: Batch, key: &str) -> Resul
     tally.end(key)
 }
 
-/// Warns once about all payloads that claim to be JSON and are not.
+/// Prints one warning for all events that have a JSON content type but whose payload is not valid JSON.
 fn warn(session: &Session, batch: &Batch) {
     let faults = batch.events.iter().filter_map(|one| {
         let fault = content::fault(&one.event)?;
@@ -77,7 +78,7 @@ fn warn(session: &Session, batch: &Batch) {
     }
 }
 
-/// Splits events into calls, in order.
+/// Splits the events into batches that each fit into one call, and preserves their order.
 fn calls(events: Vec<Numbered>) -> Vec<Vec<Numbered>> {
     let mut calls: Vec<Vec<Numbered>> = Vec::new();
     let mut bytes = 0;
@@ -115,7 +116,8 @@ fn outcomes(results: Vec<PublishResult>, count: usize) -> Vec<Result<Receipt, Re
     outcomes
 }
 
-/// Prints one result per line. Only JSON output includes errors; the other formats report them at the end.
+/// Prints one event's result as a line. A failed event is printed only in JSON output. In the other formats, errors are
+/// reported after the last event.
 fn print(
     session: &Session,
     numbered: &Numbered,

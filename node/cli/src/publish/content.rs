@@ -4,7 +4,7 @@
 use pushrail_api::v1::NewEvent;
 use serde::de::IgnoredAny;
 
-/// Returns why a payload that claims to be JSON is not.
+/// Returns the parse error if the event has a JSON content type but its payload is not valid JSON.
 pub(super) fn fault(event: &NewEvent) -> Option<String> {
     if !is_json(&event.content_type) {
         return None;
@@ -21,7 +21,7 @@ pub(super) fn fault(event: &NewEvent) -> Option<String> {
     }
 }
 
-/// Returns the warning about such payloads.
+/// Returns the warning for payloads that are not valid JSON. `which` names the affected payloads or lines.
 pub(super) fn warning(which: &str, fault: &str) -> String {
     format!(
         "warning: {which}: not valid JSON ({fault}); publishing it unchanged. If it is not meant to be JSON, set \

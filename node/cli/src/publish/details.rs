@@ -10,7 +10,7 @@ use crate::error::CliError;
 use crate::input::pair;
 use crate::times::Times;
 
-/// The flags.
+/// The flags of `pushrail publish` that set an event's optional fields.
 #[derive(Debug, Default, Args)]
 pub(super) struct Details {
     /// An attribute that receivers get and that you can search by, such as order=4711. Can be repeated
@@ -31,7 +31,7 @@ pub(super) struct Details {
 }
 
 impl Details {
-    /// Adds the flags to an event.
+    /// Returns `event` with its optional fields set from the flags.
     pub(super) fn of(self, event: NewEvent, times: &Times) -> Result<NewEvent, CliError> {
         let read = |flag: &str, text: Option<String>, ahead: bool| {
             let Some(text) = text else {

@@ -11,19 +11,19 @@ use crate::pending::repeat;
 /// The maximum number of errors to print. The JSON output includes all of them.
 const ERRORS_SHOWN_MAX: usize = 10;
 
-/// The error of one event, with what the command line adds.
+/// The error of one event in a batch, with the command line's advice and exit code for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Refused {
     /// The error.
     pub(super) why: Refusal,
-    /// Advice.
+    /// The advice to print with the error.
     help: Option<Help>,
-    /// The exit code if there is no other error.
+    /// The command's exit code if no event is accepted and all errors have this code.
     exit: Exit,
 }
 
 impl Refused {
-    /// Converts the error of an event at this position of its call.
+    /// Converts the error that a node returned for the event at index `at` of a call.
     pub(super) fn of(status: &Status, at: usize) -> Self {
         let error = CliError::of_status("publish", status);
         Self {
@@ -33,7 +33,7 @@ impl Refused {
         }
     }
 
-    /// Converts the error of a whole call for each of its events.
+    /// Converts the error of a whole call into the error that each event of that call is reported with.
     pub(super) fn by(error: &CliError, cause: &ClientError) -> Self {
         Self {
             why: Refusal {
@@ -47,10 +47,10 @@ impl Refused {
     }
 }
 
-/// The results so far.
+/// The results of publishing a batch file so far, with the failed events grouped by error.
 #[derive(Debug, Default)]
 pub(super) struct Tally {
-    /// What the numbers count: "line" or "event".
+    /// The word that messages use for an event's position in the file: "line" or "event".
     unit: &'static str,
     /// The number of accepted events.
     pub(super) accepted: usize,
@@ -76,13 +76,14 @@ impl Tally {
         }
     }
 
-    /// Adds the notes of a failed call.
+    /// Keeps the notes of a call that failed as a whole, for the final error. Notes about whether the call was accepted
+    /// are dropped, because each event's error reports that.
     pub(super) fn stop(&mut self, whole: &CliError) {
         let notes = whole.notes().iter().filter(|note| !note.contains("accepted"));
         self.notes.extend(notes.cloned());
     }
 
-    /// Adds events that were not sent.
+    /// Records the numbers of the events that were never sent, because an earlier call failed.
     pub(super) fn leave(&mut self, numbers: impl Iterator<Item = usize>) {
         self.unsent.extend(numbers);
     }
