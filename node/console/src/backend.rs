@@ -1,4 +1,5 @@
-//! What the console needs from a node: sessions, and calls of the public API on behalf of a session.
+//! The interface through which the console uses a node: it manages sessions, and calls the public API on behalf of a
+//! session.
 
 use async_trait::async_trait;
 use axum::body::Body;
@@ -30,7 +31,8 @@ pub enum Visitor<'a> {
     Admitted(Option<&'a Session>),
 }
 
-/// The node behind the console. `from` is the browser's request, whose address the node records.
+/// The node that serves the console. In each method, `from` is the head of the browser's HTTP request, from which the
+/// node records the visitor's address.
 #[async_trait]
 pub trait Backend: Send + Sync {
     /// Whether callers need an API key.
@@ -45,7 +47,8 @@ pub trait Backend: Send + Sync {
     /// Checks a session token. Returns `None` if it is invalid or has expired.
     fn session(&self, token: &str) -> Result<Option<Session>, Status>;
 
-    /// Reads a form within the visitor's limits of size, time and memory. An error is the response's status and text.
+    /// Reads the body of a submitted form, within the size, time and memory limits that apply to this visitor. On
+    /// failure, returns the HTTP status and the text for the error response.
     async fn read_form(
         &self,
         form: Body,
@@ -55,8 +58,9 @@ pub trait Backend: Send + Sync {
 
     /// Calls the gRPC method at `path` with the session's permissions, and returns the encoded response.
     ///
-    /// The node rejects an update that redirects a destination's secret unless `credential`, a JSON object, contains
-    /// that secret. It saves both atomically. Other methods ignore `credential`.
+    /// `credential` is a JSON object that only destination updates use. If an update changes where a stored secret is
+    /// sent, the node rejects it unless `credential` contains that secret. The node saves the update and the credential
+    /// atomically.
     async fn call(
         &self,
         path: &str,

@@ -8,7 +8,7 @@ pub(super) trait Call: Message {
     type Answer: Message + Default;
     const PATH: &'static str;
 
-    /// Fills in the page's tenant, and the state that a read must reflect.
+    /// Sets the request's tenant to the page's tenant. For a read, also sets the required consistency.
     fn complete(&mut self, tenant: &str, consistency: Option<Consistency>);
 }
 

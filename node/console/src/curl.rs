@@ -1,6 +1,6 @@
-//! Formats a request as a curl command for a POSIX shell. Pure.
+//! Formats an HTTP request as a curl command for a POSIX shell. The functions are pure.
 //!
-//! Invariant: the shell and curl treat everything in the request as data.
+//! Invariant: the shell and curl treat everything in the request as data, never as a command or an option.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -14,7 +14,7 @@ pub(super) fn command(method: &str, url: &str, headers: &[(String, String)], bod
         Ok(text) if !text.contains(is_unsafe) => format!("printf %s {}", quoted(text)),
         Ok(_) | Err(_) => format!("printf %s {} | base64 -d", STANDARD.encode(body)),
     };
-    // If a header starts with `@`, curl reads headers from the file of that name.
+    // Omit headers that start with `@`, because curl would treat such a header as the name of a file to read.
     let headers = headers.iter().filter(|(name, _)| !name.starts_with('@'));
     let headers: String = headers
         .map(|(name, value)| format!(" -H {}", quoted(&format!("{name}: {value}"))))

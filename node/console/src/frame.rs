@@ -10,7 +10,8 @@ use crate::params::address;
 use crate::view::words;
 use crate::visit::{Visit, base_of};
 
-/// The navigation entries of a tenant: the label, the page that it links to, and the other pages that belong to it.
+/// The navigation entries for a tenant's pages. Each has a label, the page that it links to, and the other pages on
+/// which it is marked as current.
 const PLACES: [(&str, &str, &[&str]); 6] = [
     ("Live", "live", &["waiting"]),
     ("Events", "events", &[]),
@@ -48,12 +49,14 @@ pub(super) fn redirect(to: &str) -> Outcome {
     Ok(Reply::Bare(Redirect::to(to).into_response()))
 }
 
-/// Redirects to a page that confirms a change. The consistency token makes the change visible on any node.
+/// Redirects to `to` after a change. `what` selects the success message. The URL also carries the change's consistency
+/// token, so that the next page shows the change on any node.
 pub(super) fn done(to: &str, what: &str, token: &str) -> Outcome {
     redirect(&address(to, &[("done", what), ("applied", token)]))
 }
 
-/// Returns a confirmation message. The URL only selects one, so a link cannot put arbitrary text on a page.
+/// Returns the success message for the URL parameter `done`. The parameter only selects a fixed message, so a crafted
+/// link cannot put arbitrary text on a page.
 fn note(done: &str) -> &'static str {
     match done {
         "saved" => "Your changes were saved.",

@@ -1,5 +1,5 @@
 //! Builds form fields from the fields that a destination type declares, and converts between form values and the API's
-//! JSON. Pure.
+//! JSON. The functions are pure.
 
 use pushrail_api::v1::{FieldType, KindField, Presence};
 use serde_json::{Map, Value};
@@ -77,7 +77,7 @@ fn hint(field: &KindField) -> String {
     }
 }
 
-/// Reads the fields that were filled in.
+/// Converts the submitted values of these fields to a JSON object. Empty fields are omitted.
 pub(super) fn read(prefix: &str, fields: &[KindField], form: &Params) -> Result<Object, Status> {
     let mut object = Object::new();
     for field in fields {
@@ -88,7 +88,7 @@ pub(super) fn read(prefix: &str, fields: &[KindField], form: &Params) -> Result<
                 .map(Value::Object),
             (_, "") => None,
             (FieldType::Map, given) => {
-                // The parser's own message may quote a secret.
+                // Report only the position of a syntax error, because the JSON parser's message may quote a secret.
                 let map = pushrail_model::json::parse_object(given).map_err(|error| {
                     let (line, column) = (error.line(), error.column());
                     invalid(

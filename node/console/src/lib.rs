@@ -81,7 +81,7 @@ async fn dispatch(visit: &mut Visit, body: Body) -> Outcome {
     if !is_open && !session::admit(visit)? {
         return session::turn_away(visit);
     }
-    // Order: a form is read only after the session and its role are checked.
+    // Order: the form's body is read only after the visitor's session and role have been checked.
     if visit.is_post() {
         let visitor = match is_open {
             true => Visitor::Unknown,

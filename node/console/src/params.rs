@@ -1,4 +1,4 @@
-//! Parses the fields of a query string or a form, and builds URLs with query parameters. Pure.
+//! Parses the fields of a query string or a form, and builds URLs with query parameters. The functions are pure.
 
 use std::collections::BTreeMap;
 use std::str::FromStr;
@@ -17,7 +17,8 @@ impl Params {
     /// Parses a query string or a form. Browsers send line breaks as CRLF, which is converted back to LF so that
     /// scripts are saved unchanged.
     pub(super) fn parse(encoded: &[u8]) -> Self {
-        // `collect` would buffer every occurrence of a repeated name.
+        // Insert the fields one by one. `collect` would first buffer all pairs, including every repeat of a name, which
+        // uses more memory.
         let mut fields = BTreeMap::new();
         for (name, value) in form_urlencoded::parse(encoded) {
             fields.insert(name.into_owned(), value.replace("\r\n", "\n"));

@@ -1,5 +1,5 @@
 //! The console's browser security policy: which origins may submit forms, what pages may load, and which sites may
-//! embed them. Pure.
+//! embed the pages. The functions are pure.
 
 use axum::http::header::{
     CACHE_CONTROL, CONTENT_SECURITY_POLICY, ORIGIN, REFERRER_POLICY, X_CONTENT_TYPE_OPTIONS,
@@ -37,7 +37,8 @@ pub(super) fn protect(headers: &mut HeaderMap, ancestors: &[String]) {
     let closed = HeaderValue::from_static("default-src 'none'; frame-ancestors 'none'");
     headers.insert(CONTENT_SECURITY_POLICY, policy.unwrap_or(closed));
     headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
-    // With `no-referrer`, browsers would hide the origin of our own forms, too.
+    // Use `same-origin` instead of `no-referrer`. With `no-referrer`, browsers would also hide the `Origin` of the
+    // console's own forms, which `check` requires.
     headers.insert(REFERRER_POLICY, HeaderValue::from_static("same-origin"));
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
 }

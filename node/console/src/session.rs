@@ -16,9 +16,11 @@ use crate::visit::{Visit, base_of};
 
 const CONSOLE: &str = "pushrail-console";
 const PORTAL: &str = "pushrail-portal";
-/// The maximum number of cookies of one name to check, because each check reads a key. A browser sends at most two.
+/// The maximum number of cookies with the same name that are checked, because each check reads a key. A browser sends
+/// at most two such cookies.
 const COOKIES_MAX: usize = 8;
-/// Cookie attributes that let a browser store the cookie in another site's iframe, separately for each such site.
+/// The cookie attributes for an embedded portal. They let a browser store the cookie inside an iframe on another site,
+/// and keep it separate for each embedding site.
 const EMBEDDED: &str = "SameSite=None; Secure; Partitioned";
 
 /// Finds the visitor's session, and returns whether the visitor may access the console.

@@ -8,7 +8,8 @@ use crate::params::{Params, invalid};
 use crate::view::form::Form;
 
 const PRIVATE_KEY: &str = "private key-----";
-/// Parts of connection strings, headers and key files that contain a secret, in lower case.
+/// Lowercase substrings that suggest that a value contains a secret. They occur in connection strings, headers and key
+/// files.
 const MARKS: [&str; 10] = [
     "password=",
     "pwd=",
@@ -22,7 +23,8 @@ const MARKS: [&str; 10] = [
     PRIVATE_KEY,
 ];
 
-/// Shows a submitted form again. Each field that may contain a secret gets its `stored` value instead of the typed one.
+/// Shows a submitted form again. If a field may contain a secret, the form shows its `stored` value instead of the
+/// value that the visitor typed.
 pub(super) fn form_again(
     mut form: Form,
     kind: &Kind,

@@ -1,4 +1,4 @@
-//! The components from which pages are built. Pure.
+//! The components from which pages are built. They do no I/O.
 //!
 //! Invariant: only templates write HTML, and they escape all strings. Therefore only templates are marked `HtmlSafe`.
 

@@ -31,7 +31,7 @@ pub(super) struct Visit {
 
 impl Visit {
     pub(super) fn new(console: Console, mut parts: Parts, params: Params) -> Self {
-        // Only the session may identify the caller.
+        // Remove the headers that identify an API caller, because only the session may identify a console visitor.
         for name in [AUTHORIZATION.as_str(), ACTOR, ACTOR_BIN] {
             parts.headers.remove(name);
         }
@@ -48,7 +48,8 @@ impl Visit {
         visit
     }
 
-    /// Sets the fields of the request. They name the tenant if the path does not.
+    /// Sets the request's form or query fields, and determines the tenant. The tenant comes from the URL path, or
+    /// otherwise from the field `tenant`.
     pub(super) fn set_params(&mut self, params: Params) {
         let path = self.parts.uri.path().strip_prefix("/console/t/");
         let named = path.and_then(|rest| rest.split('/').next());
@@ -57,8 +58,8 @@ impl Visit {
         self.params = params;
     }
 
-    /// Calls the API for the page's tenant. After a change, the URL's `applied` parameter is the consistency token that
-    /// reads must satisfy.
+    /// Calls the API for the page's tenant. If the URL has an `applied` parameter, as it does after a change, reads use
+    /// it as their consistency token so that they include the change.
     pub(super) async fn call<C: Call>(&self, request: C) -> Result<C::Answer, Status> {
         self.call_with(request, String::new()).await
     }

@@ -4,7 +4,7 @@ import { remember } from "./dom.js";
 import { ask } from "./refresh.js";
 
 export function startControls() {
-  // Remove the confirmation from the URL, so that a shared link does not show it.
+  // Remove the parameters that show a success message from the URL, so that a shared link does not show the message.
   remember({ done: "", applied: "" });
   let usesPointer = false;
   for (const type of ["pointerdown", "keydown"]) {
@@ -13,7 +13,8 @@ export function startControls() {
     });
   }
   document.addEventListener("change", ({ target }) => {
-    // Arrow keys fire a change for every option that they pass, so keyboard users submit with the button.
+    // Submit a filter automatically only if it was changed with a pointer. Arrow keys fire a change event for every
+    // option that they pass, so keyboard users submit with the button.
     if (usesPointer && target instanceof HTMLSelectElement && target.closest(".filters")) target.form?.requestSubmit();
   });
   document.addEventListener("click", (event) => {
@@ -36,7 +37,8 @@ export function startControls() {
 }
 
 /**
- * Copies the content at a link's URL, or the text before a button. Without a clipboard, it opens or selects that text.
+ * Copies text to the clipboard: the content at the URL if `control` is a link, or otherwise the text of the element
+ * before `control`. If the clipboard is unavailable, opens the link or selects the text instead.
  * @param {Element} control
  */
 async function copy(control) {

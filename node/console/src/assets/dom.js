@@ -14,14 +14,15 @@ export function one(selector, type, within = document) {
 }
 
 /**
- * Updates a node to match another. Unchanged nodes are kept, which preserves focus, selection and expanded sections.
+ * Updates the DOM node `shown` to match `fresh`. Unchanged nodes are kept, which preserves focus, selection and
+ * expanded sections.
  * @param {ChildNode} shown
  * @param {ChildNode} fresh
  */
 export function update(shown, fresh) {
   if (shown.isEqualNode(fresh)) return;
   const alike = shown instanceof Element && fresh instanceof Element && shown.tagName === fresh.tagName;
-  // A button that does something else now must not keep the focus.
+  // Replace a changed button instead of updating it. Its action may have changed, so it must not keep the focus.
   if (!alike || shown.id !== fresh.id || shown.tagName === "BUTTON") {
     shown.replaceWith(fresh);
     return;

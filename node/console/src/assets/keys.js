@@ -30,7 +30,10 @@ export function startKeys() {
   if (location.hash === "#search") search();
 }
 
-/** Focuses this page's search field, or else opens the event search unless form input or a secret would be lost. */
+/**
+ * Focuses this page's search field. If the page has no such field, opens the event search, unless leaving the page
+ * would lose form input or a displayed secret.
+ */
 function search() {
   const field = document.querySelector("input[type=search]");
   const events = document.querySelector("nav a[href$='/events']");

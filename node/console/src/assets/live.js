@@ -1,4 +1,5 @@
-// Updates the live list. New rows are held back while it is paused, scrolled or in use, so that it does not shift.
+// Updates the list on the live page. New rows are held back while the list is paused, scrolled or in use, so that the
+// visible rows do not shift.
 
 import { one, remember, update } from "./dom.js";
 import { load, repeat } from "./refresh.js";

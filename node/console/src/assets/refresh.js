@@ -6,7 +6,7 @@ import { localize } from "./times.js";
 const ANSWER_WITHIN_MS = 30_000;
 
 /**
- * Sends a request to the node. If the session has ended, reloads the page so that the user sees this.
+ * Sends a request to the node. If the session has ended, reloads the page, which then tells the user.
  * @param {string} url
  */
 export async function ask(url) {
@@ -47,7 +47,7 @@ export function repeat(pauseMs, task) {
   setTimeout(turn, pauseMs);
 }
 
-/** Refreshes the element marked `data-refresh` until the node renders it without that attribute. */
+/** Periodically reloads the element marked `data-refresh`, until the server renders it without that attribute. */
 export function startRefresh() {
   repeat(1500, async () => {
     const shown = document.querySelector("[data-refresh]");

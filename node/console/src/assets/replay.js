@@ -1,4 +1,5 @@
-// The histogram of the replay page. The fields "From" and "Until" store the selection, and dragging only sets them.
+// Draws the histogram of the replay page. The selected range is stored in the form fields "From" and "Until". Dragging
+// over the histogram only sets those fields.
 
 import { one, remember } from "./dom.js";
 import { ask } from "./refresh.js";
@@ -50,7 +51,7 @@ class Replay {
     this.form.addEventListener("change", () => this.share());
   }
 
-  /** Sums the pages of counts, and redraws after each one. Starting another count cancels this one. */
+  /** Fetches and sums the delivery counts page by page, and redraws after each page. A new call cancels this one. */
   async count() {
     const parts = this.bars.map(() => ({ delivered: 0, failed: 0, replayed: 0 }));
     [this.parts, this.pending] = [parts, "Counting…"];

@@ -25,7 +25,7 @@ struct Catalogue {
 
 pub(super) async fn list(visit: &Visit) -> Outcome {
     let mut kinds = visit.call(ListKindsRequest {}).await?.kinds;
-    // Webhooks come first, because most users want one.
+    // List the webhook types first, because most users want a webhook.
     kinds.sort_by_key(|kind| {
         (
             kind.family != "webhooks",
@@ -89,7 +89,8 @@ fn form(visit: &Visit, kind: &Kind) -> Form {
             .hint("The destination's ID: up to 128 letters, digits and the characters `-`, `_` and `.`"),
     );
     main.push(route::pattern());
-    // Show all fields of a short credential, because most servers need a password even though it is optional.
+    // Optional credential fields are normally collapsed. If there are only a few, show them all, because most servers
+    // need a password even though the field is optional.
     let is_short = kind.credential.len() <= 3;
     let (credential, optional) = kind_fields::draw("credential", &kind.credential)
         .into_iter()
@@ -149,7 +150,8 @@ async fn create(visit: &Visit, kind: &Kind) -> Outcome {
     };
     let made = visit.call(request).await?;
     let id = made.destination.unwrap_or_default().destination;
-    // The secret is shown only once, so this page must be shown even if the route is rejected.
+    // The next page is the only one that shows the generated secret. If the route cannot be created, report that on the
+    // page instead of returning an error.
     let routed = if pattern.is_empty() {
         "Add a route so that this destination receives events.".to_owned()
     } else {

@@ -35,7 +35,8 @@ pub(super) async fn edit(visit: &Visit, id: &str) -> Outcome {
     typed_secrets::form_again(form, &kind, values, &stored, refusal)
 }
 
-/// Returns the credential's fields, without a signing secret: it is never sent, and only a rotation changes it.
+/// Returns the credential fields that the edit form shows. A webhook's signing secret is excluded, because it is never
+/// sent to the receiver and can only be changed by a rotation.
 fn sent_fields(kind: &Kind) -> Vec<KindField> {
     let signs = |field: &KindField| kind.family == "webhooks" && field.name == "secret";
     kind.credential

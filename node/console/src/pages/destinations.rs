@@ -28,7 +28,7 @@ const COLUMNS: &[(&str, &str)] = &[
 /// The largest page size that the API allows.
 const PAGE_SIZE: u32 = 1000;
 
-/// Returns the first page of destinations, which filters and totals are based on.
+/// Returns the tenant's first 1,000 destinations. Pages use them for the destination filter and for totals.
 pub(super) async fn first(visit: &Visit) -> Result<ListDestinationsResponse, Status> {
     visit
         .call(ListDestinationsRequest {
@@ -71,7 +71,8 @@ pub(super) async fn list(visit: &Visit) -> Outcome {
             ..window.request()
         })
         .await;
-    // The API rejects a query for more than 10,000 rows. The list is still useful without its charts.
+    // Ignore errors, such as when the statistics would exceed the API's limit of 10,000 rows. The list is still useful
+    // without its charts.
     let stats = stats.map(|stats| stats.rows).unwrap_or_default();
     let groups = stats.chunk_by(|one, other| one.destination == other.destination);
     let stats: BTreeMap<_, _> = groups
@@ -108,7 +109,7 @@ pub(super) async fn list(visit: &Visit) -> Outcome {
     .show()
 }
 
-/// Draws delivered and failed attempts.
+/// Draws a bar chart of the delivered and failed attempts over time.
 pub(super) fn outcomes(window: Window, rows: &[StatsRow]) -> Bars {
     let sum = |of: fn(&StatsRow) -> u64| words::number(rows.iter().map(of).sum());
     let label = format!(

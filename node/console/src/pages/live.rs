@@ -196,8 +196,8 @@ async fn table(visit: &Visit, found: &ListAttemptsResponse) -> Result<Rows, Stat
     })
 }
 
-/// Looks up the event types, which attempts do not include. One call for the newest events finds most of them, and the
-/// rest are fetched individually.
+/// Returns the event type for each attempt's event ID, because attempts do not include the type. Listing the newest
+/// events finds most types in one call. The remaining events are fetched individually.
 async fn event_types(visit: &Visit, attempts: &[Attempt]) -> Result<BTreeMap<String, String>, Status> {
     let newest = visit.call(ListEventsRequest::default()).await?.events;
     let mut types: BTreeMap<_, _> = newest
@@ -216,7 +216,7 @@ async fn event_types(visit: &Visit, attempts: &[Attempt]) -> Result<BTreeMap<Str
             .await
         {
             Ok(found) => types.extend(found.event.map(|event| (event.event, event.event_type))),
-            // Attempts are kept for longer than events.
+            // The event may already be deleted, because attempts can be kept for longer than events.
             Err(error) if error.code() == Code::NotFound => {}
             Err(error) => return Err(error),
         }

@@ -26,7 +26,7 @@ struct Replay<'a> {
     since_micros: i64,
     until_micros: i64,
     earlier: String,
-    /// The URL of the next time range. Empty if this one ends now.
+    /// The URL of the page for the following time range. It is empty if the current range ends now.
     later: String,
     bars: u32,
     jobs: Table,

@@ -1,7 +1,8 @@
-//! Reconstructs the request that an attempt sent from the event, the transform's result and the destination. Pure.
+//! Reconstructs the request that an attempt sent, using the event, the transform's result and the destination. The
+//! functions are pure.
 //!
-//! Signatures and secret headers are not recorded. The URL and other headers come from the destination's current
-//! settings.
+//! Signatures and secret headers are not recorded, so they are missing. The URL and the other headers come from the
+//! destination's current settings.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +14,8 @@ use crate::view::words;
 
 /// A reconstructed request.
 pub(super) struct Sent<'a> {
-    /// The method and URL. They are set only for a webhook, because only its request body is the payload itself.
+    /// The HTTP method and URL. They are set only for webhooks, because other destination types do not send the payload
+    /// itself as the request body.
     pub(super) target: Option<(String, String)>,
     pub(super) headers: Vec<(String, String)>,
     /// The payload, or why it cannot be shown.
@@ -97,7 +99,8 @@ pub(super) fn payload(event: &Event) -> Result<&[u8], String> {
     }
 }
 
-/// Returns the text that replaces content which only the tenant's identity can decrypt.
+/// Returns the text that is shown instead of encrypted content. It gives the command that decrypts the content with the
+/// tenant's private key.
 pub(super) fn sealed(verb: &str, event: &Event) -> String {
     format!(
         "This content is sealed (encrypted). To decrypt it, run:\n{}",

@@ -1,4 +1,5 @@
-//! Converts an event's explanation into a timeline: past steps in order, followed by upcoming ones. Pure.
+//! Converts an event's explanation into a timeline, which lists the past steps in order and then the upcoming steps.
+//! The functions are pure.
 
 use prost_types::Timestamp;
 use pushrail_api::v1::next_step::Step;
@@ -12,7 +13,8 @@ use crate::view::words;
 
 /// The maximum number of payload bytes that are shown with each attempt.
 const BODY_BYTES_MAX: usize = 2048;
-/// If an event has at most this many deliveries, the last request and response of each are expanded.
+/// If an event has at most this many deliveries, the page initially expands the request and response of each delivery's
+/// last attempt.
 const UNFOLDED_MAX: usize = 4;
 
 /// One entry of the timeline.
@@ -22,15 +24,15 @@ pub(super) struct Stop {
     pub(super) is_ahead: bool,
     pub(super) state: State,
     pub(super) lines: Vec<String>,
-    /// Routes whose pattern does not match.
+    /// One line for each route whose pattern does not match the event's type.
     pub(super) other_routes: Vec<String>,
     pub(super) attempt: String,
     pub(super) exchange: Option<Exchange>,
     pub(super) is_unfolded: bool,
     pub(super) has_curl: bool,
-    /// The delivery that can be retried immediately.
+    /// The ID of the delivery, if this entry offers to retry it immediately. Otherwise empty.
     pub(super) retry: String,
-    /// The destination to which a dead letter can be replayed.
+    /// The ID of the destination, if this entry is a dead letter that can be replayed. Otherwise empty.
     pub(super) replay: String,
 }
 

@@ -63,7 +63,8 @@ impl Window {
         }
     }
 
-    /// Draws a bar for each row. `values` returns the bar's normal part and its failed part.
+    /// Draws a bar for each row of statistics. `values` returns the two stacked parts of a row's bar: the normal value,
+    /// and the value that is drawn as failed.
     pub(crate) fn bars(self, label: String, rows: &[StatsRow], values: fn(&StatsRow) -> (u64, u64)) -> Bars {
         let peak = rows
             .iter()

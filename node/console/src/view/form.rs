@@ -27,7 +27,7 @@ pub(crate) struct Form {
     pub(crate) back: String,
     /// The label of a button that tests the values without saving them. It sends the field `try`.
     pub(crate) trial: &'static str,
-    /// The result of that test.
+    /// The result of testing the values with the `trial` button.
     pub(crate) tried: String,
     /// The label of a button that deletes the object, and a warning about the effects. It sends the field `remove`.
     pub(crate) removal: Option<(String, &'static str)>,
@@ -95,7 +95,8 @@ impl Form {
                 .unwrap_or_default();
             wrong.extend(own.map(|_| field.label.clone()));
         }
-        // The error's own message is shown only if a violation has no field: it may name a secret header.
+        // Check whether every invalid field is on the form. If so, the API's error message is not shown, because it may
+        // name a secret header.
         let fields = || self.sections.iter().flat_map(|section| &section.fields);
         let are_all_shown = violations
             .iter()
@@ -131,7 +132,8 @@ impl Form {
 #[derive(Default, Template)]
 #[template(path = "console/parts/field.html")]
 pub(crate) struct Field {
-    /// The field's name in the API's errors.
+    /// The field's name in the form. It equals the field's path in API errors, so that an error can be shown next to
+    /// its field.
     name: String,
     pub(crate) label: String,
     control: Control,
@@ -149,7 +151,8 @@ impl HtmlSafe for Field {}
 pub(crate) enum Control {
     #[default]
     Line,
-    /// A secret that browsers do not autofill, so that a saved API key never becomes a credential.
+    /// A secret that browsers must not autofill. Otherwise a browser could insert the user's saved API key as a
+    /// destination's credential.
     Secret,
     /// The API key, which browsers may remember.
     Key,
@@ -168,7 +171,7 @@ impl Field {
         }
     }
 
-    /// Returns whether a path in an error is this field or a part of it.
+    /// Returns whether `path`, the field path in an API error, refers to this field or to one of its subfields.
     fn covers(&self, path: &str) -> bool {
         let rest = path.strip_prefix(&self.name);
         rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
@@ -181,7 +184,7 @@ impl Field {
         }
     }
 
-    /// Explains the field. Text between backticks is shown as code.
+    /// Sets the help text of the field. Text between backticks is shown as code.
     pub(crate) fn hint(self, hint: &str) -> Self {
         Self {
             hint: hint.to_owned(),
@@ -189,7 +192,7 @@ impl Field {
         }
     }
 
-    /// Shows the default that applies while the field is empty.
+    /// Sets the placeholder, which shows the default that applies while the field is empty.
     pub(crate) fn placeholder(self, placeholder: &str) -> Self {
         Self {
             placeholder: placeholder.to_owned(),

@@ -9,7 +9,8 @@ use pushrail_api::v1::{Attempt, Destination, DestinationState, HealthStatus, ver
 
 use crate::view::words;
 
-/// The maximum number of dots in a track, which is the number of attempts under the default retry policy.
+/// The maximum number of dots in a `Track`, which shows one dot per attempt. It equals the number of attempts under the
+/// default retry policy.
 const STOPS_MAX: u32 = 11;
 
 /// A time in UTC, which `times.js` converts to the user's time zone.

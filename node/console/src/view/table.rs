@@ -123,7 +123,8 @@ impl Filters {
         }
     }
 
-    /// Adds a drop-down list of values and their labels. If the URL has a value that is not listed, it is added.
+    /// Adds a drop-down list, whose `options` are values and their labels. If the URL selects a value that is not among
+    /// them, that value is added as an option.
     pub(crate) fn select<'a>(
         mut self,
         name: &'static str,

@@ -33,7 +33,8 @@ pub(crate) fn of(kind: &str) -> &str {
 mod tests {
     use super::*;
 
-    // This crate does not depend on the adapters. Their tests ensure that each type has a page named after its ID.
+    // This crate cannot list the destination types, because it does not depend on the adapters. The test lists the
+    // files in `adapters/pages` instead, which has one page for each type, named after the type's ID.
     #[test]
     fn every_destination_type_has_a_display_name() {
         let pages = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../adapters/pages")).unwrap();

@@ -78,7 +78,8 @@ pub(crate) fn sentence(text: &str) -> String {
     format!("{}.", capital(text.trim_end_matches('.')))
 }
 
-/// Returns the start of a body as text. Control characters and those that change the text direction are escaped.
+/// Returns the first `bytes_max` bytes of a body as text. Escapes control characters, and characters that change the
+/// direction of text.
 pub(crate) fn body(body: &[u8], bytes_max: usize) -> String {
     let mut text = String::new();
     for letter in String::from_utf8_lossy(body.get(..bytes_max).unwrap_or(body)).chars() {
