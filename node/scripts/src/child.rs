@@ -17,13 +17,14 @@ use super::failure::{Failure, ScriptError};
 use super::limits::{REPLY_BYTES_MAX, REPLY_TIMEOUT};
 use super::messages::{Reply, Request, frame};
 
-/// This first argument makes the binary a child that runs scripts.
+/// If the binary is started with this first argument, it acts as a child process that runs scripts.
 pub const WORKER_ARGUMENT: &str = "run-scripts";
 
-/// The timeout for a start or a retry, when a slow reply probably means that the machine is busy.
+/// The timeout for starting a child, and for a retried script. It is long because a slow reply in these cases probably
+/// means that the machine is busy.
 const LONG_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Owns a confined child, and kills it when dropped.
+/// The handle of a confined child process that runs scripts. Dropping the handle kills the process.
 pub(crate) struct Child {
     process: tokio::process::Child,
     requests: ChildStdin,
@@ -37,7 +38,8 @@ impl Child {
             .arg0("pushrail")
             .arg(WORKER_ARGUMENT)
             .env_clear()
-            // Ctrl-C must not reach the child while the node still drains its work.
+            // Give the child its own process group, so that Ctrl-C does not kill it while the node is still finishing
+            // its work.
             .process_group(0)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -78,7 +80,8 @@ impl Child {
                 Err(ScriptError::Unavailable("the script process was killed".into()))
             }
             Ok(_) => Err(Failure::new("the script crashed the JavaScript engine").into()),
-            // The child's watchdog reports a script that computes too long, so silence is not the script's fault.
+            // A timeout is not blamed on the script. If a script had run too long, the child's watchdog would have
+            // replied with an error.
             Err(_) => Err(ScriptError::Unavailable(
                 "the script process did not respond".into(),
             )),
@@ -95,7 +98,8 @@ impl Child {
         Reply::decode(bytes.as_slice()).map_err(io::Error::other)
     }
 
-    /// Distinguishes an external signal, such as a service manager's, from a crash.
+    /// Returns whether the child was killed by an external signal, for example from a service manager, and did not
+    /// crash.
     async fn was_killed(&mut self) -> bool {
         let Ok(Ok(status)) = timeout(REPLY_TIMEOUT, self.process.wait()).await else {
             return false;

@@ -27,7 +27,8 @@ const ALLOWED: &[libc::c_long] = &[
     libc::SYS_nanosleep,
     libc::SYS_restart_syscall,
     libc::SYS_getrandom,
-    // Rust's handler of SIGSEGV restores the default action and returns; without these a crash would loop.
+    // Rust's SIGSEGV handler restores the default action and then returns, which needs these two calls. Without them, a
+    // crashing process would loop instead of exiting.
     libc::SYS_rt_sigaction,
     libc::SYS_rt_sigreturn,
     libc::SYS_exit,
@@ -69,7 +70,8 @@ fn allow_list(replies: RawFd) -> Result<BpfProgram, seccompiler::BackendError> {
         SeccompCondition::new(index, SeccompCmpArgLen::Dword, operator, bits(value))
     };
     let not_executable = argument(2, MaskedEq(bits(libc::PROT_EXEC)), 0)?;
-    // A mapping of a file would read an inherited descriptor; the other kinds would evade the limit of memory.
+    // Allow only private, anonymous mappings. Mapping a file could read an inherited file descriptor, and shared or
+    // stack-like mappings would not count towards the memory limit.
     let kinds = libc::MAP_ANONYMOUS | libc::MAP_SHARED | libc::MAP_GROWSDOWN;
     let private_memory = argument(3, MaskedEq(bits(kinds)), libc::MAP_ANONYMOUS)?;
     let mut rules: BTreeMap<_, _> = ALLOWED.iter().map(|&call| (call, Vec::new())).collect();
@@ -82,7 +84,8 @@ fn allow_list(replies: RawFd) -> Result<BpfProgram, seccompiler::BackendError> {
     ] {
         rules.insert(call, vec![SeccompRule::new(conditions)?]);
     }
-    // Other calls fail instead of killing the process. The C library looks for time zone files, and falls back to UTC.
+    // All other system calls fail with `EPERM` instead of killing the process. This is needed because the C library
+    // tries to open time zone files, and falls back to UTC if that fails.
     let refuse = SeccompAction::Errno(libc::EPERM.cast_unsigned());
     SeccompFilter::new(
         rules,

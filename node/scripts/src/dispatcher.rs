@@ -1,7 +1,7 @@
-//! Queues jobs by tenant and sends them to one child process in batches. Tenants take turns.
+//! Queues script jobs by tenant and sends them to one child process in batches. Tenants take turns.
 //!
-//! A job that hits a limit or whose child dies is retried once, alone and in a fresh runtime. The callers bound the
-//! queues: each caller waits for its jobs, and the jobs of a cancelled call are dropped.
+//! A job that hits a limit or whose child dies is retried once, alone and in a fresh runtime. The queues need no size
+//! limit, because each caller waits for its jobs, and the jobs of a cancelled call are dropped.
 
 use std::collections::{HashMap, VecDeque};
 use std::path::PathBuf;
@@ -24,7 +24,8 @@ pub(crate) struct Job {
     pub event: Option<Arc<ScriptEvent>>,
 }
 
-/// Hands jobs to a task that owns the child, so that a cancelled call cannot leave half a message in a pipe.
+/// Passes jobs to a background task that owns the child process. Only that task uses the pipes, so a cancelled caller
+/// cannot leave half a message in a pipe.
 pub(crate) struct Dispatcher {
     program: PathBuf,
     calls: OnceLock<mpsc::UnboundedSender<Queue>>,
@@ -68,7 +69,8 @@ impl Dispatcher {
                 tokio::spawn(dispatch(self.program.clone(), receiver));
                 sender
             });
-            // If the task has exited, the call drops its senders, which the receivers report.
+            // Sending fails only if the background task has exited. The jobs' reply channels are then dropped, and the
+            // loop below reports an error for each job.
             drop(calls.send(call));
         }
         let mut results = Vec::with_capacity(receivers.len());
@@ -86,7 +88,8 @@ async fn dispatch(program: PathBuf, mut calls: mpsc::UnboundedReceiver<Queue>) {
     loop {
         if turns.is_empty() {
             let Some(call) = calls.recv().await else { return };
-            // Send immediately, because waiting for more calls costs publishers more than a larger batch saves.
+            // Do not wait for more calls to fill the batch. The wait would delay publishers by more than a larger batch
+            // saves.
             turns.push_back(call);
         }
         while let Ok(mut call) = calls.try_recv() {
@@ -95,7 +98,8 @@ async fn dispatch(program: PathBuf, mut calls: mpsc::UnboundedReceiver<Queue>) {
                 None => turns.push_back(call),
             }
         }
-        // Order: the tenant that had the last turn goes behind those that arrived meanwhile.
+        // Order: a tenant that has just had its turn moves to the back only now, after new calls have been queued.
+        // Tenants that arrived during its turn therefore run first.
         let mut queue = turns.pop_front().expect("a call has arrived");
         if std::mem::take(&mut queue.had_turn) {
             turns.push_back(queue);
@@ -124,7 +128,7 @@ async fn dispatch(program: PathBuf, mut calls: mpsc::UnboundedReceiver<Queue>) {
     }
 }
 
-/// Holds the jobs of one tenant for as long as it has any.
+/// The waiting jobs of one tenant. The queue is dropped once it is empty.
 #[derive(Default)]
 struct Queue {
     tenant: String,
@@ -220,7 +224,9 @@ impl Queue {
         }
     }
 
-    /// Moves the script's jobs behind the tenant's others, or fails them if it is a filter that keeps hitting limits.
+    /// Handles a job that hit a time, memory or stack limit. The job is retried once, and all waiting jobs of the same
+    /// script move to the back of the tenant's queue. If the script is a filter that keeps hitting limits, those jobs
+    /// fail instead.
     fn settle_limit(&mut self, pending: Pending, failure: Failure) {
         let source = Arc::clone(&pending.job.source);
         let count = self.limits_in_a_row.entry(Arc::clone(&source)).or_default();
@@ -265,7 +271,7 @@ struct Pending {
 
 impl Pending {
     fn finish(self, result: Result<Answer, ScriptError>) {
-        // The call may have been cancelled.
+        // Ignore a send error, which means that the caller has cancelled its call.
         drop(self.caller.send(result));
     }
 }

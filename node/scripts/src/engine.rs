@@ -21,11 +21,11 @@ use super::watchdog::within;
 
 type KeptFunction = Persistent<Function<'static>>;
 
-/// A child's state for one tenant. It must be dropped after a script hits a limit.
+/// The JavaScript state that a child process keeps for one tenant. It must be dropped after a script hits a limit.
 #[derive(Default)]
 pub(crate) struct Engine {
-    // Order: values are dropped before their runtime.
-    /// Holds the scripts by kind and source.
+    // Order: `compiled` is declared before `realm`, so that JavaScript values are dropped before their runtime.
+    /// The compiled scripts, indexed by `ScriptKind` and then keyed by source code.
     compiled: [HashMap<String, Compiled>; 2],
     source_bytes: usize,
     realm: Option<Realm>,
@@ -39,7 +39,8 @@ enum Compiled {
 }
 
 impl Engine {
-    /// Executes one run. `is_shared` is true if the next run is a filter on the same event.
+    /// Runs one script on one event, or only checks the script if there is no event. `is_shared` is true if the next
+    /// run is a filter on the same event, which can then reuse the parsed event.
     pub(crate) fn run(&mut self, request: &Request, run: &Run, is_shared: bool) -> Result<Answer, Failure> {
         let source = &request.sources[run.source as usize];
         let event = run.event.map(|index| &request.events[index as usize]);
@@ -72,12 +73,14 @@ impl Engine {
         answer
     }
 
-    /// Returns the engine unless it has grown too large to keep.
+    /// Finishes a batch that used `time` of CPU. Returns the engine for reuse, or `None` if it holds too much memory or
+    /// too many cached scripts.
     pub(crate) fn end_turn(mut self, time: Duration) -> Option<Self> {
         self.time_since_measured += time;
         if let Some(realm) = &mut self.realm {
             realm.shared_input = None;
-            // Measuring walks the heap, which costs more than a short turn.
+            // Measure memory only after enough CPU time has accumulated. Measuring walks the whole heap, which costs
+            // more than a short batch.
             if self.time_since_measured > TURN_TIME / 2 {
                 self.time_since_measured = Duration::ZERO;
                 if realm.context.runtime().memory_usage().malloc_size > IDLE_BYTES_MAX {
@@ -101,7 +104,8 @@ impl Engine {
         Ok(compiled)
     }
 
-    /// Returns the realm, with enough memory for a payload of this size.
+    /// Returns the shared JavaScript context, and creates it if necessary. Sets its memory limit for a payload of this
+    /// size.
     fn realm(&mut self, payload_bytes: usize) -> Result<&mut Realm, Failure> {
         let realm = self.realm.take().map_or_else(Realm::new, Ok)?;
         if realm.shared_input.is_none() {
@@ -114,10 +118,11 @@ impl Engine {
     }
 }
 
-/// Holds a context whose built-in objects are frozen.
+/// The long-lived JavaScript context in which a tenant's expressions run. Its built-in objects are frozen.
 struct Realm {
-    // Order: values are dropped before their runtime.
-    /// Holds the current event, frozen, while several filters read it.
+    // Order: `context` is declared last, so that JavaScript values are dropped before their runtime.
+    /// The current event as a frozen JavaScript object. It is kept so that several filters can read it without parsing
+    /// it again.
     shared_input: Option<Persistent<Object<'static>>>,
     freeze_input: KeptFunction,
     context: Context,
@@ -174,7 +179,8 @@ impl Realm {
             }
             if let Some(shared) = self.shared_input.clone() {
                 match decide(shared.restore(&ctx).expect("this runtime saved it")) {
-                    // The filter may have tried to change the event, as `sort` does. It gets a copy of its own.
+                    // The filter may have failed because it tried to modify the frozen event, as `sort` does. Run it
+                    // again below on its own, mutable copy.
                     Err(failure) if !failure.is_limit => {}
                     result => return result,
                 }

@@ -12,24 +12,25 @@ pub enum ScriptError {
     /// The script is at fault.
     #[error("{what}{}{message}", if .message.is_empty() { "" } else { ": " })]
     Failed {
-        /// Names the position or the limit, and never holds payload data.
+        /// Describes the failure, such as its position in the script or the limit that was hit. It never contains
+        /// payload data.
         what: String,
-        /// Holds what the script threw, in one short line. It may be empty, and may hold payload data.
+        /// The exception that the script threw, as one short line. It may be empty, and may contain payload data.
         message: String,
     },
-    /// The node is at fault, and the caller tries again later.
+    /// The node cannot run scripts at the moment. The script is not at fault, so the caller should retry later.
     #[error("scripts cannot run on this node: {0}")]
     Unavailable(String),
 }
 
-/// Carries a script's fault from the child to the node.
+/// A script's failure, as the child process sends it to the node.
 #[derive(Clone, prost::Message)]
 pub(crate) struct Failure {
     #[prost(string, tag = "1")]
     pub what: String,
     #[prost(string, tag = "2")]
     pub message: String,
-    /// The run hit a limit, so it may succeed in a fresh runtime.
+    /// Whether the script hit a time, memory or stack limit. If so, a retry in a fresh runtime may succeed.
     #[prost(bool, tag = "3")]
     pub is_limit: bool,
 }

@@ -1,13 +1,14 @@
-// Freezes every built-in object, so that an expression can leave nothing behind in a context that is kept.
-// Evaluates to a function that freezes a parsed event. A new version of QuickJS may add to `hidden`.
+// Freezes every built-in object, so that an expression cannot store state for later runs in the shared context. This
+// script evaluates to a function that freezes a parsed event. After upgrading QuickJS, check whether new built-ins must
+// be added to `hidden`.
 (() => {
   const { defineProperty, freeze, getOwnPropertyDescriptor, getPrototypeOf, values } = Object;
 
-  // These accessors store their values in the context, where freezing does not reach.
+  // Delete these accessors, because they store their values inside the engine, so freezing would not protect them.
   delete Error.prepareStackTrace;
   delete Error.stackTraceLimit;
 
-  // No global name leads to the prototypes of these values.
+  // The prototypes of these values cannot be reached from any global name, so list the values to get them frozen too.
   const hidden = [
     function* () {},
     async function () {},
@@ -26,7 +27,8 @@
   ];
   const reachable = new Set([globalThis, hidden]);
 
-  // A frozen prototype would forbid `counts.constructor = 1` and `error.name = "X"`. A setter allows them again.
+  // Freezing a prototype also forbids assignments that shadow its properties, such as `counts.constructor = 1` or
+  // `error.name = "X"`. Replace each such property with an accessor whose setter defines it on the object itself.
   const errors = Object.getOwnPropertyNames(globalThis).filter((name) => name.endsWith("Error"));
   for (const name of ["Object", ...errors]) {
     const { prototype } = globalThis[name];

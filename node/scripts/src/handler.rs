@@ -1,5 +1,5 @@
-//! Runs a program that defines `handler(webhook)`, as written for Svix.
-//! Invariant: each event gets a new runtime, so a program may change its globals and prototypes freely.
+//! Runs a transform that is a program and defines `handler(webhook)`. This is the form that the webhook service Svix
+//! uses. Invariant: each event gets a new runtime, so a program may change its globals and prototypes freely.
 
 use rquickjs::{Coerced, Ctx, Function, Object, Value};
 
@@ -107,7 +107,8 @@ fn read_head(returned: &Object<'_>, target: &Target, mut output: Output) -> Resu
             output
                 .headers
                 .insert(name.to_string()?.to_ascii_lowercase(), to_text(value)?);
-            // Many headers may share one large string, whose copies the engine's limit does not see.
+            // Stop copying once the headers exceed their size limit, which `validate` then reports. Many headers can
+            // share one large JavaScript string, and the engine's memory limit does not cover the copies made here.
             if output.headers.values().map(String::len).sum::<usize>() > HEAD_BYTES_MAX {
                 break;
             }

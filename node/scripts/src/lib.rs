@@ -29,17 +29,18 @@ pub use limits::SOURCE_BYTES_MAX;
 pub use messages::{Output, ScriptEvent, ScriptKind, Target};
 pub use worker::work;
 
-/// Runs scripts. Its children start on first use and end with its last clone. All its futures are cancel-safe.
+/// Runs filters and transforms in child processes. The processes start on first use, and exit when the last clone of
+/// this value is dropped. All its futures are cancel-safe.
 #[derive(Clone)]
 pub struct Scripts {
-    // Publishing waits for filters, so they share their child with nothing else.
+    // Filters have their own child process, because publishing waits for them and must not be delayed by transforms.
     filters: Arc<Dispatcher>,
     transforms: Arc<Dispatcher>,
 }
 
 impl Default for Scripts {
     fn default() -> Self {
-        // This path names the running version even after an upgrade has replaced the file.
+        // `/proc/self/exe` refers to the running binary even after an upgrade has replaced the file on disk.
         Self::with_program("/proc/self/exe")
     }
 }
@@ -69,7 +70,8 @@ impl Scripts {
             .try_for_each(|result| result.map(drop))
     }
 
-    /// Evaluates each event's filters. The results have the shape and order of `events`.
+    /// Evaluates the filters that are listed with each event. Returns one list for each event, with one result for each
+    /// of its filters, in the same order.
     pub async fn filter(
         &self,
         tenant: &str,
@@ -96,7 +98,8 @@ impl Scripts {
             .collect()
     }
 
-    /// Transforms each event. The caller must pass a changed URL through the address guard.
+    /// Runs a transform on each event. If an output has a new URL, the caller must check that the URL's address is
+    /// allowed before connecting to it.
     pub async fn transform(
         &self,
         tenant: &str,
@@ -113,7 +116,8 @@ impl Scripts {
         };
         let jobs = events.into_iter().map(job).collect();
         let answers = self.transforms.run(tenant, jobs).await;
-        // The child has validated its output, but the node does not trust the child.
+        // Validate each output again. The child has already done so, but a script could have taken control of the
+        // child.
         answers
             .into_iter()
             .map(|answer| Ok(answer?.output.unwrap_or_default().validate()?))

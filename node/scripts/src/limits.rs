@@ -1,52 +1,62 @@
-//! The limits of scripts, each with its reason.
+//! The size, time and memory limits for scripts, and the reasons for their values.
 
 use std::time::Duration;
 
 const KIB: usize = 1024;
 pub(crate) const MIB: usize = 1024 * KIB;
 
-/// Limits a script's text, which is replicated and travels with every batch.
+/// The maximum size of a script's source code. It is small because the source is replicated to all nodes, and is sent
+/// to the child process with every batch.
 pub const SOURCE_BYTES_MAX: usize = 32 * KIB;
-/// The maximum size of a transform's body, which is stored like a payload.
+/// The maximum size of the body that a transform returns. The body is stored like a payload.
 pub(crate) const BODY_BYTES_MAX: usize = MIB;
-/// Common web servers accept no more for the URL and the headers together.
+/// The maximum combined size of the URL and the headers that a transform returns. Common web servers accept no more
+/// than this.
 pub(crate) const HEAD_BYTES_MAX: usize = 16 * KIB;
-/// An error's message is stored with each dead letter.
+/// The maximum size of a script's error message, which is stored with each dead letter.
 pub(crate) const MESSAGE_BYTES_MAX: usize = 300;
 
-/// The engine must notice a recursion long before the process's stack ends.
+/// The JavaScript engine's stack limit. It is far below the process's stack size, so that the engine detects deep
+/// recursion before the process crashes.
 pub(crate) const STACK_BYTES_MAX: usize = MIB;
-/// A child keeps the runtimes of this many tenants; building one again takes milliseconds.
+/// The maximum number of tenants whose runtimes a child process keeps. Rebuilding an evicted runtime takes only
+/// milliseconds.
 pub(crate) const RUNTIMES_MAX: usize = 256;
 /// A runtime that uses more memory than this between batches is dropped, so that idle tenants stay small.
 pub(crate) const IDLE_BYTES_MAX: i64 = 2 << 20;
-/// A runtime is dropped when its cached sources exceed this size, because old versions of scripts are never reused.
+/// A runtime is dropped when its cached scripts exceed this total size. Otherwise old versions of scripts, which never
+/// run again, would accumulate.
 pub(crate) const CACHED_SOURCE_BYTES_MAX: usize = 256 * KIB;
-/// The kernel enforces this on a child in case the engine's own accounting fails.
+/// The memory limit that the kernel enforces on a child process, in case the JavaScript engine's own limit fails.
 pub(crate) const PROCESS_BYTES_MAX: u64 = 2 << 30;
 
-/// A batch of this many runs makes the cost of its round trip negligible.
+/// The maximum number of script runs in one batch. With this many, the cost of the round trip to the child process is
+/// negligible.
 pub(crate) const BATCH_RUNS_MAX: usize = 128;
-/// A request or reply is complete once it reaches this size, because the unprocessed part of a request is resent.
+/// Nothing more is added to a request or a reply once it reaches this size. Requests are kept small because the child
+/// may process only a part of a request, and the rest must be sent again.
 pub(crate) const BATCH_BYTES: usize = 256 * KIB;
-/// A reply holds a full batch and one more output at most.
+/// The maximum size of a reply from the child. It has room for `BATCH_BYTES` plus one more transform output.
 pub(crate) const REPLY_BYTES_MAX: usize = 2 * MIB;
-/// A tenant's turn ends once its scripts have used this much CPU time.
+/// The child ends a tenant's batch once it has used this much CPU time, so that other tenants get their turn.
 pub(crate) const TURN_TIME: Duration = Duration::from_millis(20);
-/// An unresponsive child is replaced after this time, which leaves a publisher time for the retry.
+/// A child that does not reply within this time is replaced. The timeout is short enough that the script can be retried
+/// while the publisher is still waiting.
 pub(crate) const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
-/// After a filter hits a limit on this many consecutive events, the waiting events fail, so that publishing can
-/// respond.
+/// If a filter hits a limit on this many consecutive events, it fails for all waiting events without being run. This
+/// lets the publish call return in time.
 pub(crate) const LIMITS_IN_A_ROW_MAX: usize = 8;
-/// Building a runtime and parsing a payload are not the script's work, and have this CPU time of their own.
+/// The CPU time allowed for creating a runtime and parsing a payload. This work does not count towards the script's own
+/// time limit.
 pub(crate) const SETUP_TIME: Duration = Duration::from_secs(2);
 
-/// Returns a run's CPU time: 50 ms, and as much again for each 256 KiB of payload.
+/// Returns the CPU time limit of one script run: 50 ms, plus 50 ms for each full 256 KiB of payload.
 pub(crate) fn cpu_time_max(payload_bytes: usize) -> Duration {
     Duration::from_millis(50 * (1 + payload_bytes / (256 * KIB)) as u64)
 }
 
-/// Returns a run's memory. Parsed JSON of small objects takes dozens of times the size of its text.
+/// Returns the memory limit of one script run. It grows with the payload, because parsed JSON with many small objects
+/// takes dozens of times the size of its text.
 pub(crate) fn memory_bytes_max(payload_bytes: usize) -> usize {
     16 * MIB + 64 * payload_bytes
 }

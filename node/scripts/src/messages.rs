@@ -18,25 +18,25 @@ pub enum ScriptKind {
     Transform = 1,
 }
 
-/// Holds what a script sees of an event.
+/// The fields of an event that a script can read.
 #[derive(Clone, Message)]
 pub struct ScriptEvent {
-    /// Identifies the event; it is empty in filters.
+    /// The event's ID. It is empty in filters.
     #[prost(string, tag = "1")]
     pub id: String,
-    /// Scripts see this as `type`.
+    /// The event's type, which scripts see as `type`.
     #[prost(string, tag = "2")]
     pub event_type: String,
-    /// Names the payload's media type.
+    /// The payload's content type.
     #[prost(string, tag = "3")]
     pub content_type: String,
-    /// Scripts see this as `data`: parsed if it is JSON, otherwise as text.
+    /// The payload, which scripts see as `data`. It is parsed if it is JSON, and is otherwise passed as a string.
     #[prost(bytes = "bytes", tag = "4")]
     pub payload: Bytes,
-    /// Holds the publisher's attributes.
+    /// The attributes that the publisher set on the event.
     #[prost(btree_map = "string, string", tag = "5")]
     pub attributes: BTreeMap<String, String>,
-    /// Gives the event's time in RFC 3339.
+    /// The event's time in RFC 3339 format.
     #[prost(string, tag = "6")]
     pub time: String,
 }
@@ -44,33 +44,33 @@ pub struct ScriptEvent {
 /// The URL and method of a destination. They are empty for types other than webhooks.
 #[derive(Clone, PartialEq, Message)]
 pub struct Target {
-    /// Holds the destination's URL.
+    /// The destination's URL.
     #[prost(string, tag = "1")]
     pub url: String,
-    /// Holds the destination's HTTP method.
+    /// The destination's HTTP method.
     #[prost(string, tag = "2")]
     pub method: String,
 }
 
-/// Holds what a transform returned.
+/// The result of a transform.
 #[derive(Clone, PartialEq, Message)]
 pub struct Output {
-    /// Replaces the payload.
+    /// The body to send instead of the event's payload.
     #[prost(bytes = "bytes", tag = "1")]
     pub body: Bytes,
-    /// Names the body's media type.
+    /// The content type of `body`.
     #[prost(string, tag = "2")]
     pub content_type: String,
-    /// Replaces the target's URL, unless it is empty.
+    /// The URL to use instead of the destination's URL. Empty if the transform did not change it.
     #[prost(string, tag = "3")]
     pub url: String,
-    /// Replaces the target's method, unless it is empty.
+    /// The HTTP method to use instead of the destination's method. Empty if the transform did not change it.
     #[prost(string, tag = "4")]
     pub method: String,
-    /// Holds further headers by their names in lower case, without `content-type`.
+    /// Additional HTTP headers, keyed by lowercase name. `content-type` is stored in `content_type` instead.
     #[prost(btree_map = "string, string", tag = "5")]
     pub headers: BTreeMap<String, String>,
-    /// The transform cancelled the delivery; all other fields are empty.
+    /// Whether the transform cancelled the delivery. If so, all other fields are empty.
     #[prost(bool, tag = "6")]
     pub cancel: bool,
 }
@@ -116,12 +116,12 @@ impl Output {
     }
 }
 
-/// Holds one tenant's batch. Runs on the same event are adjacent.
+/// A batch of script runs for one tenant, which the node sends to the child. Runs on the same event are adjacent.
 #[derive(Message)]
 pub(crate) struct Request {
     #[prost(string, tag = "1")]
     pub tenant: String,
-    /// The tenant's runtime is dropped first.
+    /// If true, the child discards the tenant's JavaScript runtime and runs this request in a new runtime.
     #[prost(bool, tag = "2")]
     pub fresh: bool,
     #[prost(string, repeated, tag = "3")]
@@ -132,7 +132,8 @@ pub(crate) struct Request {
     pub runs: Vec<Run>,
 }
 
-/// Names a source and an event of the request by index. A run without an event only checks the source.
+/// One run of a script. `source` and `event` are indexes into the request's `sources` and `events`. A run without an
+/// event only checks that the script is valid.
 #[derive(Message)]
 pub(crate) struct Run {
     #[prost(enumeration = "ScriptKind", tag = "1")]
@@ -145,17 +146,18 @@ pub(crate) struct Run {
     pub target: Target,
 }
 
-/// The results of the first runs of a request, at least one. A new child sends an empty reply once it is confined.
+/// The child's reply to a request. It has the results of the first one or more runs, and the node sends the remaining
+/// runs again. A new child also sends an empty reply, to signal that it has confined itself.
 #[derive(Message)]
 pub(crate) struct Reply {
     #[prost(message, repeated, tag = "1")]
     pub answers: Vec<Answer>,
-    /// The child exits after this reply, for this reason.
+    /// If set, the child exits after sending this reply, and the value explains why.
     #[prost(string, optional, tag = "2")]
     pub exit_reason: Option<String>,
 }
 
-/// Holds the result of one run.
+/// The result of one script run.
 #[derive(Message)]
 pub(crate) struct Answer {
     #[prost(bool, tag = "1")]
@@ -175,7 +177,7 @@ impl From<Failure> for Answer {
     }
 }
 
-/// Encodes a message after its length.
+/// Encodes a message with a four-byte, big-endian length prefix.
 pub(crate) fn frame(message: &impl Message) -> Vec<u8> {
     let length = message.encoded_len();
     let mut frame = Vec::with_capacity(4 + length);

@@ -12,18 +12,21 @@ use super::watchdog;
 /// The name of the customer's script in stack traces.
 const FILE_NAME: &str = "<script>";
 
-/// Drops the console's output, writes a `BigInt` as a JSON number, and removes precise clocks and finalizers.
+/// JavaScript that runs in every new context. It discards `console` output, makes `JSON.stringify` write a `BigInt` as
+/// a number, and removes the globals that provide precise clocks or finalizers.
 const PRELUDE: &str = "
     globalThis.console = new Proxy({}, { get: () => () => {} });
     Object.defineProperty(BigInt.prototype, 'toJSON', { writable: true, value() { return JSON.rawJSON(`${this}`) } });
     for (const name of ['Atomics', 'FinalizationRegistry', 'SharedArrayBuffer', 'WeakRef', 'performance'])
         delete globalThis[name];";
 
-/// Parses JSON, and returns a `BigInt` for each integer that a number might round.
+/// A JavaScript function that parses JSON without rounding. It returns a `BigInt` for each integer that is too large
+/// for a `Number`.
 const PARSE_EXACTLY: &str = r"text => JSON.parse(text, (key, value, { source }) =>
     typeof value === 'number' && !Number.isSafeInteger(value) && /^-?\d+$/.test(source) ? BigInt(source) : value)";
 
-/// The reason why a step in the engine stopped. An exception is still pending in its context.
+/// The reason why an operation in the JavaScript engine failed. If it threw an exception, the exception has not yet
+/// been taken from the context.
 pub(crate) enum Stop {
     Engine(rquickjs::Error),
     Refused(&'static str),
@@ -46,7 +49,8 @@ pub(crate) fn new_context(payload_bytes: usize) -> Result<Context, Failure> {
     Ok(context)
 }
 
-/// Evaluates a customer's text. Invariant: that text begins on line 2, which [`position`] relies on.
+/// Evaluates the customer's code `text`, wrapped between `before` and `after`. Invariant: `text` begins on line 2 of
+/// the evaluated source, which [`position`] relies on.
 pub(crate) fn evaluate<'js>(
     ctx: &Ctx<'js>,
     before: &str,
@@ -59,7 +63,8 @@ pub(crate) fn evaluate<'js>(
     ctx.eval_with_options(format!("{before}\n{text}\n{after}"), options)
 }
 
-/// Runs a step and then the promise jobs that it left, so that none runs during another event.
+/// Runs `step`, and converts any error to a `Failure`. Then runs all pending promise callbacks, so that none of them
+/// can run later, during another event.
 pub(crate) fn attempt<T>(
     ctx: &Ctx<'_>,
     source: &str,
@@ -89,15 +94,17 @@ pub(crate) fn resolve(value: Value<'_>) -> Result<Value<'_>, Stop> {
         .ok_or(Stop::Refused("the script's promise never settles"))??)
 }
 
-/// Jobs remain only once the time is up, and then the runtime is dropped.
+/// Runs all pending promise callbacks. It stops early only if the time limit has passed, in which case the runtime is
+/// dropped along with the remaining callbacks.
 fn run_jobs(ctx: &Ctx<'_>) {
     while ctx.drain_jobs().is_err() && !watchdog::is_expired() {}
 }
 
-/// Turns a thrown value into a failure. This may run the script's getters, so it counts as the script's time.
+/// Converts a thrown JavaScript value to a `Failure`. Reading the value may run getters that the script defined, so
+/// this function counts towards the script's time limit.
 pub(crate) fn describe(thrown: &Value<'_>, source: &str) -> Failure {
     let message = to_text(thrown.clone()).unwrap_or_default();
-    // The engine throws null when it has no memory left for an error.
+    // QuickJS throws null if it has too little memory left to create an error object.
     if thrown.is_null() || message.starts_with("InternalError: out of memory") {
         return Failure::out_of_memory();
     }
@@ -108,7 +115,8 @@ pub(crate) fn describe(thrown: &Value<'_>, source: &str) -> Failure {
     Failure::new(what.as_deref().unwrap_or("the script threw an exception")).with_message(&message)
 }
 
-/// Returns an error's line and column within `source`. The engine counts bytes; people count characters.
+/// Returns an error's line and column within `source`. The engine reports the column in bytes, which is converted to
+/// characters.
 pub(crate) fn position(thrown: &Value<'_>, source: &str) -> Option<(usize, usize)> {
     let stack: String = thrown.as_object()?.get("stack").ok()?;
     let mut numbers = stack
@@ -154,7 +162,8 @@ pub(crate) fn parse<'js>(
     Ok(Some(parsed?))
 }
 
-/// Looks for as many digits as 2^53 has, except at the start of a string or a fraction.
+/// Returns whether the JSON may contain an integer that a JavaScript number would round. It looks for 16 consecutive
+/// digits, the length of 2^53, and ignores digits that follow a quote or a decimal point.
 fn may_have_large_integer(json: &[u8]) -> bool {
     let (mut digits, mut before) = (0, b' ');
     json.iter().any(|&byte| {
@@ -172,7 +181,7 @@ pub(crate) fn payload_text<'js>(ctx: &Ctx<'js>, payload: &[u8]) -> rquickjs::Res
     Ok(rquickjs::String::from_str(ctx.clone(), &String::from_utf8_lossy(payload))?.into_value())
 }
 
-/// Converts a value as a template string does.
+/// Converts a JavaScript value to a string, as a template literal would.
 pub(crate) fn to_text(value: Value<'_>) -> rquickjs::Result<String> {
     Coerced::<rquickjs::String<'_>>::from_js(&value.ctx().clone(), value)?
         .0

@@ -12,7 +12,7 @@ use super::watchdog;
 
 /// The form of a script.
 pub(crate) enum Form<'a> {
-    /// Holds the expression without its trailing semicolon.
+    /// The script is a single expression. The value is its text, without any trailing semicolon.
     Expression(&'a str),
     Program,
 }
@@ -23,9 +23,10 @@ pub(crate) fn classify(kind: ScriptKind, source: &str) -> Result<Form<'_>, Failu
     if code.is_empty() {
         return Err(Failure::new("the script is empty"));
     }
-    // Parsing declares a program's globals, so it gets a context that is thrown away.
+    // Use a temporary context, because parsing a program declares its global variables in the context.
     new_context(0)?.with(|ctx| {
-        // A lone function is a valid expression too.
+        // A script that consists of one function would also parse as an expression, so detect that case by its first
+        // word.
         let first_word = code.split(|c: char| !c.is_alphanumeric()).next();
         let is_function = matches!(first_word, Some("function" | "async" | "handler"));
         let expression_error = match (kind, is_function) {
@@ -42,27 +43,32 @@ pub(crate) fn classify(kind: ScriptKind, source: &str) -> Result<Form<'_>, Failu
         let Err(error) = parse(&ctx, "throw 0;", source, "") else {
             return Ok(Form::Program);
         };
-        // The author probably meant the form that parsed further.
+        // The script is neither a valid expression nor a valid program. Report the error that occurs later in the
+        // source, because the author probably intended that form.
         let further = expression_error.filter(|other| position(other, source) > position(&error, source));
         Err(describe(&further.unwrap_or(error), source))
     })
 }
 
 fn find_expression<'a, 'js>(ctx: &Ctx<'js>, source: &'a str) -> Result<&'a str, Value<'js>> {
-    // No stray closing bracket matches both kinds.
+    // Parse the text both in parentheses and in square brackets. Text such as `1), (2` can escape from one kind of
+    // bracket, but no text can escape from both.
     let check = |text| {
         parse(ctx, "'use strict'; throw 0; (", text, ")")?;
         parse(ctx, "'use strict'; throw 0; [", text, "]").map(|()| text)
     };
-    // Only the parser knows whether a semicolon is part of a string or a comment.
+    // If the whole source is not an expression, try cutting it at each semicolon that may be the trailing one. Each cut
+    // must be parsed, because a semicolon may be inside a string or a comment.
     let splits = source.match_indices(';').map(|(index, _)| source.split_at(index));
-    // Each semicolon costs a pass over the source, and the engine does not check the time meanwhile.
+    // Check the time limit before each semicolon. Each one costs a pass over the source, during which the engine does
+    // not check the limit.
     let splits = splits.take_while(|_| !watchdog::is_expired());
     let mut candidates = splits.filter(|(_, rest)| skip_filler(rest).is_empty());
     check(source).or_else(|error| candidates.find_map(|(text, _)| check(text).ok()).ok_or(error))
 }
 
-/// The text is valid if evaluation gets as far as the `throw 0` in `before`.
+/// Checks the syntax of `text` without running it. `before` must contain `throw 0`, which executes first and only if
+/// the whole source parses. Any other exception is the syntax error, and is returned.
 fn parse<'js>(ctx: &Ctx<'js>, before: &str, text: &str, after: &str) -> Result<(), Value<'js>> {
     drop(evaluate(ctx, before, text, after));
     let thrown = ctx.catch();

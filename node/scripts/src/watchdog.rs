@@ -9,9 +9,11 @@ use rustix::time::{ClockId, clock_gettime};
 
 use super::failure::Failure;
 
-/// The thread checks this often, and gives the engine this long to stop by itself.
+/// How often the watchdog thread checks the running script. It is also the grace period after a deadline, in which the
+/// engine can still stop the script itself.
 const INTERVAL: Duration = Duration::from_millis(40);
-/// Reading the CPU time takes a system call, which costs more than most filters.
+/// How long a reading of the CPU time is cached. Each reading needs a system call, which costs more than running most
+/// filters.
 const PRECISION: Duration = Duration::from_millis(1);
 
 static TIMER: Mutex<Option<Timer>> = Mutex::new(None);
@@ -22,7 +24,8 @@ struct Timer {
     deadline: Duration,
 }
 
-/// Runs `work`, and fails if it used more than `budget`, even if the script caught the interruption.
+/// Runs `work` with a CPU time limit of `budget`. Fails if the limit was exceeded, even if the script caught the
+/// interruption and `work` succeeded.
 pub(crate) fn within<T>(budget: Duration, work: impl FnOnce() -> Result<T, Failure>) -> Result<T, Failure> {
     let deadline = cpu_time() + budget;
     let outer = timer().replace(Timer { budget, deadline });
@@ -40,11 +43,13 @@ pub(crate) fn is_expired() -> bool {
     timer().is_some_and(|timer| cpu_time() > timer.deadline)
 }
 
-/// Waits for a script that the engine cannot stop, reports it and ends the process.
+/// The loop of the watchdog thread. If a script runs past its deadline and the engine cannot stop it, calls `report`
+/// and exits the process.
 pub(crate) fn watch(report: impl FnOnce(Failure)) -> ! {
     loop {
         std::thread::park_timeout(INTERVAL);
-        // Invariant: the lock is held until the exit, so the run cannot finish and leave the blame to the next.
+        // Invariant: the timer's lock is held until the process exits. Otherwise the slow script could still finish,
+        // and the timeout would be attributed to the next script.
         let guard = timer();
         if let Some(timer) = *guard
             && cpu_time() > timer.deadline + INTERVAL

@@ -19,7 +19,7 @@ use super::limits::{BATCH_BYTES, RUNTIMES_MAX, TURN_TIME};
 use super::messages::{Answer, Reply, Request, frame};
 use super::watchdog;
 
-/// Runs scripts for the parent process until it ends.
+/// The entry point of the child process. Runs scripts for the parent process until standard input is closed.
 pub fn work() -> ExitCode {
     match serve() {
         Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => ExitCode::SUCCESS,
@@ -28,7 +28,8 @@ pub fn work() -> ExitCode {
 }
 
 fn serve() -> io::Result<()> {
-    // Standard output itself would split a reply at its last line feed.
+    // Write to a duplicate of the stdout descriptor. Rust's `Stdout` is line-buffered, and would hold back the part of
+    // a reply after its last line feed.
     let pipe = File::from(io::stdout().as_fd().try_clone_to_owned()?);
     let outbox = Arc::new(Outbox {
         pipe,
@@ -39,7 +40,7 @@ fn serve() -> io::Result<()> {
         return outbox.send(Some(format!("failed to confine the process: {error}")));
     }
     let mut input = io::stdin().lock();
-    // The most recently used engine comes first.
+    // The tenants' engines, ordered from the most recently used to the least recently used.
     let mut engines = VecDeque::<(String, Engine)>::new();
     loop {
         outbox.send(None)?;
@@ -65,7 +66,8 @@ fn start_watchdog(outbox: Arc<Outbox>) -> io::Result<()> {
             drop(outbox.send(Some("a script could not be interrupted".into())));
         })
     })?;
-    // Order: a starting thread makes system calls that the confinement blocks.
+    // Order: wait until the watchdog thread has started before the process is confined. Starting a thread needs system
+    // calls that the confinement blocks.
     STARTED.wait();
     Ok(())
 }
@@ -78,7 +80,8 @@ fn read(input: &mut impl Read) -> io::Result<Request> {
     Request::decode(Bytes::from(bytes)).map_err(io::Error::other)
 }
 
-/// Executes runs until the tenant's turn is over, and returns the engine if it may be kept.
+/// Executes the request's runs until all are done, or the batch reaches its time or size limit. Returns the engine if
+/// it can be reused.
 fn run_batch(mut engine: Engine, request: &Request, outbox: &Outbox) -> Option<Engine> {
     let started = watchdog::cpu_time();
     let mut bytes = 0;
@@ -92,7 +95,8 @@ fn run_batch(mut engine: Engine, request: &Request, outbox: &Outbox) -> Option<E
         if hit_limit {
             return None;
         }
-        // Stopping between the filters of one event means parsing it again.
+        // Allow more time if the next run uses the same event, because stopping here would mean parsing that event
+        // again in the next batch.
         let turn_time = if is_shared { 5 * TURN_TIME } else { TURN_TIME };
         if bytes >= BATCH_BYTES || watchdog::cpu_time() > started + turn_time {
             break;
@@ -101,7 +105,8 @@ fn run_batch(mut engine: Engine, request: &Request, outbox: &Outbox) -> Option<E
     engine.end_turn(watchdog::cpu_time().saturating_sub(started))
 }
 
-/// Collects a batch's results, so that the watchdog can send them too.
+/// Collects the results of a batch and sends them to the node. The watchdog thread shares it, so that it can send the
+/// completed results before it exits the process.
 struct Outbox {
     pipe: File,
     answers: Mutex<Vec<Answer>>,

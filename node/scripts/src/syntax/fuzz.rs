@@ -1,4 +1,5 @@
-//! Fuzzes the classification of scripts. The engine limits its own memory, which the fuzzer does not see.
+//! Fuzzes the classification of scripts as expressions or programs. The fuzzer cannot measure the JavaScript engine's
+//! memory, which the engine limits itself.
 
 use pushrail_fuzzer::Fuzzer;
 
