@@ -1,16 +1,19 @@
-//! Sets `GIT_COMMIT` to the commit of the checkout. Only this crate embeds it, so a commit recompiles nothing else.
+//! Sets `GIT_COMMIT` to the checkout's current commit. Only this crate embeds the value, so a new commit does not cause
+//! other crates to be recompiled.
 #![allow(clippy::print_stdout, reason = "a build script talks to cargo on stdout")]
 
 use std::path::Path;
 use std::process::Command;
 
-/// Naming it keeps Git from using another repository that happens to contain the source.
+/// The path of the repository's Git directory. It is passed explicitly, so that Git does not use an unrelated
+/// repository in a parent directory.
 const GIT_DIR: &str = "../../.git";
 
 fn main() {
     println!("cargo:rerun-if-changed=build.rs");
     for name in ["HEAD", "refs/heads", "reftable"] {
-        // Cargo would treat a missing path as changed in every build.
+        // Watch only paths that exist, because Cargo would treat a missing path as changed and rerun this script in
+        // every build.
         if let Some(path) = rev_parse(&["--git-path", name]).filter(|path| Path::new(path).exists()) {
             println!("cargo:rerun-if-changed={path}");
         }

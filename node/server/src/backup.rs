@@ -20,7 +20,7 @@ use pushrail_machine::store::StoreError;
 use pushrail_raft::state::view::View;
 use serde::{Deserialize, Serialize};
 
-/// The version of the layout.
+/// The version of the backup directory's layout, which is recorded in `backup.json`.
 pub(crate) const VERSION: u32 = 1;
 
 /// A backup could not be created or read.
@@ -42,7 +42,7 @@ pub(crate) enum BackupError {
     /// The state in the files cannot be read.
     #[error("read the state in the backup")]
     State(#[from] StoreError),
-    /// A call failed.
+    /// An API call to the node failed.
     #[error(transparent)]
     Call(Box<ClientError>),
 }
@@ -57,7 +57,7 @@ pub(crate) struct Manifest {
     pub(crate) files: Vec<StoredFile>,
 }
 
-/// A file of the state.
+/// A file of the node's state, as stored in the backup.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct StoredFile {
     pub(crate) name: String,
@@ -65,7 +65,7 @@ pub(crate) struct StoredFile {
     pub(crate) checksum: String,
 }
 
-/// A summary of a state.
+/// Describes a copy of the cluster's state: its log position, data format, digest, and the keys that decrypt it.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Summary {
     pub(crate) term: u64,
@@ -78,7 +78,7 @@ pub(crate) struct Summary {
 }
 
 impl Summary {
-    /// Reads every row of a state, which checks the store's own checksums.
+    /// Computes the summary of a state. This reads every row, so it also verifies the database's checksums.
     pub(crate) fn of(view: &View) -> Result<Self, StoreError> {
         Ok(Self {
             term: view.token().term,
@@ -100,7 +100,7 @@ impl Summary {
 }
 
 impl Manifest {
-    /// Checks that a state is the one that was backed up.
+    /// Checks that the digest of the state `found` matches the digest that was recorded when the backup was taken.
     pub(crate) fn check(&self, found: &Summary) -> Result<(), BackupError> {
         if found.digest == self.state.digest {
             return Ok(());
@@ -120,7 +120,7 @@ fn at(path: &Path) -> impl Fn(io::Error) -> BackupError {
     }
 }
 
-/// Rejects a name that could escape its directory.
+/// Rejects a file name that could refer to a path outside its directory, such as `../x`.
 fn check_name(name: &str) -> Result<(), BackupError> {
     if Path::new(name).file_name().is_some_and(|last| last == name) {
         return Ok(());

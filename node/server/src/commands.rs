@@ -114,7 +114,8 @@ struct Doctor {
 
 /// Runs the command that the process's arguments name, and returns its exit code.
 pub fn main() -> ExitCode {
-    // A node starts its own binary as the child process for scripts and for drivers.
+    // A node runs scripts and third-party drivers in child processes of this same binary. The first argument identifies
+    // such a child.
     match std::env::args_os().nth(1).unwrap_or_default().to_str() {
         Some(pushrail_scripts::WORKER_ARGUMENT) => return pushrail_scripts::work(),
         Some(pushrail_adapters::drivers::WORKER_ARGUMENT) => return pushrail_adapters::drivers::work(),

@@ -29,7 +29,7 @@ use crate::sandbox::directory::{Directory, NODES, NodePorts};
 use crate::sandbox::receiver::Receiver;
 use crate::version;
 
-/// How long to wait for the remaining threads before the files are deleted.
+/// How long the sandbox waits on exit for its threads to stop, before it deletes its temporary files.
 const THREADS_LIMIT: Duration = Duration::from_secs(5);
 
 /// The flags of `pushrail sandbox`.
@@ -67,7 +67,7 @@ pub enum SandboxError {
     /// A directory could not be used.
     #[error("cannot use directory {path}")]
     Directory {
-        /// Its path.
+        /// The directory's path.
         path: PathBuf,
         /// The cause.
         #[source]
@@ -76,7 +76,7 @@ pub enum SandboxError {
     /// The directory contains other data.
     #[error("{path} contains other files; use a new or empty directory, or one from an earlier sandbox")]
     Foreign {
-        /// Its path.
+        /// The directory's path.
         path: PathBuf,
     },
     /// Too few ports are free.
@@ -117,7 +117,7 @@ pub fn main(flags: &Flags) -> ! {
     open_files::raise_limit();
     match catch_unwind(AssertUnwindSafe(|| sandbox(flags))) {
         Ok(Ok(())) => exit::end(exit::STOPPED),
-        // The panic has been logged.
+        // The sandbox panicked. The panic has already been logged, so only the exit code is set.
         Err(_) => exit::end(exit::INTERNAL),
         Ok(Err(error)) => {
             say(&format!("error: sandbox: {}\n", chain(&error)));
@@ -133,7 +133,7 @@ fn sandbox(flags: &Flags) -> Result<(), SandboxError> {
     };
     let runtime = tokio::runtime::Runtime::new().map_err(SandboxError::Begin)?;
     let outcome = runtime.block_on(run(&directory, flags.output));
-    // Order: all writers stop before the files are deleted.
+    // Order: the runtime is shut down first, so that no task still writes to the directory while it is deleted.
     runtime.shutdown_timeout(THREADS_LIMIT);
     let (path, kept) = (directory.path.clone(), directory.is_kept());
     directory.remove_temporary()?;
@@ -153,7 +153,7 @@ async fn run(directory: &Directory, output: Format) -> Result<(), SandboxError> 
         Format::Table => messages::begin(directory, &sandbox.receiver),
         Format::Json => format!("{}\n", messages::as_json(directory, &sandbox.receiver)),
     };
-    // The reader may close the pipe after the first line.
+    // Ignore write errors, because a script may close the pipe after it has read the first line.
     let mut out = io::stdout().lock();
     drop(out.write_all(text.as_bytes()).and_then(|()| out.flush()));
     drop(out);
@@ -169,7 +169,7 @@ async fn run(directory: &Directory, output: Format) -> Result<(), SandboxError> 
     failed.map_or(Ok(()), |why| Err(SandboxError::Failed(why)))
 }
 
-/// Listens for the signals that end a process on a terminal.
+/// Returns a channel that receives a message for each SIGINT, SIGTERM or SIGHUP.
 fn signals() -> Result<tokio::sync::mpsc::Receiver<()>, SandboxError> {
     let (sender, receiver) = tokio::sync::mpsc::channel(4);
     for kind in [
@@ -181,7 +181,7 @@ fn signals() -> Result<tokio::sync::mpsc::Receiver<()>, SandboxError> {
         let sender = sender.clone();
         tokio::spawn(async move {
             while listening.recv().await.is_some() {
-                // This fails only if the channel is closed or already has signals queued.
+                // Ignore errors. Sending fails only if the channel is closed, or is full of earlier signals.
                 sender.try_send(()).ok();
             }
         });
@@ -189,7 +189,7 @@ fn signals() -> Result<tokio::sync::mpsc::Receiver<()>, SandboxError> {
     Ok(receiver)
 }
 
-/// The running parts.
+/// The running nodes and receiver of a sandbox.
 struct Sandbox {
     receiver: Receiver,
     supervisor: Supervisor,
@@ -231,7 +231,8 @@ impl Sandbox {
 
     async fn stop(self) {
         self.supervisor.stop();
-        // The receiver stops first, because slow responses would delay the nodes.
+        // Stop the receiver first. Otherwise the nodes' shutdown would wait for the receiver's deliberately slow
+        // responses.
         self.receiver.stop().await;
         join_all(self.nodes.into_iter().map(Running::stop)).await;
     }
@@ -244,10 +245,10 @@ fn config(directory: &Directory, number: usize, ports: &NodePorts) -> Result<Con
     config.listen = loopback(ports.client);
     config.peer_listen = loopback(ports.peer);
     config.http_listen = loopback(ports.http);
-    // The receiver is on this machine.
+    // Allow deliveries to loopback addresses, because the sandbox's receiver runs on this machine.
     config.delivery.allowed_networks = vec![ipnet::Ipv4Net::new_assert([127, 0, 0, 0].into(), 8).into()];
     config.credentials.keys_file = Some(directory.keys_file()?);
-    // A temporary directory may be small.
+    // Use a small disk reserve, because the temporary directory may be on a small file system.
     config.disk.reserve_bytes = 16 << 20;
     config.shutdown.limit = Duration::from_secs(5);
     Ok(config)

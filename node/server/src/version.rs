@@ -2,10 +2,10 @@
 
 use pushrail_raft::status::Build;
 
-/// What `--version` prints after the program's name.
+/// The text that `--version` prints after the program's name.
 pub(crate) const TEXT: &str = concat!(env!("CARGO_PKG_VERSION"), " (", env!("GIT_COMMIT"), ")");
 
-/// Returns what a node reports to its cluster.
+/// Returns this binary's version and commit, which a node reports to its cluster.
 pub(crate) fn build() -> Build {
     Build {
         version: env!("CARGO_PKG_VERSION").to_owned(),

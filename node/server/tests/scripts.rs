@@ -1,5 +1,5 @@
-//! Filters and transforms in real child processes: what scripts can do, and what they cannot.
-//! Each test has one thread, so that thread's children are the test's own.
+//! Tests what filters and transforms can and cannot do, using real child processes. Each test runs on a single thread,
+//! so it can find its own child processes by listing that thread's children.
 
 use std::fs;
 use std::process::{Command, Stdio};
@@ -242,7 +242,8 @@ async fn a_limit_fails_its_event_and_no_neighbour() {
         ),
         ("throw { toString() { for (;;); } }", "longer than 50 ms"),
         ("new ArrayBuffer(17 << 20)", "memory"),
-        // The machine's speed decides which limit comes first.
+        // This script hits either the time limit or the memory limit first, depending on the machine's speed. The
+        // pattern " m" matches both messages.
         (
             "for (const all = []; ; ) all.push({ text: 'x'.repeat(999) })",
             " m",
@@ -497,7 +498,7 @@ fn event(payload: &str) -> ScriptEvent {
     }
 }
 
-/// Returns the child that this thread started last.
+/// Returns the process id of the child that the current thread started most recently.
 fn child() -> Pid {
     let children = fs::read_to_string("/proc/thread-self/children").expect("the kernel lists children");
     children

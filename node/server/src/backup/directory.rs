@@ -14,13 +14,13 @@ use crate::backup::{BackupError, Manifest, StoredFile, Summary, VERSION, at, che
 
 const MANIFEST: &str = "backup.json";
 const FILES: &str = "files";
-/// The lock file also distinguishes an interrupted first backup from an unrelated directory, whose files must not be
-/// deleted.
+/// The name of the lock file. Its presence also marks a directory as a backup before `backup.json` exists. This
+/// distinguishes an interrupted first backup from an unrelated directory, whose files must not be deleted.
 const LOCK: &str = "backup.lock";
-/// A file that is being written.
+/// The temporary name of the file that is being written. The file is renamed once it is complete.
 const PARTIAL: &str = "partial";
 
-/// A backup's directory, locked against a run that would change it.
+/// An open backup directory. It holds a lock, so that no other process changes the backup meanwhile.
 pub(crate) struct BackupDir {
     root: PathBuf,
     _lock: Option<File>,
@@ -32,7 +32,7 @@ impl BackupDir {
         root.join(MANIFEST).exists() || root.join(LOCK).exists()
     }
 
-    /// Opens a backup for reading; its medium may be read-only.
+    /// Opens a backup for reading. This writes nothing, so it also works on a read-only file system.
     pub(crate) fn open(root: &Path) -> Result<(Self, Manifest), BackupError> {
         let lock = File::open(root.join(LOCK)).ok();
         if let Some(lock) = &lock {
@@ -52,7 +52,8 @@ impl BackupDir {
         Ok((dir, manifest))
     }
 
-    /// Prepares a directory for a backup of `cluster`. It must be missing, be empty, or contain an earlier backup.
+    /// Opens and locks a directory for a new backup of `cluster`. The directory must not exist, be empty, or contain an
+    /// earlier backup of the same cluster.
     pub(crate) fn create(root: &Path, cluster: &str) -> Result<Self, BackupError> {
         let refused = |holds: String| {
             BackupError::Refused(format!(
@@ -82,7 +83,7 @@ impl BackupDir {
         };
         let earlier = dir.manifest();
         if let Err(BackupError::Damaged(why)) = earlier {
-            // It may belong to another cluster, so it is not replaced automatically.
+            // A damaged manifest may belong to another cluster's backup, so do not replace it automatically.
             return Err(BackupError::Damaged(format!(
                 "{why}; delete {MANIFEST} or use an empty directory"
             )));
@@ -97,7 +98,7 @@ impl BackupDir {
         Ok(dir)
     }
 
-    /// Lists the files of earlier runs, finished or not.
+    /// Lists the files that earlier backups have stored in this directory, including backups that were interrupted.
     pub(super) fn stored(&self) -> Result<Vec<StoredFile>, BackupError> {
         let dir = self.root.join(FILES);
         let files = names(&dir)?.into_iter().filter_map(|stored| {
@@ -122,7 +123,7 @@ impl BackupDir {
         self.root.join(FILES).join(PARTIAL)
     }
 
-    /// Opens these files as a state, and reads all of it.
+    /// Opens these files as a database, reads every row to verify it, and returns the state's summary.
     pub(crate) fn read_through(&self, files: &[StoredFile]) -> Result<Summary, BackupError> {
         let links = tempfile::tempdir()
             .map_err(|error| BackupError::Refused(format!("TMPDIR must be a writable directory: {error}")))?;
@@ -155,7 +156,8 @@ impl BackupDir {
             .try_for_each(|path| fs::remove_file(&path).map_err(at(&path)))
     }
 
-    /// Checks every file and every row.
+    /// Verifies the backup: checks each file's checksum, reads every row, and compares the state's digest with the
+    /// manifest.
     pub(crate) fn verify(&self, manifest: &Manifest) -> Result<(), BackupError> {
         for file in &manifest.files {
             self.read(file, |_| Ok(()))?;

@@ -1,5 +1,5 @@
-//! Downloads the files of a backup from a node. A file from an earlier run is reused if each of its pieces matches the
-//! node's checksum. The name alone is not enough, because each node numbers its files independently.
+//! Downloads the files of a backup from a node. A file from an earlier backup is reused if each of its pieces matches
+//! the node's checksum. Comparing names would not be enough, because each node numbers its files independently.
 
 use std::fs::{self, File};
 use std::io::{Read as _, Write as _};

@@ -11,7 +11,7 @@ fn main() -> ExitCode {
     let wanted = std::env::var("FAULTY").unwrap_or_default();
     let Some((_, bug)) = Bug::ALL.into_iter().find(|(name, _)| *name == wanted) else {
         let names = Bug::ALL.map(|(name, _)| name).join(", ");
-        // A closed stderr is not an error.
+        // Ignore write errors, because the exit code reports the failure even if stderr is closed.
         drop(writeln!(
             std::io::stderr(),
             "error: FAULTY=`{wanted}` is not a known bug; valid values: {names}"

@@ -19,7 +19,8 @@ use crate::backup::directory::BackupDir;
 use crate::backup::fetch::fetch;
 use crate::backup::{BackupError, Manifest, VERSION};
 
-/// The timeout of each call. The first call has to flush the node's state.
+/// The timeout of each API call of a backup. It is long because the first call waits for the node to flush its state to
+/// disk.
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Args)]
@@ -46,7 +47,7 @@ pub(super) async fn run(session: &Session, args: Backup) -> Result<(), CliError>
         backup: started.backup,
         stored: stored.is_ok(),
     };
-    // Without this call the node removes its files after a minute.
+    // Ignore errors. If this call fails, the node still deletes its temporary backup files after a minute.
     session.client.finish_backup(finish).await.ok();
     let (manifest, fetched_bytes) = stored.map_err(|error| failed(tried(), &error))?;
     let state = &manifest.state;
@@ -90,7 +91,7 @@ async fn store(
 ) -> Result<(Manifest, u64), BackupError> {
     let dir = BackupDir::create(to, &started.cluster)?;
     let (files, fetched_bytes) = fetch(client, started, &dir).await?;
-    // This runs on its own thread, so that the connection keeps responding to pings.
+    // Verify the files on a blocking thread, so that this thread keeps responding to the connection's keepalive pings.
     let reading = tokio::task::spawn_blocking(move || (dir.read_through(&files), dir, files));
     let (state, dir, files) = joined(reading.await).expect("the runtime outlives the command");
     let manifest = Manifest {
@@ -104,11 +105,12 @@ async fn store(
     Ok((manifest, fetched_bytes))
 }
 
-/// Converts the error of a backup.
+/// Converts a backup error to a `CliError` with the appropriate exit code.
 pub(super) fn failed(tried: String, error: &BackupError) -> CliError {
     match error {
         BackupError::Call(error) => match CliError::of(tried, error) {
-            // The node with the files was lost, and another node responded.
+            // "Not found" means that the node that started the backup is gone and another node responded, so report it
+            // as unavailable.
             lost if lost.exit() == Exit::NotFound => lost.exiting(Exit::Unavailable),
             other => other,
         },

@@ -95,7 +95,7 @@ pub(super) fn run(certs: &Certs) -> Result<(), CliError> {
     Ok(())
 }
 
-/// New certificates, and the output about them.
+/// The files that `pushrail certs` has created, and the text that it prints about them.
 struct Made {
     files: NewFiles,
     configuration: String,
@@ -170,7 +170,7 @@ fn make_all(certs: &Certs) -> Result<Made, CliError> {
     })
 }
 
-/// Reads the authority. Returns `None` if the directory has neither an authority nor certificates of nodes.
+/// Reads the CA's certificate and key. Returns `None` if the directory contains neither a CA nor any node certificates.
 fn read_authority(directory: &Path, files: &Files) -> Result<Option<Pair>, String> {
     let read = |path: &Path| match fs::read_to_string(path) {
         Ok(text) => Ok(Some(text)),
@@ -194,7 +194,7 @@ fn read_authority(directory: &Path, files: &Files) -> Result<Option<Pair>, Strin
     }
 }
 
-/// Issues a node's certificate, and checks it as the other nodes will.
+/// Issues a node's certificate, and verifies it against the CA in the same way as the other nodes will.
 fn issue(authority: &Pair, files: &Files, node: &Node) -> Result<Pair, String> {
     let (certificate, key) = (files.certificate.display(), files.key.display());
     let cannot_sign =

@@ -25,7 +25,7 @@ pub(super) struct Noun {
     pub(super) verb: Verb,
 }
 
-/// The command.
+/// The subcommands of `pushrail config`.
 #[derive(Debug, Subcommand)]
 pub(super) enum Verb {
     /// Validate the configuration from flags, the environment and the file, including the keys and certificates that it
@@ -88,7 +88,8 @@ pub(super) fn run(verb: Verb) -> Result<(), CliError> {
             if let Ok(Some(note)) = directory {
                 drop(writeln!(io::stderr().lock(), "note: {note}"));
             }
-            // There is no data to print. If stderr is closed, the exit code still reports the result.
+            // The confirmation goes to stderr, because stdout is only for data. If stderr is closed, the exit code
+            // still reports the result.
             drop(writeln!(
                 io::stderr().lock(),
                 "the configuration of node {} is valid",
@@ -108,7 +109,8 @@ pub(super) fn run(verb: Verb) -> Result<(), CliError> {
     }
 }
 
-/// Checks the data directory without creating anything. The user who runs the check is often not the node's user.
+/// Checks that the data directory is usable, without creating anything. Missing write access is returned as a note and
+/// not as an error, because the check is often run by a different user than the node.
 fn directory(data_dir: &Path) -> Result<Option<String>, String> {
     let here = Path::new(".");
     let ancestors = data_dir
@@ -153,7 +155,8 @@ fn as_json(values: &[Effective]) -> String {
     format!("{:#}\n", json!({ "configuration": all }))
 }
 
-/// Prints sections in the order of their first key, after the keys without a section.
+/// Formats the configuration as TOML. Keys without a section come first, followed by the sections in the order in which
+/// they first appear.
 fn as_toml(values: &[Effective]) -> String {
     let mut sections: Vec<(&str, String)> = vec![("", String::new())];
     for one in values {
@@ -170,7 +173,8 @@ fn as_toml(values: &[Effective]) -> String {
     sections.into_iter().map(|(_, lines)| lines).collect()
 }
 
-/// Prints numbers and booleans bare and everything else as strings; the loader accepts strings for all keys.
+/// Formats a value as a TOML literal. Integers and booleans are unquoted. All other values become strings, which the
+/// loader accepts for every key.
 fn literal(value: &str) -> String {
     let bare = matches!(value, "true" | "false") || value.parse::<i64>().is_ok();
     if bare {

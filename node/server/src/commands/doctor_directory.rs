@@ -16,9 +16,9 @@ use pushrail_raft::error::{RECOVERY, StartError};
 use crate::backup::directory::BackupDir;
 use crate::backup::{BackupError, Summary};
 
-/// With less free space, a node soon fails to flush its state.
+/// Less free disk space than this is reported as an error, because the node would soon fail to flush its state.
 const FREE_BYTES_MIN: u64 = 64 << 20;
-/// The default of `disk.reserve`.
+/// Less free disk space than this is reported as a warning. The value is the default of `disk.reserve`.
 const FREE_BYTES_LOW: u64 = 1 << 30;
 
 pub(super) fn examine(dir: &Path) -> Report {
@@ -69,7 +69,8 @@ fn stopped_node(report: &mut Report, node: &StoppedNode) {
     }
     match node.check_log() {
         Ok((term, index)) => {
-            // After a snapshot the state is ahead of the log.
+            // Report the later of the two positions, because the state is ahead of the log after the node has installed
+            // a snapshot.
             let (term, index) = applied.max((term, index.0));
             report.fact("log_term", term);
             report.fact("log_index", index);

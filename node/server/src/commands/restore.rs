@@ -129,7 +129,7 @@ impl RestoreArgs {
         }
         let failed = |error| backup::failed(self.tried(), &error);
         let (dir, manifest) = BackupDir::open(&self.from).map_err(failed)?;
-        // Check the keys first, because the copy can take a long time.
+        // Check for missing encryption keys before copying the files, because the copy can take a long time.
         self.missing_keys(keyring, &manifest.state)?;
         dir.copy_to(&manifest, &restore.state_path()).map_err(failed)?;
         let (source, state) = self.read(restore)?;
@@ -165,7 +165,8 @@ impl RestoreArgs {
     }
 
     fn failed(&self, error: StartError) -> CliError {
-        // The usual remedy needs the other nodes, which are lost.
+        // Replace the error's usual advice, which is to recover from the other nodes. During a restore, those nodes are
+        // lost.
         let wrong = chain(&error).replace(
             RECOVERY,
             "restore from another node or a backup, or use --without-log if only the log is damaged",

@@ -1,5 +1,5 @@
-//! The sandbox's directory and ports. The directory is removed at the end unless it is kept. A kept sandbox uses
-//! the same ports again, because members know each other by address.
+//! The sandbox's directory and ports. The directory is deleted on exit unless `--keep` was given. With `--keep`, the
+//! next start uses the same ports, because the cluster has stored its members' addresses.
 
 use std::fs;
 use std::io;
@@ -17,7 +17,7 @@ use crate::sandbox::SandboxError;
 
 /// The number of nodes.
 pub(super) const NODES: usize = 3;
-/// The file with the ports of a kept sandbox.
+/// The file in which a sandbox started with `--keep` saves its ports for the next start.
 const NOTE: &str = "sandbox.json";
 
 /// A node's ports.
@@ -28,19 +28,19 @@ pub(super) struct NodePorts {
     pub(super) http: u16,
 }
 
-/// All ports.
+/// The ports of the receiver and of all nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Ports {
     pub(super) page: u16,
     pub(super) nodes: [NodePorts; NODES],
 }
 
-/// A directory and its ports.
+/// The sandbox's data directory, and the ports that its nodes and receiver use.
 #[derive(Debug)]
 pub(super) struct Directory {
     pub(super) path: PathBuf,
     pub(super) ports: Ports,
-    // `None`: it is kept.
+    // The guard that deletes a temporary directory, or `None` if the user chose the directory with `--keep`.
     temporary: Option<TempDir>,
 }
 
@@ -59,7 +59,7 @@ impl Directory {
         })
     }
 
-    /// Opens a kept directory, new or from an earlier sandbox.
+    /// Opens the directory given with `--keep`. It must be new, be empty, or come from an earlier sandbox.
     pub(super) fn kept(path: &Path) -> Result<Self, SandboxError> {
         let failed = |source| SandboxError::Directory {
             path: path.to_owned(),
@@ -89,7 +89,7 @@ impl Directory {
         })
     }
 
-    /// Whether the directory is kept.
+    /// Whether the directory was given with `--keep`, and so is not deleted on exit.
     pub(super) fn is_kept(&self) -> bool {
         self.temporary.is_none()
     }
@@ -99,7 +99,7 @@ impl Directory {
         self.path.join(format!("node-{node}"))
     }
 
-    /// The file with the nodes' key ring; it is generated at the first start.
+    /// Returns the path of the nodes' key ring file, and generates the file if it does not exist.
     pub(super) fn keys_file(&self) -> Result<PathBuf, SandboxError> {
         let path = self.path.join("keys");
         if !path.exists() {
@@ -118,7 +118,7 @@ impl Directory {
         Ok(path)
     }
 
-    /// Removes a temporary directory.
+    /// Deletes the directory if it is temporary, and otherwise does nothing.
     pub(super) fn remove_temporary(self) -> Result<(), SandboxError> {
         let path = self.path;
         match self.temporary {

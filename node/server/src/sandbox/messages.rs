@@ -9,7 +9,7 @@ use crate::sandbox::directory::Directory;
 use crate::sandbox::receiver::Receiver;
 use crate::sandbox::setup::{DESTINATION, PATTERN, TENANT};
 
-/// The message at the start.
+/// Returns the message that the sandbox prints once it has started.
 pub(super) fn begin(directory: &Directory, receiver: &Receiver) -> String {
     let servers = servers(directory).join(",");
     let (page, hooks) = (receiver.page(), receiver.hooks());
@@ -59,7 +59,7 @@ Press Ctrl-C to stop.
     )
 }
 
-/// The message at the start, as JSON.
+/// Returns the sandbox's addresses and settings as JSON, which `-o json` prints once the sandbox has started.
 pub(super) fn as_json(directory: &Directory, receiver: &Receiver) -> Value {
     let http: Vec<String> = directory
         .ports
@@ -80,7 +80,7 @@ pub(super) fn as_json(directory: &Directory, receiver: &Receiver) -> Value {
     })
 }
 
-/// The message at the end.
+/// Returns the message that the sandbox prints when it exits.
 pub(super) fn end(path: &Path, kept: bool) -> String {
     let path = path.display();
     if kept {

@@ -1,7 +1,7 @@
-//! The sandbox's receiver: accepts deliveries, shows them on a page, and sends the response selected there.
+//! The sandbox's receiver: accepts deliveries, shows them on a web page, and sends the response selected on that page.
 //!
-//! Any page in the browser can call loopback, so requests for another host name, and changes without a JSON content
-//! type, are rejected.
+//! Any website can make the user's browser send requests to a loopback address. The page therefore rejects requests for
+//! other host names, and changes that do not have a JSON content type.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -28,7 +28,8 @@ use crate::sandbox::requests::{Answer, Requests};
 pub(super) const PATH: &str = "/hooks";
 /// The delay of a slow response. It is noticeable, but below the time limit of an attempt.
 const SLOW: Duration = Duration::from_secs(10);
-/// Allows only this page's own two files, and no frames.
+/// The page's content security policy. It allows only the page's own script, style sheet and API, and forbids embedding
+/// the page in a frame.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; \
                       base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
@@ -85,7 +86,7 @@ impl Receiver {
     /// Sends any delayed responses immediately, and stops.
     pub(super) async fn stop(mut self) {
         self.shared.stop.cancel();
-        // A browser may keep its connection open.
+        // Wait for at most a second, because a browser may keep its connection open and so block a graceful shutdown.
         if tokio::time::timeout(Duration::from_secs(1), &mut self.task)
             .await
             .is_err()
@@ -132,7 +133,7 @@ fn file(content_type: &'static str, text: &'static str) -> (Named, &'static str)
     (typed(content_type), text)
 }
 
-/// Rejects other host names, which DNS rebinding could use.
+/// Rejects requests whose `Host` header is not this receiver's address, to prevent DNS rebinding attacks.
 async fn only_ours(State(shared): State<Arc<Shared>>, request: Request, next: Next) -> Response {
     let host = request.headers().get(HOST).and_then(|host| host.to_str().ok());
     let port = shared.address.port();
@@ -164,7 +165,8 @@ struct Choice {
 }
 
 async fn answer(State(shared): State<Arc<Shared>>, headers: HeaderMap, body: Bytes) -> (StatusCode, String) {
-    // A form on another page cannot send this content type without a preflight request.
+    // Require a JSON content type to prevent cross-site requests. A browser does not let another site send that type
+    // without a CORS preflight, which this server never allows.
     let json = headers
         .get(CONTENT_TYPE)
         .is_some_and(|given| given == "application/json");
@@ -199,7 +201,7 @@ async fn take(
     let at = jiff::Timestamp::now().to_string();
     let (number, answer) = shared.received().add(at, event, all, &body);
     if answer == Answer::Slow {
-        // The response is the same whether the delay ends or the sandbox stops.
+        // Delay the response. If the sandbox stops meanwhile, send the same response immediately.
         drop(tokio::time::timeout(SLOW, shared.stop.cancelled()).await);
     }
     shared.received().answered(number, answer.status());

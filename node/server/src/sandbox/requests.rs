@@ -13,17 +13,17 @@ const BODY_SHOWN_BYTES: usize = 16 * 1024;
 /// How the receiver responds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Answer {
-    /// Delivered.
+    /// Responds with 200, so the event is delivered.
     #[default]
     #[serde(rename = "200")]
     Ok,
-    /// A transient failure: Pushrail retries.
+    /// Responds with 500, a transient failure that Pushrail retries.
     #[serde(rename = "500")]
     Failing,
-    /// A permanent failure: a dead letter.
+    /// Responds with 401, a permanent failure that makes the delivery a dead letter.
     #[serde(rename = "401")]
     Refusing,
-    /// Delivered, but late.
+    /// Responds with 200 after a delay.
     #[serde(rename = "slow")]
     Slow,
 }
@@ -41,15 +41,15 @@ impl Answer {
 /// A request as the page shows it.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct Request {
-    /// Counted from 1.
+    /// The request's sequence number, starting at 1.
     number: u64,
-    /// When it arrived, in RFC 3339.
+    /// When the request arrived, in RFC 3339 format.
     at: String,
-    /// The header `webhook-id`.
+    /// The event's ID, from the `webhook-id` header.
     event: String,
     /// All headers.
     headers: Vec<(String, String)>,
-    /// The beginning of the body, with invalid text replaced.
+    /// The beginning of the body. Bytes that are not valid UTF-8 are replaced.
     body: String,
     /// Whether `body` is complete.
     whole: bool,
@@ -57,7 +57,8 @@ pub(super) struct Request {
     bytes: usize,
     /// The response status, or `None` while the response is delayed.
     answered: Option<u16>,
-    /// The revision in which it last changed.
+    /// The value of `Requests::revision` when this request arrived or got its response. Polls use it to find changed
+    /// requests.
     #[serde(skip)]
     changed: u64,
 }
@@ -65,7 +66,7 @@ pub(super) struct Request {
 /// The response to the page's poll.
 #[derive(Debug, Serialize)]
 pub(super) struct Update<'a> {
-    /// The revision for the next poll.
+    /// The current revision, which the page sends with its next poll to get only later changes.
     revision: u64,
     /// The total number of requests received.
     total: u64,

@@ -1,5 +1,6 @@
-//! Creates the sandbox's cluster, tenant, destination and route through the public API. A kept sandbox already has
-//! them. If the user deleted one, it is created again and a message is printed.
+//! Creates the sandbox's cluster, tenant, destination and route through the public API. A sandbox that is restarted
+//! with `--keep` already has them. If the user has deleted any of these objects, it is created again and a message is
+//! printed.
 
 use std::time::Duration;
 
@@ -16,15 +17,15 @@ use tonic::Code;
 use crate::sandbox::directory::{NODES, NodePorts};
 use crate::sandbox::{SandboxError, say};
 
-/// The tenant.
+/// The ID of the sandbox's tenant.
 pub(super) const TENANT: &str = "demo";
-/// The destination of the receiver.
+/// The ID of the destination that delivers to the sandbox's receiver.
 pub(super) const DESTINATION: &str = "receiver";
-/// Matches every event type.
+/// The pattern of the sandbox's route, which matches every event type.
 pub(super) const PATTERN: &str = "**";
-/// Retry delays in seconds, short enough to watch.
+/// The destination's retry delays in seconds. They are short, so that the user can watch the retries happen.
 pub(super) const WAITS: [i64; 6] = [1, 2, 5, 10, 30, 60];
-/// Time limit of each step, for slow machines.
+/// The time limit of each setup call. It is generous, to allow for slow machines.
 const STEP_LIMIT: Duration = Duration::from_secs(30);
 
 /// Creates everything that is missing.
@@ -62,7 +63,8 @@ pub(super) async fn all(nodes: &[NodePorts; NODES], hooks: &str) -> Result<(), S
     make("the destination receiver", receiver)
         .await
         .map_err(|error| failed("create the destination", error))?;
-    // Routes can be duplicated, so the sandbox creates one only if none leads to the receiver.
+    // The route has a generated ID, so creating it again could add a duplicate. Create it only if no route leads to the
+    // receiver.
     let routed = is_routed(&client).await;
     if routed.map_err(|error| failed("list the routes", error))? {
         return Ok(());
@@ -101,8 +103,8 @@ async fn is_routed(client: &Client) -> Result<bool, ClientError> {
     }
 }
 
-/// Creates an object unless it exists. The cluster remembers the first request ID for a day, even if the object was
-/// deleted. In that case, a new request ID creates the object again.
+/// Creates an object unless it exists. The first try uses a fixed request ID, which the cluster remembers for a day. If
+/// the object was deleted in that time, the cluster rejects the ID, so a second try uses a random ID.
 async fn make<T, F>(what: &str, ask: impl Fn(String) -> F) -> Result<(), ClientError>
 where
     F: Future<Output = Result<T, ClientError>>,

@@ -7,7 +7,7 @@ use rcgen::{
     KeyUsagePurpose, date_time_ymd,
 };
 
-/// How long an authority is valid.
+/// How many days a CA certificate is valid.
 const AUTHORITY_DAYS: u32 = 3650;
 /// How long a node's certificate is valid.
 const NODE_DAYS: u32 = 730;
@@ -22,10 +22,10 @@ pub(super) struct Pair {
 /// Generates a certificate authority.
 pub(super) fn authority() -> Result<Pair, Error> {
     let mut params = CertificateParams::default();
-    // The random suffix distinguishes it from later authorities.
+    // The random suffix distinguishes this CA from other CAs that this command generates.
     let name = format!("Pushrail authority {:08x}", rand::random::<u32>());
     params.distinguished_name.push(DnType::CommonName, name);
-    // It can sign node certificates, but not intermediate authorities.
+    // The CA can sign node certificates, but not intermediate CAs.
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     valid(&mut params, AUTHORITY_DAYS);
@@ -60,7 +60,7 @@ pub(super) fn node(authority: &Pair, number: u64, hosts: &[String]) -> Result<Pa
 fn valid(params: &mut CertificateParams, days: u32) {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let at = |time: Duration| date_time_ymd(1970, 1, 1) + time;
-    // The clocks of other machines may be behind.
+    // Make the certificate valid from one day ago, because the clocks of other machines may be behind.
     params.not_before = at(now.saturating_sub(DAY));
     params.not_after = at(now + DAY * days);
 }

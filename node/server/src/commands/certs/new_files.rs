@@ -5,7 +5,7 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
-/// What has been created so far. Dropping it removes all of that.
+/// The files and directories that have been created so far. Dropping this value deletes them, unless `keep` was called.
 #[derive(Default)]
 pub(super) struct NewFiles {
     created: Vec<PathBuf>,
@@ -18,7 +18,7 @@ impl NewFiles {
             return Ok(());
         }
         path.parent().map_or(Ok(()), |parent| self.directory(parent))?;
-        // A path that ends in `..` exists once its parent does.
+        // Check again, because a path that ends in `..` exists as soon as its parent has been created.
         if !path.is_dir() {
             fs::create_dir(path)?;
             self.created.push(path.to_owned());
@@ -44,7 +44,7 @@ impl NewFiles {
 impl Drop for NewFiles {
     fn drop(&mut self) {
         for path in self.created.iter().rev() {
-            // The command already reports the error that caused this.
+            // Ignore errors during cleanup. The command is already reporting the error that made it fail.
             fs::remove_file(path).or_else(|_| fs::remove_dir(path)).ok();
         }
     }
