@@ -1,4 +1,5 @@
-//! Compiles the state's protobuf. protox is written in Rust, so no protoc has to be installed.
+//! Generates Rust code from the `.proto` files. It uses protox, which is written in Rust, so `protoc` need not be
+//! installed.
 
 use std::error::Error;
 
@@ -15,7 +16,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         ],
         ["proto"],
     )?;
-    // Every `bytes` field is a slice of the entry or row that it was read from, never a copy.
+    // Generate `Bytes` for every `bytes` field, so that a decoded field is a slice of its entry or row and not a copy.
     prost_build::Config::new().bytes(["."]).compile_fds(files)?;
     Ok(())
 }

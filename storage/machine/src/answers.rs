@@ -9,7 +9,7 @@ use pushrail_model::response::Response;
 pub struct Applied {
     /// One result for each batch of the entry, in order.
     pub answers: Vec<BatchAnswer>,
-    /// Hints about new work.
+    /// Notifications for the shards' owners, for example that a delivery is due or a destination has changed.
     pub hints: Vec<Hint>,
 }
 
@@ -18,14 +18,16 @@ pub struct Applied {
 pub enum BatchAnswer {
     /// The batch was applied, by this entry or an earlier one.
     Answered(Answers),
-    /// The batch was ignored, because it is older than its sender's lowest open batch or comes from an earlier boot.
+    /// The batch was ignored, because its sender no longer waits for a response or has restarted since it sent the
+    /// batch.
     Retired,
 }
 
 /// The responses to the commands of one batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answers {
-    /// The index of the entry that applied the batch. Any state that has applied it includes the batch's effects.
+    /// The index of the log entry that applied the batch. Any state that has reached this index includes the batch's
+    /// effects.
     pub index: LogIndex,
     /// One response for each command, in order.
     pub responses: Vec<Response>,

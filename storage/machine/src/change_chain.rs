@@ -22,12 +22,13 @@ pub(crate) struct ChangeChain {
 }
 
 impl ChangeChain {
-    /// Appends a change.
+    /// Queues a change log entry, to be written after all commands of the Raft entry have been applied.
     pub(crate) fn add(&mut self, key: ChangeKey, change: Change) {
         self.changes.push((key, change));
     }
 
-    /// Writes all changes. From data format 2 on, they are linked by hashes.
+    /// Writes the queued change log entries. From data format 2 on, each entry is linked to the tenant's previous entry
+    /// by a hash.
     pub(crate) fn write(self, txn: &mut Txn<'_>, format: u32) -> Result<(), StoreError> {
         for (key, mut change) in self.changes {
             if format >= format::SECOND {
@@ -60,7 +61,8 @@ fn link(txn: &mut Txn<'_>, key: &ChangeKey, change: &mut Change) -> Result<(), S
     Ok(())
 }
 
-/// Returns the hash of a change whose `link` already has its number and the previous hash.
+/// Computes the SHA-256 of a change log entry. The caller must first set the sequence number and the previous entry's
+/// hash in `change.link`, because the hash covers both.
 pub(crate) fn hash(id: ChangeId, change: &Change) -> Bytes {
     let text = change_record::text(id, change);
     Bytes::copy_from_slice(&Sha256::digest(text.as_bytes()))

@@ -1,8 +1,8 @@
 //! Serializes a change log entry as a JSON object, which is used for hashing and for exports.
 //!
-//! Invariant: a stored entry always serializes to the same text, or its hash would no longer match. Members therefore
-//! never change their name, order or format, and empty members are omitted, so new ones can be added. The patterns
-//! below list every field, so that adding a field forces a decision here.
+//! Invariant: a stored entry always serializes to the same text, or its hash would no longer match. JSON fields
+//! therefore never change their name, order or format. Empty fields are omitted, so that new fields can be added. The
+//! code below destructures every struct in full, so it fails to compile until a new field is handled here.
 
 use std::fmt::Write as _;
 
@@ -19,12 +19,12 @@ use pushrail_model::units::show_duration;
 use crate::codec::proto;
 use crate::codec::wire::Field as _;
 
-/// Serializes a change, without its own hash.
+/// Serializes a change log entry as JSON. The entry's own hash is omitted, because the hash is computed from this text.
 pub fn text(id: ChangeId, change: &Change) -> String {
     let Change {
         at,
         actor,
-        // Omitted because anyone who knows the id could repeat the request and see a credential again.
+        // The request id is omitted, because anyone who knows it could repeat the request and see a credential again.
         request_id: _,
         details,
         link,

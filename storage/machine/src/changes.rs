@@ -42,7 +42,7 @@ pub(crate) fn record(
     context.change_chain.add(key, change);
 }
 
-/// A delivery that the caller selected.
+/// A delivery that the caller selected for a replay, retry or discard.
 pub(crate) struct Chosen {
     /// The storage key.
     pub(crate) key: DeliveryKey,
@@ -51,7 +51,8 @@ pub(crate) struct Chosen {
 }
 
 impl Chosen {
-    /// Creates the pair for the delivery at `key`, whose index in its event's list of destinations is `place`.
+    /// Derives the public id of the delivery at `key`. `place` is the delivery's index in its event's list of
+    /// destinations.
     pub(crate) fn of(key: &DeliveryKey, place: u16) -> Self {
         let event = EventId {
             partition: key.partition,
@@ -64,8 +65,8 @@ impl Chosen {
     }
 }
 
-/// Records an action on selected deliveries. It writes one change per destination, so that filtering the change log by
-/// destination finds it.
+/// Records a replay, retry or discard of selected deliveries in the change log. Each destination gets its own entry, so
+/// that the action is found when the change log is filtered by destination.
 pub(crate) fn record_by_destination(
     context: &mut Context<'_, '_>,
     actor: Option<&Actor>,
@@ -90,12 +91,13 @@ pub(crate) fn record_by_destination(
     Ok(())
 }
 
-/// Returns the actor's name, or `former` for older commands, which carry only a name.
+/// Returns the actor's name. Commands of older versions have no actor and carry only a name, which is passed as
+/// `former` and returned instead.
 pub(crate) fn name_of<'c>(actor: Option<&'c Actor>, former: &'c str) -> &'c str {
     actor.map_or(former, |actor| actor.name.as_str())
 }
 
-/// Returns a snapshot of a tenant.
+/// Returns a snapshot of a tenant for the change log.
 pub(crate) fn tenant(tenant: &Tenant) -> Option<ObjectState> {
     Some(ObjectState::Tenant {
         description: tenant.description.clone(),
@@ -124,7 +126,7 @@ pub(crate) fn api_key(key: &ApiKey) -> Option<ObjectState> {
     })))
 }
 
-/// Returns a snapshot of a route.
+/// Returns a snapshot of a route for the change log.
 pub(crate) fn route(route: &Route) -> Option<ObjectState> {
     Some(ObjectState::Route {
         pattern: route.pattern.clone(),

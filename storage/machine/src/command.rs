@@ -136,11 +136,11 @@ commands! {
     put_route::PutRoute,
     /// Replays selected deliveries.
     start_replay::StartReplay,
-    /// Assigns shards, or asks their owners to release them.
+    /// Assigns shards to nodes, or asks the current owners to release shards.
     assign_shards::AssignShards,
     /// Releases shards on behalf of their owner.
     release_shards::ReleaseShards,
-    /// Deletes expired time buckets.
+    /// Deletes one day or hour of expired attempts, idempotency keys, request results or counters.
     drop_buckets::DropBuckets,
     /// Expires dead letters whose retention has ended.
     expire_dead_letters::ExpireDeadLetters,
@@ -196,7 +196,7 @@ commands! {
     expunge_tenant::ExpungeTenant,
     /// Runs one step of erasing a tenant's payloads.
     advance_expunge::AdvanceExpunge,
-    /// Re-encrypts the keys of private events with another key of the ring.
+    /// Stores the keys of private events after they have been re-encrypted with another key of the cluster's key ring.
     rewrap_keys::RewrapKeys,
     /// Resumes a restored cluster.
     resume_cluster::ResumeCluster,

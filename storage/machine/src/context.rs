@@ -27,7 +27,8 @@ use crate::tables::{self, damaged};
 use crate::tally::Tally;
 use crate::txn::Txn;
 
-/// The cached fields of a destination that changes to its deliveries need.
+/// The fields of a destination that are needed to update its deliveries. They are cached while one log entry is
+/// applied.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct DestinationContext {
     /// The destination's queue.
@@ -36,14 +37,16 @@ pub(crate) struct DestinationContext {
     pub(crate) held: Span,
     /// Whether the destination has been removed. Its open deliveries are then being cancelled, and no new ones start.
     pub(crate) removed: bool,
-    /// Whether deliveries wait behind a dead one with their ordering key.
+    /// Whether a dead letter blocks the later deliveries that have the same ordering key.
     pub(crate) holds_behind_dead: bool,
 }
 
-/// The cached fields of a tenant that changes to its events need.
+/// The fields of a tenant that are needed to accept or delete its events. They are cached while one log entry is
+/// applied.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TenantContext {
-    /// The routing revision that new events must have been routed under.
+    /// The log index of the last change that affects routing. A new event is accepted only if it was routed at this
+    /// revision.
     pub(crate) routing_revision: LogIndex,
     /// How long the tenant's data is kept.
     pub(crate) retention: Retention,
@@ -70,9 +73,9 @@ pub(crate) struct Context<'t, 'b> {
     pub(crate) txn: &'t mut Txn<'b>,
     /// The entry's index in the log.
     pub(crate) index: LogIndex,
-    /// The term of the leader that proposed it.
+    /// The term of the leader that proposed the entry.
     pub(crate) term: u64,
-    /// The offset that is added to the log index in ids.
+    /// The offset that is added to the log index to form the ids of events and change log entries.
     pub(crate) id_offset: u64,
     /// The cluster time.
     pub(crate) now: Timestamp,
@@ -80,11 +83,12 @@ pub(crate) struct Context<'t, 'b> {
     pub(crate) format: u32,
     /// The entry's changes to counters. Only `lifecycle` changes the counts of deliveries.
     pub(crate) tally: Tally,
-    /// The attempts that the entry records. Only `attempts` adds to it.
+    /// The attempts that this log entry records. Only the `attempts` module adds attempts here.
     pub(crate) record_order: RecordOrder,
-    /// The change log entries that the entry writes. Only `changes` adds to it.
+    /// The change log entries that this log entry produces. Only the `changes` module adds entries here.
     pub(crate) change_chain: ChangeChain,
-    /// For each order group that the entry has read, an event below which it has no delivery; filled by `ordering`.
+    /// For each ordering group that this log entry has read, the position at which the next scan of the group can
+    /// start. The group has no delivery before that position. The `ordering` module fills this map.
     pub(crate) group_starts: BTreeMap<OrderedKey, EventSeq>,
     /// The cluster time before any command advanced it.
     began: Timestamp,
@@ -132,7 +136,8 @@ impl<'t, 'b> Context<'t, 'b> {
         }
     }
 
-    /// Advances cluster time by one microsecond, so that everything after this call has a later timestamp.
+    /// Advances cluster time by one microsecond, so that rows written after this call have a later timestamp than rows
+    /// written before it.
     pub(crate) fn tick(&mut self) {
         self.now = self.now.plus(Span(1));
         tables::put(self.txn, &ClockKey {}, &Clock(self.now));
@@ -284,20 +289,21 @@ impl<'t, 'b> Context<'t, 'b> {
         self.moved.insert(shard);
     }
 
-    /// Adds a hint that the delivery of the event `seq` in `queue` is due at `due`.
+    /// Adds a hint for the shard's owner that the delivery of the event `seq` in `queue` is due at `due`.
     pub(crate) fn hint_due(&mut self, queue: QueueKey, due: Timestamp, seq: EventSeq) {
         let hint = self.due.entry(queue);
         hint.and_modify(|hint| *hint = (due.min(hint.0), None))
             .or_insert((due, (due <= self.now).then_some(seq)));
     }
 
-    /// Adds a hint that the destination has changed, so that an owner that has backed off tries `queue` again.
+    /// Adds a hint that the destination of `queue` has changed. If the shard's owner has backed off after failures, the
+    /// hint makes it try the destination again.
     pub(crate) fn hint_again(&mut self, queue: QueueKey) {
         self.changed.insert(queue);
     }
 
-    /// Writes the counters, the change log entries and the order of the attempts. Returns the hints, which include the
-    /// earliest due time for each queue.
+    /// Writes the rows that were collected while the entry was applied: counters, change log entries and the index of
+    /// attempts in recording order. Returns the hints, which include the earliest due time for each queue.
     pub(crate) fn finish(self) -> Result<Vec<Hint>, StoreError> {
         let health = self.tally.write(self.txn)?;
         let health = health.into_iter().map(|of| Hint::Health { of, at: self.began });

@@ -7,7 +7,7 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::store::{KeyRange, Read, StoreError, Table};
 
-/// XXH3 over every row of every table, in order.
+/// A digest of the whole state: the XXH3 hash of every row of every table, in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Digest(pub u128);
 

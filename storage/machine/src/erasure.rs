@@ -1,5 +1,5 @@
-//! Records the last entry that erased data. Deleted rows remain in the Raft log and in the store's files, so each node
-//! reads this record and rewrites its own files.
+//! Records the last log entry that erased data. Deleted data remains in the Raft log and in the store's files, so each
+//! node watches this record and then rewrites its own files to remove the data from disk.
 
 use pushrail_model::ids::LogIndex;
 use pushrail_model::time::Timestamp;
@@ -37,7 +37,7 @@ impl Erased {
     }
 }
 
-/// The last entry that erased something.
+/// The last log entry that erased one kind of data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Erasure {
     /// The entry's index. Entries up to this one may contain the erased data.
@@ -57,7 +57,7 @@ pub fn last(read: &dyn Read, what: Erased) -> Result<Option<Erasure>, StoreError
     tables::get(read, &ErasureKey { what: what as u8 })
 }
 
-/// Records that the current entry erases this kind of data.
+/// Records that the current log entry erases this kind of data, so that the nodes remove the data from their files.
 pub(crate) fn note(context: &mut Context<'_, '_>, what: Erased) {
     let erasure = Erasure {
         index: context.index,

@@ -65,7 +65,8 @@ pub(crate) fn put(context: &mut Context<'_, '_>, id: EventId, event: &NewEvent) 
     }
 }
 
-/// An index row to delete with its event. The proposer lists these rows, so that `apply` need not read the events.
+/// A row of the search index that is deleted with its event. The command lists these rows, so that `apply` need not
+/// read the events to find them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EventIndexRow {
     /// The event's index in the command's list of events.
@@ -85,7 +86,7 @@ impl EventIndexRow {
     }
 }
 
-/// Deletes the rows in `index` whose events satisfy `goes`.
+/// Deletes the search index rows in `index`, but only for the events for which `goes` returns true.
 pub(crate) fn delete(
     context: &mut Context<'_, '_>,
     (partition, tenant): (Partition, TenantNo),
@@ -109,7 +110,7 @@ pub(crate) fn delete(
     }
 }
 
-/// Omitted if the list is empty, which it always is in data format 1.
+/// The protobuf field is omitted if the list is empty. In data format 1, the list is always empty.
 impl Field<Option<proto::EventIndexRows>> for Vec<EventIndexRow> {
     fn to_field(&self) -> Option<proto::EventIndexRows> {
         (!self.is_empty()).then(|| proto::EventIndexRows {

@@ -32,7 +32,8 @@ pub(crate) fn payload(context: &mut Context<'_, '_>, event: &Event, actor: &str)
     Ok(discarded)
 }
 
-/// Erases the responses to all attempts that a delivery lists.
+/// Erases the receivers' responses from the records of a delivery's attempts, including responses that were shared with
+/// other events in a batch.
 pub(crate) fn answers(context: &mut Context<'_, '_>, key: &DeliveryKey) -> Result<(), StoreError> {
     for attempt in own_answers(context, key)? {
         shared_answers(context, &attempt)?;
@@ -40,8 +41,8 @@ pub(crate) fn answers(context: &mut Context<'_, '_>, key: &DeliveryKey) -> Resul
     Ok(())
 }
 
-/// Returns a copy of an attempt that was in flight when its event was erased, without anything that may quote the
-/// payload.
+/// Handles an attempt that was in flight when its event's payload was erased. Returns a copy of the attempt without the
+/// transform result and the responses, because they may quote the payload.
 pub(crate) fn late_attempt(context: &mut Context<'_, '_>, attempt: &Attempt) -> Result<Attempt, StoreError> {
     let mut attempt = Attempt {
         transformed: None,
@@ -53,7 +54,8 @@ pub(crate) fn late_attempt(context: &mut Context<'_, '_>, attempt: &Attempt) -> 
     Ok(attempt)
 }
 
-/// Erases the response in one attempt record, and returns the remaining attempt.
+/// Erases the receiver's response from the attempt record at `key`. Returns the attempt without its response, or `None`
+/// if there is no such record.
 pub(crate) fn answer(context: &mut Context<'_, '_>, key: &AttemptKey) -> Result<Option<Attempt>, StoreError> {
     let Some(mut record) = tables::get(context.txn, key)? else {
         return Ok(None);
@@ -73,7 +75,8 @@ fn own_answers(context: &mut Context<'_, '_>, key: &DeliveryKey) -> Result<Vec<A
     Ok(erased)
 }
 
-/// Erases the responses to the attempt's batches. Each is stored with the batch's first event, but may quote any event.
+/// Erases the responses to the batched requests that included this attempt. Such a response is stored only with the
+/// batch's first event, but it may quote any event of the batch.
 fn shared_answers(context: &mut Context<'_, '_>, attempt: &Attempt) -> Result<(), StoreError> {
     if let Some(exchange) = attempt.exchange {
         let first = AttemptKey {

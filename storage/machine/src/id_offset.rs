@@ -1,9 +1,9 @@
 //! Ensures that no id is issued twice, from data format 2 on.
 //!
-//! The id of an event or change starts with a number that grows with the log. In format 1 it is the entry's index, but
-//! a cluster that is restored from old copies of its directories reuses indexes. So each new leader's first entry
-//! raises the number to the cluster time in microseconds. No log grows by one entry per microsecond, so all earlier ids
-//! are lower.
+//! The id of an event or change log entry starts with a number: the log index plus an offset. The index alone, as in
+//! format 1, is not enough, because a cluster that restarts from old copies of its data directories reuses indexes.
+//! Each new leader's first entry therefore raises the offset until the number equals the cluster time in microseconds.
+//! No log grows by one entry per microsecond, so all earlier ids are lower.
 
 use pushrail_model::ids::LogIndex;
 use pushrail_model::time::Timestamp;
@@ -14,7 +14,8 @@ use crate::tables;
 use crate::tables::cluster::Format;
 use crate::txn::Txn;
 
-/// Returns the offset that is added to this entry's index in ids, and raises it if the term has changed.
+/// Returns the offset that is added to the entry's `index` to form ids. The first entry of a new term raises and stores
+/// the offset.
 pub(crate) fn at(txn: &mut Txn<'_>, term: u64, index: LogIndex, now: Timestamp) -> Result<u64, StoreError> {
     let Some(row) = tables::get(txn, &FormatKey {})? else {
         return Ok(0);
@@ -31,7 +32,8 @@ pub(crate) fn at(txn: &mut Txn<'_>, term: u64, index: LogIndex, now: Timestamp) 
     Ok(row.id_offset)
 }
 
-/// Returns the offset that makes the number at `index` equal to `now`, but never less than `before`.
+/// Returns the offset for which `index + offset` equals `now` in microseconds. The result is never less than the
+/// previous offset, `before`.
 pub(crate) fn lifted(before: u64, index: LogIndex, now: Timestamp) -> u64 {
     before.max(now.0.saturating_sub(index.0))
 }

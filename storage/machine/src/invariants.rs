@@ -167,8 +167,8 @@ impl Check {
         Ok(())
     }
 
-    /// Checks that a delivery's event exists and lists its destination at the right index, and that an open delivery's
-    /// event still has its payload.
+    /// Checks that a delivery's event exists and lists the delivery's destination at the index `delivery.place`. If the
+    /// delivery is scheduled or dead, also checks that the event still has its payload.
     fn needed(&mut self, read: &dyn Read, key: &DeliveryKey, delivery: &Delivery) -> Result<(), StoreError> {
         let id = EventId {
             partition: key.partition,
@@ -190,8 +190,8 @@ impl Check {
         Ok(())
     }
 
-    /// Checks that the attempts that a delivery lists are in the attempt log until they expire, and are numbered
-    /// without gaps.
+    /// Checks the list of attempts in a delivery's row. Each listed attempt must be in the attempt log unless it may
+    /// have expired, and the attempt numbers of each run must have no gaps.
     fn marks(&mut self, read: &dyn Read, key: &DeliveryKey, delivery: &Delivery) -> Result<(), StoreError> {
         let now = clock(read)?;
         let mut numbers: BTreeMap<u32, BTreeSet<u32>> = BTreeMap::new();
@@ -234,8 +234,8 @@ impl Check {
         Ok(())
     }
 
-    /// Checks that all of an event's deliveries exist, and that exactly the events before the tenant's cursor are
-    /// retained.
+    /// Checks that all deliveries of each event exist. Also checks that a stored event is marked as retained if and
+    /// only if it is before the tenant's deletion cursor.
     fn events(&mut self, read: &dyn Read) -> Result<(), StoreError> {
         let mut wanted = Vec::new();
         read.scan(EventKey::TABLE, KeyRange::prefix(&[]), &mut |key, _| {
@@ -300,7 +300,8 @@ impl Check {
         self.attempts_by_record(read)
     }
 
-    /// Checks that the recording-order index lists each attempt since its introduction once, at the right time.
+    /// Checks the index of attempts in recording order. Each attempt that was recorded since the index was introduced
+    /// must be listed exactly once, under the time of its recording.
     fn attempts_by_record(&mut self, read: &dyn Read) -> Result<(), StoreError> {
         let now = clock(read)?;
         let mut listed = BTreeSet::new();
@@ -344,7 +345,8 @@ impl Check {
         Ok(())
     }
 
-    /// Checks that stored batch responses belong to the node's current boot, and are not below its lowest open batch.
+    /// Checks that responses are stored only for batches that a node may still repeat: those that it sent since its
+    /// last restart, with a number of at least `lowest_open`.
     fn sessions(&mut self, read: &dyn Read) -> Result<(), StoreError> {
         let heads: BTreeMap<_, _> = all::<SessionKey>(read)?
             .into_iter()
@@ -372,7 +374,8 @@ impl Check {
     }
 }
 
-/// Returns the counters without the deleted rows, which is what a scan of the stored deliveries would count.
+/// Subtracts the deliveries whose rows have been deleted from the counters, so that the result can be compared with a
+/// scan of the stored deliveries.
 fn with_rows(counts: DestinationCounts) -> DestinationCounts {
     DestinationCounts {
         delivered: counts.delivered.saturating_sub(counts.delivered_dropped),

@@ -1,5 +1,5 @@
 //! The only module that creates and updates jobs. It also records them in the change log.
-//! Invariant: a job is marked as running if and only if it is running.
+//! Invariant: a job has a row in the `RunningJobs` table if and only if it is running.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails, ObjectState};
 use pushrail_model::ids::{DestinationNo, JobNo, TenantNo};
@@ -122,7 +122,7 @@ pub(crate) fn response(job: &Job) -> Response {
     }
 }
 
-/// Returns all jobs of a tenant, oldest first. Their number is limited.
+/// Returns all jobs of a tenant, oldest first. The list is short, because only a limited number of jobs is kept.
 pub(crate) fn of_tenant(
     read: &dyn Read,
     partition: Partition,
@@ -132,7 +132,7 @@ pub(crate) fn of_tenant(
     tables::rows(read, range, limits::JOBS_KEPT_MAX + limits::JOBS_RUNNING_MAX)
 }
 
-/// Whether no job of the tenant has a higher number.
+/// Whether the job at `key` is the tenant's newest, so that no other job has a higher number.
 pub(crate) fn is_newest(read: &dyn Read, key: &JobKey) -> Result<bool, StoreError> {
     let mut newest = None;
     let range = KeyRange::prefix(&prefix(&[&key.partition, &key.tenant])).descending();

@@ -1,6 +1,7 @@
 //! The keys of all tables. Keys consist of fixed-size big-endian parts, so they sort by their parts in order. A string
-//! at the end takes up the rest of the key. Keys of tenant data start with the partition or shard and the tenant (after
-//! the day or hour in attempt and expiry tables), so no query can cross tenants by mistake.
+//! at the end takes up the rest of the key. Keys of tenant data start with the partition or shard, followed by the
+//! tenant, so no query can cross tenants by mistake. In attempt and expiry tables, the day or hour comes before those
+//! parts.
 
 mod part;
 pub(crate) mod related;
@@ -135,7 +136,8 @@ key!(
     Replays, ReplayKey { partition: Partition, tenant: TenantNo, request_id: String }
 );
 key!(
-    /// A node's session: its current boot and lowest open batch.
+    /// The row that is used to detect a node's repeated batches. It holds the node's boot id and the lowest batch
+    /// number for which the node awaits a response.
     Sessions, SessionKey { node: NodeId }
 );
 key!(
@@ -221,7 +223,8 @@ key!(
     }
 );
 key!(
-    /// An open delivery in its ordering group.
+    /// A scheduled or dead delivery in its ordering group, which consists of the destination's deliveries with the same
+    /// ordering key.
     Ordered, OrderedKey {
         partition: Partition,
         tenant: TenantNo,
@@ -231,7 +234,7 @@ key!(
     }
 );
 key!(
-    /// A shard's counter.
+    /// The number of scheduled deliveries in a shard.
     ShardCounts, ShardCountKey { shard: ShardId }
 );
 key!(
@@ -277,7 +280,8 @@ key!(
     Meta, RecordOrderKey {} tag 30
 );
 key!(
-    /// The head of a tenant's change log hash chain. Like the entries, it is keyed by the tenant's id.
+    /// The number and hash of a tenant's latest change log entry. Like the change log itself, this row is keyed by the
+    /// tenant's id and not by its number.
     Meta, ChangeHeadKey { partition: Partition, tenant: TenantId } tag 31
 );
 
@@ -311,8 +315,8 @@ key!(
     FormerDestinations, FormerDestinationKey { partition: Partition, tenant: TenantNo, id: DestinationId }
 );
 key!(
-    /// A request that changed settings. The key uses ids instead of numbers, so it is found after the object is
-    /// removed.
+    /// The stored result of a request that changed settings. The key uses ids instead of internal numbers, so the row
+    /// can still be found after the object is removed.
     Requests, RequestKey {
         partition: Partition,
         tenant: Ended<TenantId>,
@@ -366,7 +370,7 @@ key!(
     }
 );
 key!(
-    /// How far back the search indexes are complete.
+    /// How much of the existing events and attempts the search indexes cover.
     Meta, IndexReachKey {} tag 60
 );
 key!(
@@ -382,11 +386,11 @@ key!(
     }
 );
 key!(
-    /// The key to a private event.
+    /// The key that decrypts a private event's payload.
     WorkingKeys, HeldKeyKey { partition: Partition, tenant: TenantNo, seq: EventSeq }
 );
 key!(
-    /// The last entry that erased rows of one type.
+    /// The last log entry that erased one kind of data. `what` is an `Erased` value.
     Meta, ErasureKey { what: u8 } tag 70
 );
 key!(

@@ -1,8 +1,9 @@
 //! The state transitions of a delivery. Only this module writes deliveries and their dependent rows (due rows, dead
-//! letters, expiry rows and counters), except that retention deletes finished ones through `purge`.
+//! letters, expiry rows and counters). The one exception is `purge`, through which retention deletes finished
+//! deliveries.
 //!
-//! Invariant: a scheduled delivery has exactly one due row, a dead one has exactly one dead letter, and any other
-//! delivery has neither.
+//! Invariant: a scheduled delivery has exactly one row in the `Due` table, a dead delivery has exactly one dead letter,
+//! and any other delivery has neither.
 
 use pushrail_model::attempt::Attempt;
 use pushrail_model::dead_letter::DeadLetter;
@@ -19,7 +20,8 @@ use crate::store::StoreError;
 use crate::tables::{self, damaged};
 use crate::working_keys;
 
-/// Creates a delivery in its first run. It is due at `due`, unless it waits behind others with its ordering key.
+/// Creates a delivery in its first run. The delivery is due at `due`, unless it must wait for an earlier delivery with
+/// the same ordering key.
 pub(crate) fn begin(
     context: &mut Context<'_, '_>,
     target: DestinationContext,
@@ -183,7 +185,7 @@ fn stand(
     }
 }
 
-/// Removes a delivery from its ordering group. If it was the group's head, the next delivery becomes due.
+/// Removes a delivery from its ordering group. If the delivery was first in the group, the next delivery becomes due.
 pub(crate) fn pass_turn(
     context: &mut Context<'_, '_>,
     target: DestinationContext,
@@ -194,7 +196,8 @@ pub(crate) fn pass_turn(
         return Ok(());
     };
     let next = ordering::leave(context, key, group)?;
-    // A removal cancels deliveries in order of due time, so they must not be rescheduled.
+    // Do not reschedule the next delivery if the destination has been removed. Its deliveries are being cancelled in
+    // order of due time, so a rescheduled delivery could be missed.
     let Some((next, mut waiting)) = next.filter(|_| !target.removed) else {
         return Ok(());
     };
@@ -209,7 +212,8 @@ pub(crate) fn pass_turn(
     Ok(())
 }
 
-/// Starts a new run of a delivery. It is due immediately, with a new retry count and retry window.
+/// Starts a new run of a delivery, with a fresh retry count and retry window. The delivery is due immediately, unless
+/// it must wait for another delivery with the same ordering key.
 pub(crate) fn run_again(
     context: &mut Context<'_, '_>,
     target: DestinationContext,
@@ -217,7 +221,7 @@ pub(crate) fn run_again(
     mut delivery: Delivery,
 ) -> Result<(), StoreError> {
     leave(context, target, key, &delivery)?;
-    // A delivery that has left its ordering group rejoins it, and may have to wait.
+    // A delivery that has left its ordering group rejoins the group, and waits if the group has other deliveries.
     let waits = match delivery.order_group {
         Some(group) if !ordering::is_in(context.txn, key, group)? => ordering::join(context, key, group)?,
         Some(_) | None => false,
@@ -281,7 +285,8 @@ fn leave(
     Ok(())
 }
 
-/// Decrements the counter for a dead letter's cause, if the dead letter has been counted.
+/// Decrements the counter for a dead letter's cause. Nothing changes if the `CountCauses` backfill has not counted this
+/// dead letter yet.
 fn uncount(context: &mut Context<'_, '_>, key: &DeadLetterKey) -> Result<(), StoreError> {
     let bytes = key.encode();
     if !context.counting()?.holds(&bytes) {

@@ -1,4 +1,4 @@
-//! An in-memory store. Tests apply entries to it, and compare RocksDB with it.
+//! An in-memory store. Tests apply log entries to it, and use it as the reference for the RocksDB store.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;

@@ -1,6 +1,6 @@
-//! Order groups: the open deliveries of one destination whose events have the same ordering key. They take turns in
-//! the order of acceptance, and a replayed delivery joins its group again.
-//! Invariant: one delivery of a group is due or dead. All others wait, with a due time that never comes.
+//! Ordering groups. A group consists of one destination's open deliveries whose events have the same ordering key. They
+//! are sent one after another in the order of acceptance, and a replayed delivery joins its group again.
+//! Invariant: exactly one delivery of a group is due or dead. The others wait, with the due time `NEVER`.
 
 use pushrail_model::delivery::{Delivery, DeliveryKey, DeliveryState, NEVER};
 use pushrail_model::ids::EventSeq;
@@ -11,13 +11,15 @@ use crate::keys::{Key, OrderedKey, prefix};
 use crate::store::{KeyRange, Read, StoreError};
 use crate::tables::{self, damaged};
 
-/// Returns the group of an ordering key, if there is a key. Keys with equal hashes merely share one order.
+/// Hashes an ordering key to the id of its group, or returns `None` if the key is empty. A hash collision is harmless:
+/// the deliveries of both keys are then ordered as one group.
 /// Invariant: these hashes are stored, so they must never change.
 pub(crate) fn of(ordering_key: &str) -> Option<u64> {
     (!ordering_key.is_empty()).then(|| xxh3_64_with_seed(ordering_key.as_bytes(), 4))
 }
 
-/// Adds a delivery to its group, and returns whether it has to wait.
+/// Adds a delivery to its ordering group. Returns whether the delivery must wait because the group already has other
+/// deliveries.
 pub(crate) fn join(context: &mut Context<'_, '_>, key: &DeliveryKey, group: u64) -> Result<bool, StoreError> {
     let waits = first(context, key, group)?.is_some();
     let start = context.group_starts.entry(name(key, group)).or_insert(key.seq);
@@ -26,7 +28,8 @@ pub(crate) fn join(context: &mut Context<'_, '_>, key: &DeliveryKey, group: u64)
     Ok(waits)
 }
 
-/// Removes a delivery from its group, and returns the one whose turn has come.
+/// Removes a delivery from its ordering group. Returns the group's first remaining delivery if it is still waiting, so
+/// that the caller can make it due.
 pub(crate) fn leave(
     context: &mut Context<'_, '_>,
     key: &DeliveryKey,
@@ -53,12 +56,13 @@ pub(crate) fn leave(
     Ok(waits.then_some((next, delivery)))
 }
 
-/// Whether a delivery is in its group.
+/// Whether a delivery is currently a member of the ordering group `group`.
 pub(crate) fn is_in(read: &dyn Read, key: &DeliveryKey, group: u64) -> Result<bool, StoreError> {
     tables::exists(read, &OrderedKey::of(key, group))
 }
 
-/// Returns the event whose turn it is, if it is among the first 100 of its group.
+/// Returns the event of the delivery that the rest of the ordering group is waiting for. Only the group's first 100
+/// deliveries are searched.
 pub(crate) fn present(
     read: &dyn Read,
     key: &DeliveryKey,
@@ -78,7 +82,8 @@ pub(crate) fn present(
     Ok(None)
 }
 
-/// Returns up to `limit` deliveries of a group, from the event of `from` on. `limit` is at least 1.
+/// Returns the event positions of up to `limit` deliveries in an ordering group, starting at the delivery `from`.
+/// `limit` must be at least 1.
 pub(crate) fn members(
     read: &dyn Read,
     from: &DeliveryKey,
@@ -102,8 +107,9 @@ pub(crate) fn members(
     Ok(members)
 }
 
-/// Returns the first delivery of a group. The scan starts where the entry's last one ended, because skipping the
-/// deleted rows again for each attempt of a batch would take quadratic time.
+/// Returns the event position of the first delivery in an ordering group. The scan starts where the previous scan of
+/// the group in this log entry ended. Otherwise each attempt of a batch would skip the same deleted rows again, which
+/// takes quadratic time.
 fn first(
     context: &mut Context<'_, '_>,
     key: &DeliveryKey,
@@ -121,7 +127,7 @@ fn first(
     Ok(first)
 }
 
-/// Identifies a group.
+/// Returns the key that identifies an ordering group in `Context::group_starts`.
 fn name(key: &DeliveryKey, group: u64) -> OrderedKey {
     OrderedKey {
         seq: EventSeq::ZERO,

@@ -8,8 +8,8 @@ use crate::query::page::just_after;
 use crate::store::{StoreError, Table};
 use crate::txn::Txn;
 
-/// Collects adjacent rows to delete. A long run is deleted as one range. A short run is deleted row by row, because a
-/// range tombstone slows all reads of its file until the file is rewritten.
+/// Collects adjacent rows to delete. Many rows are deleted as one range. A few rows are deleted one by one, because a
+/// RocksDB range tombstone slows all reads of its file until the file is rewritten.
 #[derive(Default)]
 pub(crate) struct Run {
     keys: Vec<Vec<u8>>,
@@ -22,7 +22,7 @@ impl Run {
         self.keys.push(key);
     }
 
-    /// Deletes the collected rows, and starts a new run.
+    /// Deletes the collected rows from `table`, and empties the collection so that it can be reused.
     pub(crate) fn end(&mut self, txn: &mut Txn<'_>, table: Table) {
         let keys = std::mem::take(&mut self.keys);
         if let [first, .., last] = keys.as_slice()
@@ -37,7 +37,8 @@ impl Run {
     }
 }
 
-/// Counts a delivery's row as deleted. Nothing is counted if its destination's row no longer exists.
+/// Updates the destination's counters for a finished delivery whose row is being deleted. Nothing changes if the
+/// destination's row no longer exists.
 pub(crate) fn count_out(
     context: &mut Context<'_, '_>,
     key: &DeliveryKey,

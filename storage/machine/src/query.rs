@@ -51,7 +51,8 @@ pub fn cluster(read: &dyn Read) -> Result<Option<ClusterRow>, StoreError> {
     tables::get(read, &ClusterKey {})
 }
 
-/// Returns the origin of the restored data, or `None` unless the cluster is waiting to be resumed after a restore.
+/// Returns the source cluster and the time of the backup that this cluster was restored from. Returns `None` if the
+/// cluster was not restored, or has been resumed since.
 pub fn restored(read: &dyn Read) -> Result<Option<Restored>, StoreError> {
     tables::get(read, &RestoredKey {})
 }

@@ -1,6 +1,6 @@
-//! Writes the index of attempts in recording order. An entry's attempts are collected while its commands are applied,
-//! and written once at the end. The attempt log itself is sorted by start time, so a slow attempt is inserted before
-//! others that were already recorded.
+//! Writes the index of attempts in recording order. The index is needed because the attempt log is sorted by start
+//! time, so a slow attempt is inserted before attempts that were already recorded. A log entry's attempts are collected
+//! while its commands are applied, and written once at the end.
 
 use std::collections::BTreeMap;
 
@@ -50,7 +50,8 @@ impl RecordOrder {
     }
 }
 
-/// Starts the recording-order index. The clock advances by one tick, so that earlier attempts have an earlier time.
+/// Records the time from which attempts are indexed in recording order. The clock first advances by one microsecond, so
+/// that all attempts without index rows have an earlier time.
 pub(crate) fn begin(context: &mut Context<'_, '_>) {
     context.tick();
     tables::put(context.txn, &RecordOrderKey {}, &RecordOrderBegun(context.now));

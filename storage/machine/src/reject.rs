@@ -1,7 +1,7 @@
 //! Constructors for the rejections that handlers return.
 //!
-//! Invariant: the strings passed to these functions never change. Responses are stored in the sessions table, so nodes
-//! of different versions would diverge. `tests/rules/stored_strings.rs` pins them.
+//! Invariant: the strings passed to these functions never change. Responses are stored in the replicated state, so a
+//! changed string would make nodes of different versions diverge. `tests/rules/stored_strings.rs` pins the strings.
 
 use std::fmt::Display;
 
@@ -45,7 +45,8 @@ pub(crate) fn not_empty(kind: &str, id: impl Display, holds: String) -> Response
     })
 }
 
-/// Whether the request id `asked` repeats the stored id `kept`. An empty id never does.
+/// Whether a request with the id `asked` is a repeat of the stored request with the id `kept`. A request with an empty
+/// id is never a repeat.
 pub(crate) fn repeats(asked: &str, kept: &str) -> bool {
     !asked.is_empty() && asked == kept
 }

@@ -1,8 +1,8 @@
 //! Makes requests that change settings idempotent. A request's result is stored under its id. A repeat gets its
 //! response from that row and is never executed again, whatever has happened since. Only this module writes these rows.
 //!
-//! Invariant: a row exists exactly as long as its expiry row. `DropBuckets` deletes both, no earlier than
-//! [`limits::REQUEST_WINDOW`](pushrail_model::limits::REQUEST_WINDOW) after the request was applied.
+//! Invariant: a stored result exists exactly as long as its row in the expiry index. `DropBuckets` deletes both, no
+//! earlier than [`limits::REQUEST_WINDOW`](pushrail_model::limits::REQUEST_WINDOW) after the request was applied.
 
 use prost::Message;
 use xxhash_rust::xxh3::xxh3_128;
@@ -60,8 +60,8 @@ pub struct Asked<'a> {
     pub id: &'a str,
 }
 
-/// The content hash of a request that its action and object fully describe. A repeated removal may therefore name a
-/// different version, or none.
+/// The content hash for requests that have no content besides their action and object, such as a removal or a pause.
+/// The expected version is not hashed, so a repeated removal may name a different version, or none.
 pub(crate) const NOTHING_MORE: u128 = 0;
 
 /// Returns the response to a repeated request, or a rejection if its id was used with different content. Returns `None`
@@ -88,7 +88,7 @@ pub(crate) fn answer(
     Ok(Some(response(asked, &known.led)))
 }
 
-/// Stores a request's result, and returns the response that it and its repeats get.
+/// Stores a request's result so that repeats get the same response, and returns that response.
 pub(crate) fn carried_out(
     context: &mut Context<'_, '_>,
     asked: &Asked<'_>,
@@ -121,7 +121,8 @@ pub(crate) fn known(read: &dyn Read, asked: &Asked<'_>) -> Result<Option<KnownRe
     }
 }
 
-/// Whether the request's own object still exists. A different object that reuses its id does not count.
+/// Whether the tenant, destination or route that the request applied to still exists. A newer object with the same id
+/// does not count.
 pub(crate) fn exists(read: &dyn Read, asked: &Asked<'_>, led: &Led) -> Result<bool, StoreError> {
     let tenant = names::tenant(read, asked.tenant)?;
     let Some(tenant) = tenant.filter(|tenant| tenant.number == led.tenant) else {

@@ -1,6 +1,7 @@
-//! Turns the state of one cluster into the initial state of a new one, which waits for `ResumeCluster`.
+//! Turns the state of one cluster into the initial state of a new cluster, which waits for `ResumeCluster`.
 //!
-//! Invariant: until then no node owns a shard, so no attempt starts, and all retry windows are paused.
+//! Invariant: until the new cluster is resumed, no node owns a shard, so no attempt starts, and all retry windows are
+//! paused.
 
 use pushrail_model::format::SECOND;
 use pushrail_model::ids::{Epoch, LogIndex, NodeId};
@@ -14,8 +15,8 @@ use crate::store::{KeyRange, StoreError};
 use crate::txn::Txn;
 use crate::{format, id_offset, tables};
 
-/// The placeholder owner of a restored cluster's shards, which lets their rows keep their epochs. No member has this
-/// id.
+/// The placeholder owner of a restored cluster's shards. No member has this id. Using a placeholder instead of deleting
+/// the assignments preserves the shards' epochs.
 pub const NOBODY: NodeId = NodeId(0);
 
 /// Converts the state of `source` into that of the new `cluster`, as if by an entry at `term` and `index`.
@@ -37,7 +38,7 @@ pub fn restore(
             data_time,
         },
     );
-    // The new nodes may reuse the ids of the old ones.
+    // Delete all rows that are keyed by node id, because the new cluster's nodes may reuse the old nodes' ids.
     for node in query::members::wishes(txn)?.into_keys() {
         tables::delete(txn, &MemberKey { node });
     }
@@ -54,7 +55,8 @@ pub fn restore(
     let id_offset = id_offset::at(txn, term, index, data_time)?;
     let mut context = Context::new(txn, &entry, data_time, id_offset, present);
     context.tick();
-    // Data format 1 would reissue the ids that the source cluster issued after this state.
+    // Raise the data format to 2. In format 1, the new cluster would reuse the event ids that the source cluster issued
+    // after the backup.
     format::raise(&mut context, SECOND)?;
     for (shard, ownership) in query::assignment::all(context.txn)? {
         let unowned = Ownership {

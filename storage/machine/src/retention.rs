@@ -1,6 +1,6 @@
-//! The rules for when rows expire. Both `apply` and the leader's maintenance queries use them. They depend only on the
-//! cluster time and the tenant's current retention, so a longer retention keeps rows that have not been deleted yet,
-//! and a shorter one takes effect at the next check.
+//! The rules for when rows expire. Both `apply` and the leader's maintenance queries use them. The rules depend only on
+//! the cluster time and the tenant's current retention. Extending the retention therefore keeps rows that have not been
+//! deleted yet, and shortening it takes effect at the next check.
 
 use pushrail_model::delivery::DeliveryState;
 use pushrail_model::limits;
@@ -9,7 +9,8 @@ use pushrail_model::time::{Span, Timestamp};
 
 use crate::command::Bucketed;
 
-/// Whether all of a tenant's rows in a bucket have expired, assuming that the newest is at the very end of the bucket.
+/// Whether all of a tenant's rows in the day or hour `bucket` have expired. This assumes the worst case, in which the
+/// newest row was written at the very end of the bucket.
 pub(crate) fn bucket_over(rows: Bucketed, bucket: u32, retention: &Retention, now: Timestamp) -> bool {
     bucket_ends(rows, bucket).plus(kept(rows, retention)) <= now
 }
@@ -19,7 +20,8 @@ fn bucket_ends(rows: Bucketed, bucket: u32) -> Timestamp {
     let after = u64::from(bucket) + 1;
     match rows {
         Bucketed::Attempts => Timestamp(after.saturating_mul(Span::DAY.0)),
-        // Expiry rows are keyed by the hour in which the default window ends.
+        // The bucket of an idempotency key or request is the hour in which its default retention ends. Subtract that
+        // retention to get the time at which the row was written.
         Bucketed::IdempotencyKeys => {
             Timestamp(after.saturating_mul(Span::HOUR.0)).minus(limits::IDEMPOTENCY_WINDOW)
         }
@@ -45,7 +47,8 @@ pub(crate) fn kept(rows: Bucketed, retention: &Retention) -> Span {
     match rows {
         Bucketed::Attempts => retention.attempts(),
         Bucketed::IdempotencyKeys => retention.idempotency_keys(),
-        // Tenants cannot change this, so all callers get the same guarantee.
+        // Tenants cannot configure how long request results are kept, so all callers can repeat a request for the same
+        // time.
         Bucketed::Requests => limits::REQUEST_WINDOW,
         Bucketed::Minutes => limits::MINUTES_KEPT,
     }
@@ -72,21 +75,21 @@ pub(crate) fn request_over(at: Timestamp, now: Timestamp) -> bool {
     at.plus(limits::REQUESTS_KEPT) <= now
 }
 
-/// How much of an expired event its deliveries still need.
+/// How much of an event is still needed by its deliveries after the event's retention has ended.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Need {
-    /// Nothing. The event and its deliveries are deleted.
+    /// No delivery needs the event, so the event and its deliveries are deleted.
     #[default]
     Nothing,
-    /// Only the metadata, so the payload is deleted. A delivery that expired, was discarded or was cancelled is kept
-    /// for as long as attempts are.
+    /// Only the event's metadata is needed, so the payload is deleted. This applies while an expired, discarded or
+    /// cancelled delivery is kept, which is for as long as the tenant keeps attempts.
     Record,
-    /// The whole event, because a delivery is scheduled or is a dead letter.
+    /// The whole event is needed, because one of its deliveries is scheduled or is a dead letter.
     All,
 }
 
 impl Need {
-    /// Returns what a delivery in `state` needs.
+    /// Returns how much of its event a delivery in `state` still needs.
     pub(crate) fn of(state: DeliveryState, retention: &Retention, now: Timestamp) -> Self {
         match state {
             DeliveryState::Scheduled { .. } | DeliveryState::Dead { .. } => Self::All,
@@ -123,7 +126,8 @@ mod tests {
 
         assert!(!over(Bucketed::Attempts, 10, 13 * day - 1));
         assert!(over(Bucketed::Attempts, 10, 13 * day));
-        // A key from hour 100 has its expiry row in hour 124, and expires at the end of hour 102.
+        // An idempotency key from hour 100 is in bucket 124, because the default retention is 24 hours. With a
+        // retention of two hours, it has expired by the end of hour 102.
         assert!(!over(Bucketed::IdempotencyKeys, 124, 103 * hour - 1));
         assert!(over(Bucketed::IdempotencyKeys, 124, 103 * hour));
     }

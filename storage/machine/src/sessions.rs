@@ -22,7 +22,7 @@ pub(crate) enum Standing {
     Retired,
 }
 
-/// Classifies `batch` by comparing it with its sender's session.
+/// Determines whether `batch` is new, repeated or obsolete, from the rows that are stored for its sender.
 pub(crate) fn standing(read: &dyn Read, batch: &Batch) -> Result<Standing, StoreError> {
     let Some(head) = tables::get(read, &SessionKey { node: batch.node })? else {
         return Ok(Standing::New);
@@ -47,7 +47,8 @@ pub(crate) fn keep(
 ) -> Result<(), StoreError> {
     let head_key = SessionKey { node: batch.node };
     let head = tables::get(context.txn, &head_key)?;
-    // The batch itself is open until its sender has the response, whatever `lowest_open` says.
+    // Never advance `lowest_open` past this batch, whatever the sender reported, because the sender has not received
+    // this batch's response yet.
     let lowest_open = batch.lowest_open.min(batch.number);
     let next = match head {
         Some(head) if head.boot == batch.boot => {
@@ -56,7 +57,8 @@ pub(crate) fn keep(
             Session { lowest_open, ..head }
         }
         Some(_) | None => {
-            // Responses of earlier boots can no longer be requested.
+            // The node has restarted, or this is its first batch. Delete any responses to batches from before the
+            // restart, because the node can no longer repeat them.
             let start = prefix(&[&batch.node]);
             let end = prefix(&[&batch.node, &batch.boot]);
             if head.is_some() {
@@ -75,8 +77,9 @@ pub(crate) fn keep(
     Ok(())
 }
 
-/// Deletes the responses from `from` up to `to`. There are normally few, and single deletions slow later reads less
-/// than a range does. A range is needed only if a node skips numbers.
+/// Deletes the stored responses to the sender's batches with numbers in `from..to`. There are normally few, so they are
+/// deleted one by one, which slows later reads less than a range deletion. A range deletion is used only if the node
+/// has skipped many numbers.
 fn drop_rows(context: &mut Context<'_, '_>, batch: &Batch, from: BatchNumber, to: BatchNumber) {
     if to.0 - from.0 <= limits::SESSION_BATCHES_OPEN_MAX {
         for number in from.0..to.0 {

@@ -1,4 +1,5 @@
-//! The storage interface. RocksDB and the in-memory store both implement it, and `apply` and the queries use only this.
+//! The storage interface. RocksDB and the in-memory store both implement it, and `apply` and the queries access the
+//! state only through it.
 
 use std::ops::ControlFlow;
 
@@ -24,23 +25,23 @@ pub enum Table {
     Assignment,
     /// partition, tenant, request id → replay.
     Replays,
-    /// node → boot, lowest open batch.
+    /// node → the node's boot id, and the lowest batch number for which it awaits a response.
     Sessions,
     /// node, boot, batch number → log index, responses.
     SessionBatches,
     /// partition, tenant, hash of key → key, content hash, event, acceptance time.
     Idempotency,
-    /// hour, partition, tenant, hash of key → nothing.
+    /// hour, partition, tenant, hash of key → nothing. This is the expiry index of `Idempotency`.
     IdempotencyExpiry,
     /// partition, tenant, seq → event.
     Events,
     /// partition, tenant, destination, seq → delivery.
     Deliveries,
-    /// shard, tenant, destination, due time, seq → nothing.
+    /// shard, tenant, destination, due time, seq → nothing. Each scheduled delivery has one row.
     Due,
     /// partition, tenant, destination, failure time, seq → dead letter.
     DeadLetters,
-    /// day, partition, tenant, destination, failure time, seq → nothing.
+    /// day, partition, tenant, destination, failure time, seq → nothing. This is the expiry index of `DeadLetters`.
     DeadLetterExpiry,
     /// partition, tenant, destination → counters.
     DestinationCounts,
@@ -48,7 +49,8 @@ pub enum Table {
     ShardCounts,
     /// day, partition, tenant, destination, start, seq, run, number, epoch → attempt.
     Attempts,
-    /// day, partition, tenant, start, destination, seq, run, number, epoch → nothing.
+    /// day, partition, tenant, start, destination, seq, run, number, epoch → nothing. This indexes `Attempts` by start
+    /// time across a tenant's destinations.
     AttemptsByTenant,
     /// partition, tenant → the position up to which expired events have been deleted.
     EventCursors,
@@ -62,15 +64,16 @@ pub enum Table {
     RunningJobs,
     /// partition, tenant, route number → a route as it was before it was changed or removed.
     FormerRoutes,
-    /// partition, tenant, destination → an unfinished removal.
+    /// partition, tenant, destination → the progress of cancelling a removed destination's deliveries.
     Removals,
-    /// partition, tenant id, 0, time, seq → change log entry.
+    /// partition, tenant id, zero byte, time, seq → change log entry.
     Changes,
-    /// time, seq, partition, tenant id → nothing.
+    /// time, seq, partition, tenant id → nothing. This indexes `Changes` by time across all tenants.
     ChangesByTime,
-    /// partition, tenant id, 0, object kind, object id, 0, action, request id → the request's result.
+    /// partition, tenant id, zero byte, object kind, object id, zero byte, action, request id → the request's result.
     Requests,
-    /// hour, partition, tenant id, 0, object kind, object id, 0, action, request id → nothing.
+    /// hour, partition, tenant id, zero byte, object kind, object id, zero byte, action, request id → nothing. This is
+    /// the expiry index of `Requests`.
     RequestExpiry,
     /// partition, tenant, destination id → the number of the last removed destination with this id.
     FormerDestinations,
@@ -78,9 +81,10 @@ pub enum Table {
     MinuteCounts,
     /// partition, tenant, destination, hash of ordering key, seq → nothing. The row exists while the delivery is open.
     Ordered,
-    /// partition, tenant, hash of search term, seq → nothing.
+    /// partition, tenant, hash of search term, seq → nothing. This is the search index of `Events`.
     EventIndex,
-    /// day, partition, tenant, cause, status, start, destination, seq, run, number, epoch → nothing.
+    /// day, partition, tenant, cause, status, start, destination, seq, run, number, epoch → nothing. This indexes the
+    /// failed attempts in `Attempts`.
     FailedAttempts,
     /// day, partition, tenant, recording time, log index → the attempts that an entry recorded.
     AttemptsByRecord,
@@ -208,7 +212,8 @@ pub trait Read {
     fn scan(&self, table: Table, range: KeyRange, visit: &mut Visit<'_>) -> Result<(), StoreError>;
 
     /// Calls `visit` for each row in `ranges`, which must be ascending, sorted and disjoint. In RocksDB this is much
-    /// faster than separate scans. It may iterate over tombstones between the ranges, so do not use it for queues.
+    /// faster than separate scans. It may iterate over tombstones between the ranges, so do not use it on tables with
+    /// many deletions, such as `Due`.
     fn scan_ranges(
         &self,
         table: Table,
@@ -282,7 +287,7 @@ pub enum StoreError {
         table: Table,
         /// The row's key, in hex.
         key: String,
-        /// What is wrong with it.
+        /// What is wrong with the row.
         what: String,
     },
     /// A newer version wrote a row that this version cannot read. The node must stop instead of skipping it.
@@ -292,7 +297,7 @@ pub enum StoreError {
         table: Table,
         /// The row's key, in hex.
         key: String,
-        /// What this version does not know.
+        /// The field or value that this version does not support.
         what: String,
     },
     /// A log entry is corrupt.
@@ -300,7 +305,7 @@ pub enum StoreError {
     DamagedEntry {
         /// The entry's index.
         index: u64,
-        /// What is wrong with it.
+        /// What is wrong with the entry.
         what: String,
     },
     /// A log entry contains something that this version does not know. The node must stop instead of skipping it.
@@ -308,7 +313,7 @@ pub enum StoreError {
     UnknownCommand {
         /// The entry's index.
         index: u64,
-        /// What this version does not know.
+        /// The command, format or value that this version does not support.
         what: String,
     },
 }

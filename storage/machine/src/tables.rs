@@ -50,7 +50,7 @@ pub(crate) trait Row: Key {
     type Value: Wire<Message: Message + Default>;
 }
 
-/// A key whose row has no value. Only its presence matters.
+/// A key whose row has no value, such as an index entry. Only the row's presence matters.
 pub(crate) trait Mark: Key {}
 
 macro_rules! rows {
@@ -219,8 +219,8 @@ mod tests {
 
     #[test]
     fn a_row_of_a_later_version_is_not_called_damaged() {
-        // The first row has an empty field 99, like a state that a later version might add. The second has a `place`
-        // that is out of range.
+        // The first row has an unknown field 99 and no known state, as if a later version had added a delivery state.
+        // The second row has a `place` that is out of range.
         let tomorrow = decode::<pushrail_model::delivery::Delivery>(Bytes::from_static(&[0x9a, 0x06, 0]));
         let damaged =
             decode::<pushrail_model::delivery::Delivery>(Bytes::from_static(&[0x08, 0xff, 0xff, 0xff, 0x7f]));

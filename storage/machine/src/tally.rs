@@ -58,12 +58,13 @@ impl Tally {
         self.count(shard, delivery, state, -1);
     }
 
-    /// Increments the counter of a cause, for a new dead letter or one that the backfill has found.
+    /// Increments the number of dead letters with one cause. This is called for each new dead letter, and for each
+    /// existing dead letter that `CountCauses` finds.
     pub(crate) fn letter_enters(&mut self, key: CauseCountKey) {
         *self.causes.entry(key).or_default() += 1;
     }
 
-    /// Decrements the counter of a cause.
+    /// Decrements the number of dead letters with one cause.
     pub(crate) fn letter_leaves(&mut self, key: CauseCountKey) {
         *self.causes.entry(key).or_default() -= 1;
     }
@@ -96,8 +97,8 @@ impl Tally {
         *minute = minute.plus(counted);
     }
 
-    /// Returns the number of a destination's dead letters, including this entry's changes. `cause` optionally filters
-    /// them.
+    /// Returns the number of a destination's dead letters, including the pending changes of this log entry. If `cause`
+    /// is set, only dead letters with that cause are counted.
     pub(crate) fn dead(
         &self,
         read: &dyn Read,
@@ -187,7 +188,8 @@ impl Tally {
         }
         for (key, added) in self.minutes {
             if added.dead > 0 {
-                // The number of dead letters is unchanged if the entry removed as many as it added.
+                // Report the destination whenever it has new dead letters. The comparison of totals above misses the
+                // case in which the entry removed as many dead letters as it added.
                 changed.push((key.partition, key.tenant, key.destination));
             }
             let counted = tables::get(txn, &key)?.unwrap_or_default();

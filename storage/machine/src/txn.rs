@@ -18,8 +18,10 @@ pub struct Txn<'a> {
     pending: [Pending; Table::ALL.len()],
 }
 
-/// The pending writes of one table. A row is either put (`Some`) or deleted (`None`).
-/// Invariant: no deletion in `rows` is within a range of `cleared`. A put within such a range was written after it.
+/// The pending writes of one table. `rows` holds single puts (`Some`) and deletions (`None`), and `cleared` holds
+/// deleted ranges.
+/// Invariant: no deletion in `rows` is within a range of `cleared`. A put within such a range was made after the range
+/// was deleted.
 #[derive(Default)]
 struct Pending {
     rows: BTreeMap<Vec<u8>, Option<Bytes>>,
@@ -80,7 +82,8 @@ impl<'a> Txn<'a> {
         self.pending.iter().map(|pending| pending.rows.len()).sum()
     }
 
-    /// Returns the number of deleted ranges. Each read of a row that is not pending checks all ranges of its table.
+    /// Returns the number of pending range deletions. Many ranges slow down reads, because a read of a row without a
+    /// pending write checks all ranges of its table.
     pub fn ranges(&self) -> usize {
         self.pending.iter().map(|pending| pending.cleared.len()).sum()
     }
@@ -154,10 +157,10 @@ impl Read for Txn<'_> {
     }
 }
 
-/// The pending rows of a scan, in its direction.
+/// An iterator over the pending writes in a scan's range, in the scan's direction.
 type PendingRows<'t> = Box<dyn Iterator<Item = (&'t Vec<u8>, &'t Option<Bytes>)> + 't>;
 
-/// Merges the pending rows into a scan of the base.
+/// Merges a transaction's pending writes into a scan of the underlying store.
 struct Overlay<'t> {
     rows: Peekable<PendingRows<'t>>,
     direction: Direction,
@@ -178,7 +181,7 @@ impl<'t> Overlay<'t> {
         }
     }
 
-    /// Visits the pending rows that come before the base's row at `key`.
+    /// Visits the pending rows that come before `key`, which is the next row of the underlying store.
     fn show_before(&mut self, key: &[u8], visit: &mut Visit<'_>) -> Result<ControlFlow<()>, StoreError> {
         let direction = self.direction;
         let before = |own: &[u8]| match direction {
@@ -195,7 +198,7 @@ impl<'t> Overlay<'t> {
         Ok(self.flow)
     }
 
-    /// Returns whether a pending write replaces the base's row at `key`, and visits it unless it is a deletion.
+    /// Returns whether a pending write replaces the stored row at `key`. If the write is a put, its row is visited.
     fn show_instead_of(&mut self, key: &[u8], visit: &mut Visit<'_>) -> Result<bool, StoreError> {
         let Some((own, row)) = self.rows.next_if(|(own, _)| own.as_slice() == key) else {
             return Ok(false);
@@ -206,7 +209,7 @@ impl<'t> Overlay<'t> {
         Ok(true)
     }
 
-    /// Visits the pending rows that come after the base's last row.
+    /// Visits the pending rows that remain after the scan of the underlying store has ended.
     fn show_rest(mut self, visit: &mut Visit<'_>) -> Result<(), StoreError> {
         for (own, row) in self.rows {
             if let Some(value) = row {

@@ -11,7 +11,7 @@ use crate::keys::{HeldKeyKey, Key};
 use crate::store::{Read, StoreError};
 use crate::tables::{self, Row, damaged};
 
-/// A key, and the number of open deliveries that need it.
+/// The key that decrypts a private event, and the number of scheduled or dead deliveries that need the key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct HeldKey {
     pub(crate) key: WorkingKey,
@@ -24,12 +24,13 @@ impl Row for HeldKeyKey {
     type Value = HeldKey;
 }
 
-/// Returns the key to a delivery's event.
+/// Returns the key that decrypts the private event of the delivery `of`, if the key is still stored.
 pub(crate) fn get(read: &dyn Read, of: &DeliveryKey) -> Result<Option<WorkingKey>, StoreError> {
     Ok(tables::get(read, &place(of))?.map(|held| held.key))
 }
 
-/// Stores the key for an event that has none. The caller must then open a delivery, which takes the first reference.
+/// Stores the key of a private event that has no stored key, with a reference count of zero. The caller must then
+/// schedule a delivery of the event, which increments the count.
 pub(crate) fn keep(context: &mut Context<'_, '_>, of: &DeliveryKey, key: &WorkingKey) {
     tables::put(
         context.txn,
@@ -41,7 +42,8 @@ pub(crate) fn keep(context: &mut Context<'_, '_>, of: &DeliveryKey, key: &Workin
     );
 }
 
-/// Updates the reference count after a delivery has opened or ended. The key is destroyed when the count reaches zero.
+/// Updates the reference count of a private event's key after a delivery has changed state. Only scheduled and dead
+/// deliveries count. The key is destroyed when the count reaches zero.
 pub(crate) fn count(
     context: &mut Context<'_, '_>,
     of: &DeliveryKey,
@@ -74,7 +76,7 @@ pub(crate) fn count(
     Ok(())
 }
 
-/// Returns the storage key of the row that holds the key to a delivery's event.
+/// Returns the storage key of the row that holds the decryption key for a delivery's event.
 pub(crate) fn place(of: &DeliveryKey) -> HeldKeyKey {
     HeldKeyKey {
         partition: of.partition,

@@ -136,7 +136,7 @@ pub(crate) fn encode_attempt_record(
     row.encode_to_vec().into()
 }
 
-/// An absent failure means that the attempt succeeded.
+/// An outcome is encoded as an optional failure, which is absent if the attempt succeeded.
 impl Field<Option<proto::Failure>> for Outcome {
     fn to_field(&self) -> Option<proto::Failure> {
         match self {

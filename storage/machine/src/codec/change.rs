@@ -177,7 +177,7 @@ impl Wire for ChangeDetails {
 
     fn from_wire(message: proto::ChangeDetails) -> Result<Self, DecodeError> {
         Ok(Self {
-            // A change to the cluster has no tenant.
+            // A change that concerns the whole cluster, such as a new member, is stored with an empty tenant id.
             tenant: match message.tenant.is_empty() {
                 true => TenantId::none(),
                 false => Field::from_field(message.tenant, "tenant id")?,

@@ -86,7 +86,8 @@ impl Field<Option<proto::retry_policy::Waits>> for Waits {
     }
 }
 
-/// Implements the conversion for both `oneof` types: a destination and its change log snapshot each have their own.
+/// Implements the conversion between `DestinationState` and a protobuf `oneof`. This is a macro because prost generates
+/// two such types: one for the destination's row, and one for its snapshot in the change log.
 macro_rules! state {
     ($choice:ty) => {
         impl Field<Option<$choice>> for DestinationState {

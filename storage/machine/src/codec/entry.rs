@@ -21,7 +21,7 @@ pub const HEADER_BYTES: usize = 16;
 const MAGIC: [u8; 2] = *b"PR";
 const FORMAT: u8 = 1;
 
-/// Encodes a batch on the node that sends it.
+/// Encodes a batch of commands. The node that proposes the batch calls this.
 pub fn encode_batch(batch: &Batch) -> Bytes {
     batch.to_wire().encode_to_vec().into()
 }

@@ -32,7 +32,7 @@ pub enum DecodeError {
         /// The command's index in the batch.
         place: usize,
     },
-    /// An entry is of a format that this version does not know.
+    /// The log entry's header names a format that this version does not know.
     #[error("this version does not support entry format {format}")]
     UnknownFormat {
         /// The format number.
@@ -47,7 +47,7 @@ pub enum DecodeError {
 }
 
 impl DecodeError {
-    /// Whether the bytes come from a newer version, as opposed to being corrupt.
+    /// Whether decoding failed because a newer version wrote the bytes. If not, the bytes are corrupt.
     pub(crate) fn is_of_later_version(&self) -> bool {
         match self {
             Self::Unknown { .. } | Self::UnknownCommand { .. } | Self::UnknownFormat { .. } => true,

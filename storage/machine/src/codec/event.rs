@@ -48,8 +48,8 @@ message!(
 message!(WorkingKey = WorkingKey { sealed, recipients });
 message!(Transformed = Transformed { body, request });
 
-/// Encodes an event's row. The event's log position is in the row's key.
-/// Invariant: the row never contains the working key.
+/// Encodes the value of an event's row. The event's log position is omitted, because it is in the row's key.
+/// Invariant: the row never contains `working_key`, the key that decrypts a private event.
 pub(crate) fn encode_event(new: &NewEvent, accepted: Timestamp, stripped: Option<Timestamp>) -> Bytes {
     let row = proto::Event {
         new: Some(proto::NewEvent {

@@ -121,7 +121,7 @@ impl<P, T: Field<P>> Field<Vec<P>> for Vec<T> {
     }
 }
 
-/// Encoded as two lists of equal length, which is more compact than a list of pairs.
+/// The log positions are encoded as two parallel lists of numbers, which is more compact than a list of pairs.
 impl Field<Option<proto::EventSeqs>> for Vec<EventSeq> {
     fn to_field(&self) -> Option<proto::EventSeqs> {
         Some(proto::EventSeqs {
@@ -141,7 +141,7 @@ impl Field<Option<proto::EventSeqs>> for Vec<EventSeq> {
     }
 }
 
-/// Encoded as name-value pairs, sorted by name.
+/// A map of strings is encoded as name-value pairs, sorted by name.
 impl Field<Vec<proto::Attribute>> for BTreeMap<String, String> {
     fn to_field(&self) -> Vec<proto::Attribute> {
         let attributes = self.iter().map(|(name, value)| proto::Attribute {
@@ -159,7 +159,7 @@ impl Field<Vec<proto::Attribute>> for BTreeMap<String, String> {
     }
 }
 
-/// Omitted if all settings are defaults.
+/// The protobuf field is omitted if all retention periods have their defaults.
 impl Field<Option<proto::Retention>> for Retention {
     fn to_field(&self) -> Option<proto::Retention> {
         (*self != Self::default()).then(|| proto::Retention {
@@ -181,7 +181,7 @@ impl Field<Option<proto::Retention>> for Retention {
     }
 }
 
-/// Omitted if there are no limits.
+/// The protobuf field is omitted if the quota sets no limits.
 impl Field<Option<proto::Quota>> for Quota {
     fn to_field(&self) -> Option<proto::Quota> {
         (*self != Self::default()).then_some(proto::Quota {
@@ -201,7 +201,7 @@ impl Field<Option<proto::Quota>> for Quota {
     }
 }
 
-/// Encoded as the upper and the lower 64 bits.
+/// Protobuf has no 128-bit integer, so a `u128` is encoded as its upper and its lower 64 bits.
 impl Pair<u64, u64> for u128 {
     fn split(&self) -> (u64, u64) {
         let [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p] = self.to_be_bytes();

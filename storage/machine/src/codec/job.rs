@@ -64,7 +64,7 @@ message!(
     }
 );
 
-/// An empty string means all of the tenant's destinations.
+/// `None` is encoded as an empty string, and means that the job covers all of the tenant's destinations.
 impl Field<String> for Option<DestinationId> {
     fn to_field(&self) -> String {
         self.as_ref().map(ToString::to_string).unwrap_or_default()
@@ -78,7 +78,7 @@ impl Field<String> for Option<DestinationId> {
     }
 }
 
-/// The unspecified value means any cause.
+/// `None` is encoded as `Unspecified`, and means that the job covers dead letters with any cause.
 impl Field<i32> for Option<Cause> {
     fn to_field(&self) -> i32 {
         self.map_or(proto::Cause::Unspecified.into(), |cause| cause.to_field())

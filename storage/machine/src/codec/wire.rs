@@ -46,7 +46,8 @@ pub(crate) fn decode<T: Wire<Message: Message + Default>>(bytes: Bytes) -> Resul
     T::from_wire(T::Message::decode(bytes)?)
 }
 
-/// Unwraps a `oneof`. Writers always set it, so `None` means that prost dropped a variant from a newer version.
+/// Unwraps a protobuf `oneof`, or returns `DecodeError::Unknown` if it is `None`. Every version sets the `oneof`, so
+/// `None` means that a newer version wrote a variant that prost does not know.
 pub(crate) fn chosen<T>(choice: Option<T>, name: &'static str) -> Result<T, DecodeError> {
     choice.ok_or(DecodeError::Unknown { field: name })
 }
@@ -59,7 +60,9 @@ pub(crate) fn invalid(name: &'static str, found: impl ToString) -> DecodeError {
     }
 }
 
-/// Maps a struct to a message: `message!(Model = Message { field, other: name_there, wide: (high, low) })`.
+/// Generates the conversions between a struct and a protobuf message from a list of the struct's fields:
+/// `message!(Model = Message { field, other: name_there, wide: (high, low) })`. In this example, `field` has the same
+/// name in the message, `other` is renamed to `name_there`, and `wide` is split into two fields.
 macro_rules! message {
     ($model:ty = $proto:ident { $($fields:tt)* }) => {
         $crate::codec::wire::message!(@ $model, $proto, [] [] $($fields)*,);

@@ -38,7 +38,8 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &AcceptEvents) -> R
         return Ok(reject::limit_reached("events in a command", limit));
     }
     if command.events.iter().any(|event| event.working_key.is_some()) {
-        // The Raft log contains these keys even if no delivery needs them, so they must be erased from it.
+        // The command carries the keys of private events, so the keys are in the Raft log even if no delivery needs
+        // them. Tell the nodes to erase this entry from their logs.
         erasure::note(context, Erased::Keys);
     }
     let answers = command
@@ -81,7 +82,8 @@ fn accept(
         return Ok(EventAnswer::RoutingMoved(revision));
     }
     let Some(targets) = targets(context, partition, event)? else {
-        // A node at this revision cannot have selected these destinations. Routing again fixes it in any case.
+        // The event lists destinations that the routes at this revision cannot have selected. Whatever the cause,
+        // routing the event again fixes the list, so respond as if the routes had changed.
         return Ok(EventAnswer::RoutingMoved(revision));
     };
 
@@ -143,8 +145,8 @@ fn answer_of_first(kept: &KeptKey, asked: &IdempotencyKey) -> EventAnswer {
     }
 }
 
-/// Looks up the event's destinations. Returns `None` if one no longer exists or is listed twice, or if there are more
-/// than the routes could have selected.
+/// Looks up the event's destinations. Returns `None` if a destination no longer exists or is listed twice, or if the
+/// list is longer than the maximum number of routes.
 fn targets(
     context: &mut Context<'_, '_>,
     partition: Partition,
@@ -165,7 +167,8 @@ fn targets(
     Ok(Some(targets))
 }
 
-/// Stores the idempotency key for the event `id`. It replaces an expired row for the key, and that row's expiry entry.
+/// Stores the idempotency key of the event `id`. If the same key was used before and has expired, `outlived` is its old
+/// row. That row is overwritten, and its entry in the expiry index is deleted.
 fn keep_key(
     context: &mut Context<'_, '_>,
     key: &KeptKeyKey,

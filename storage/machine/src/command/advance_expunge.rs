@@ -90,7 +90,8 @@ fn next_events(
     Ok(found.len())
 }
 
-/// Erases the responses in the next attempts. Attempts are sorted by day and then by tenant, so a step covers one day.
+/// Erases the receivers' responses from the tenant's next attempt records, and returns the number of records read.
+/// Records are sorted by day and then by tenant, so one step covers at most one day.
 fn next_attempts(
     context: &mut Context<'_, '_>,
     of: &ExpungeKey,

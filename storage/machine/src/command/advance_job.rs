@@ -42,7 +42,8 @@ pub struct AdvanceJob {
     pub taken_max: u32,
     /// The maximum number of deliveries to read, up to [`pushrail_model::limits::JOB_STEP_READ_MAX`].
     pub read_max: u32,
-    /// Deliveries that the leader has already found not to match the job. The step starts after them.
+    /// Deliveries after the cursor that the leader has already scanned and found not to match the job. The step skips
+    /// these deliveries without reading them.
     pub passed_by: Option<PassedBy>,
 }
 
@@ -94,7 +95,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &AdvanceJob) -> Res
             .target(key.partition, key.tenant, job.destination)?
             .is_none_or(|target| target.removed)
     {
-        // The destination was removed, together with its dead letters.
+        // The job's destination was removed, together with its dead letters, so the job is cancelled.
         jobs::end(&mut job, JobState::Cancelled, context.now, "");
         let remover = remover(context, &key, &job)?;
         jobs::record(context, &key, &job, remover.as_ref(), "")?;
@@ -132,8 +133,8 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &AdvanceJob) -> Res
     Ok(jobs::response(&job))
 }
 
-/// Returns who removed the job's destination, if the job is in the change log. The actor has only a name, because the
-/// removal's own change log entry has the address.
+/// Returns the actor who removed the job's destination, or `None` if the job is not recorded in the change log. Only
+/// the actor's name is set. The actor's address can be found in the change log entry of the removal.
 fn remover(context: &Context<'_, '_>, key: &JobKey, job: &Job) -> Result<Option<Actor>, StoreError> {
     if job.on_record.is_none() {
         return Ok(None);
@@ -155,7 +156,7 @@ fn remover(context: &Context<'_, '_>, key: &JobKey, job: &Job) -> Result<Option<
     }))
 }
 
-/// Scans the job's next dead letters.
+/// Scans the dead letters after the job's cursor, and selects those that the next step replays or discards.
 fn look(read: &dyn Read, key: &JobKey, job: &Job, bounds: Bounds) -> Result<Step, StoreError> {
     let place = |died: Timestamp, cursor: JobCursor| DeadLetterKey {
         partition: key.partition,
@@ -165,7 +166,8 @@ fn look(read: &dyn Read, key: &JobKey, job: &Job, bounds: Bounds) -> Result<Step
         seq: cursor.seq,
     };
     let range = KeyRange {
-        // Start after the cursor. An earlier start would iterate over the tombstones of all previous steps.
+        // Start after the cursor. Previous steps deleted the dead letters before it, and an earlier start would iterate
+        // over all of their tombstones.
         start: just_after(&place(job.cursor.died, job.cursor).encode()),
         end: Some(prefix(&[
             &key.partition,
@@ -212,7 +214,7 @@ fn take(context: &mut Context<'_, '_>, job: &Job, key: &DeliveryKey) -> Result<b
         return Err(damage("a dead letter has no dead delivery"));
     }
     match job.kind {
-        // A retry job also starts a new run, which resets the retry count.
+        // Like a replay job, a retry job starts a new run of the delivery, which resets the retry count.
         JobKind::Replay | JobKind::Retry => lifecycle::run_again(context, target, key, delivery)?,
         JobKind::Discard => lifecycle::discard(context, target, key, delivery, &job.actor)?,
     }

@@ -21,9 +21,9 @@ pub struct AssignShards {
 /// How a shard moves to its new owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MoveKind {
-    /// Immediately, because the shard has no owner or the owner's lease has expired.
+    /// The shard moves immediately, because it has no owner or the owner's lease has expired.
     Give,
-    /// In two steps: the owner is asked to finish its attempts, and then releases the shard.
+    /// The shard moves in two steps. The current owner is asked to finish its attempts, and then releases the shard.
     Ask,
 }
 

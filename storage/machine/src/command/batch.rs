@@ -12,7 +12,7 @@ use crate::command::Command;
 pub struct Entry {
     /// The entry's index in the log.
     pub index: LogIndex,
-    /// The term of the leader that proposed it.
+    /// The term of the leader that proposed the entry.
     pub term: u64,
     /// The cluster time that the leader assigned.
     pub time: Timestamp,
@@ -25,11 +25,12 @@ pub struct Entry {
 pub struct Batch {
     /// The node that sent the batch.
     pub node: NodeId,
-    /// The sender's current boot.
+    /// Identifies the sender's current process. The number increases whenever the node restarts.
     pub boot: BootId,
     /// The number that the sender gave the batch.
     pub number: BatchNumber,
-    /// The sender's lowest batch that has no response yet. Older responses are deleted, and older batches are ignored.
+    /// The lowest batch number for which the sender still awaits a response. The stored responses to lower numbers are
+    /// deleted, and batches with lower numbers are ignored.
     pub lowest_open: BatchNumber,
     /// The commands.
     pub commands: Vec<Command>,
@@ -58,7 +59,7 @@ impl Wire for Batch {
             commands: commands
                 .map(|(place, command)| match command.command {
                     Some(kind) => Command::from_kind(kind),
-                    // prost decodes an unknown `oneof` variant as `None`.
+                    // prost decodes an unknown `oneof` variant as `None`, so this command comes from a newer version.
                     None => Err(DecodeError::UnknownCommand { place }),
                 })
                 .collect::<Result<_, _>>()?,

@@ -1,5 +1,5 @@
-//! `CancelDeliveries` cancels some of a removed destination's open deliveries: first the scheduled ones, then the dead
-//! letters. When none are left, it records their total in the change log.
+//! `CancelDeliveries` cancels some of a removed destination's open deliveries: first the scheduled deliveries, then the
+//! dead letters. The last step records the total number of cancelled deliveries in the change log.
 
 use pushrail_model::change::{Action, ChangeDetails};
 use pushrail_model::delivery::DeliveryKey;
@@ -65,8 +65,8 @@ pub(super) fn handle(
         rows += 1;
     }
     removal.cancelled += u64::from(rows);
-    // Save the positions, so that the next step does not iterate over the tombstones of earlier steps.
-    // Invariant: no row is inserted before these positions. A removed destination gets no new deliveries and no
+    // Save how far both scans got, so that the next step does not iterate over the tombstones of earlier steps.
+    // Invariant: no row is inserted before the saved positions. A removed destination gets no new deliveries and no
     // replays, and its failed attempts change nothing.
     removal.waiting = waiting.last().copied().unwrap_or(removal.waiting);
     removal.dead = dead.last().copied().unwrap_or(removal.dead);
@@ -87,7 +87,7 @@ pub(super) fn handle(
     Ok(Response::Advanced { rows, done })
 }
 
-/// Returns up to `limit` dead letters, starting at the given position.
+/// Returns the positions of up to `limit` dead letters of the removed destination, starting at `(died, seq)`.
 fn letters(
     read: &dyn Read,
     removal: &RemovalKey,

@@ -1,5 +1,6 @@
-//! `ChangeMembers` requests that nodes join, move or leave. The receiving node has already validated the change against
-//! the state at `seen`. The handler enforces that a removed node never rejoins.
+//! `ChangeMembers` requests that nodes join, change their addresses or leave. The node that received the API call has
+//! already validated the change against the state at the log index `seen`. The handler enforces that a removed node
+//! never rejoins.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +23,8 @@ use crate::tables;
 pub struct ChangeMembers {
     /// The requested change.
     pub change: MemberChange,
-    /// The index at which the change was validated. The command is rejected if the membership has changed since.
+    /// The log index of the state that the change was validated against. The command is rejected if the membership has
+    /// changed since that index.
     pub seen: LogIndex,
     /// The caller.
     pub actor: Option<Actor>,
@@ -50,11 +52,11 @@ pub enum MemberChange {
         /// The member.
         node: NodeId,
     },
-    /// A node joins, and once it is ready, a member leaves permanently.
+    /// A node joins, and once the new node is ready, an existing member leaves permanently.
     Replace {
         /// The member that leaves.
         node: NodeId,
-        /// The node that replaces it, which may already be a member.
+        /// The node that replaces the leaving member. The successor may already be a member.
         successor: NodeId,
         /// The successor's addresses.
         addresses: NodeAddresses,
@@ -168,7 +170,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &ChangeMembers) -> 
     Ok(Response::Done)
 }
 
-/// Returns the member rows that the change requests.
+/// Returns the member rows that `change` would write, each with its action for the change log.
 fn wanted(
     change: &MemberChange,
     present: &BTreeMap<NodeId, MemberWish>,

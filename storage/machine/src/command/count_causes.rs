@@ -15,11 +15,12 @@ use crate::store::{KeyRange, StoreError};
 use crate::tables;
 use crate::tables::counts::CauseCounting;
 
-/// Runs one step of counting existing dead letters by cause. After each step, the counters are kept up to date for all
-/// keys that have been counted.
+/// Runs one step of counting existing dead letters by cause. The steps go through the dead letters in key order. Within
+/// the key range that they have covered, the counters are updated whenever a dead letter is added or removed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CountCauses {
-    /// The last key that was counted, or empty at the start. The command has no effect if the position has moved.
+    /// The key of the last dead letter that was counted, or empty for the first step. The command has no effect if the
+    /// stored position differs, so a repeated step is harmless.
     pub from: Bytes,
     /// The maximum number of dead letters to count, up to [`pushrail_model::limits::JOB_STEP_READ_MAX`].
     pub read_max: u32,

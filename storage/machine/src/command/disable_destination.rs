@@ -1,5 +1,5 @@
-//! `DisableDestination` disables a destination that has been failing for too long. It stays disabled until it is
-//! resumed, as it would after HTTP 410.
+//! `DisableDestination` disables a destination that has been failing for too long. The destination stays disabled until
+//! a user resumes it, just like a destination whose receiver responded with HTTP 410.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails};
 use pushrail_model::destination::{Destination, DestinationState};
@@ -24,7 +24,8 @@ pub struct DisableDestination {
     pub tenant: TenantNo,
     /// The destination.
     pub destination: DestinationNo,
-    /// When the failures began, as the leader saw it. The command has no effect if a delivery has succeeded since.
+    /// When the destination's consecutive failures began, according to the state that the leader read. The command has
+    /// no effect if a delivery has succeeded since the leader read that state.
     pub failing_since: Timestamp,
     /// A human-readable reason.
     pub why: String,

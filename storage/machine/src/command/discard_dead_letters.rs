@@ -22,7 +22,7 @@ use crate::tables::{self, names};
 pub struct DiscardDeadLetters {
     /// The tenant.
     pub tenant: TenantId,
-    /// The caller's name in older commands, which write no change log entry. Empty otherwise.
+    /// The caller's name, in commands of older versions that have no `actor`. It is empty in newer commands.
     pub former_actor: String,
     /// The tenant's deliveries to discard, at most [`pushrail_model::limits::COMMAND_DISCARDS_MAX`].
     pub deliveries: Vec<DeliveryKey>,

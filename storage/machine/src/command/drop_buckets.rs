@@ -1,6 +1,6 @@
-//! `DropBuckets` deletes expired time buckets: attempts by day, and idempotency keys, requests and per-minute counters
-//! by hour. The handler checks expiry itself, using the tenant's retention where it applies. A bucket that is already
-//! empty costs one seek.
+//! `DropBuckets` deletes expired time buckets. A bucket is one day of attempts, or one hour of idempotency keys,
+//! request results or per-minute counters. The handler checks again that the bucket has expired, using the tenant's
+//! retention where it applies. A bucket that is already empty costs one seek.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +20,7 @@ use crate::retention;
 use crate::store::{KeyRange, Read, StoreError, Table, prefix_end};
 use crate::tables;
 
-/// Deletes one time bucket for some tenants of one partition.
+/// Deletes one day or hour of expired rows, for some tenants of one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DropBuckets {
     /// The partition.
@@ -29,19 +29,21 @@ pub struct DropBuckets {
     pub rows: Bucketed,
     /// The bucket's day or hour, counted from the Unix epoch.
     pub bucket: u32,
-    /// The tenants, at most [`pushrail_model::limits::UPKEEP_TENANTS_MAX`]. Those whose bucket has not expired keep it.
-    /// The list is empty for requests and per-minute counters.
+    /// The tenants whose rows are deleted, at most [`pushrail_model::limits::UPKEEP_TENANTS_MAX`]. A tenant is skipped
+    /// if its retention still covers the bucket. The list is empty for request results and per-minute counters, which
+    /// are deleted for all tenants at once.
     pub tenants: Vec<TenantNo>,
 }
 
-/// The kinds of rows that are stored in time buckets.
+/// The kinds of rows that are grouped by day or hour, so that a whole group (a bucket) can be deleted at once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Bucketed {
     /// The attempt log, by the day on which an attempt began.
     Attempts,
-    /// Idempotency keys, by the hour in which their default window ends.
+    /// Idempotency keys, by the hour in which they would expire under the default retention.
     IdempotencyKeys,
-    /// Requests that changed settings, by the hour in which their window ends. The window is the same for all tenants.
+    /// The stored results of requests that changed settings, by the hour in which they expire. Their retention is the
+    /// same for all tenants.
     Requests,
     /// Per-minute attempt counters, by hour. Their retention is the same for all tenants.
     Minutes,
@@ -102,8 +104,8 @@ fn drop_minutes(context: &mut Context<'_, '_>, command: &DropBuckets) -> Result<
     })
 }
 
-/// Deletes an hour of requests for all tenants of the partition. Their keys use tenant ids instead of numbers, because
-/// the tenant may have been removed.
+/// Deletes one hour of stored request results for all tenants of the partition. Their keys contain the tenant's id
+/// instead of its number, because the tenant may have been removed.
 fn drop_requests(context: &mut Context<'_, '_>, command: &DropBuckets) -> Result<Response, StoreError> {
     let mut expired = Vec::new();
     if retention::bucket_over(command.rows, command.bucket, &Retention::default(), context.now) {
@@ -126,9 +128,9 @@ fn drop_requests(context: &mut Context<'_, '_>, command: &DropBuckets) -> Result
     })
 }
 
-/// Deletes a day of attempts. Keys of the attempt log and its indexes start with day, partition and tenant, so one
-/// range per table covers a tenant. Adjacent ranges are merged: if all tenants of a partition have the same retention,
-/// a day costs one deletion per table.
+/// Deletes one day of attempts for the tenants in `over`. Keys of the attempt log and its indexes start with day,
+/// partition and tenant, so one range per table covers a tenant. Adjacent ranges are merged. If all tenants of a
+/// partition have the same retention, a day therefore costs one deletion per table.
 fn drop_attempts(
     context: &mut Context<'_, '_>,
     command: &DropBuckets,
@@ -159,7 +161,7 @@ fn drop_attempts(
                 .txn
                 .delete_range(Table::FailedAttempts, start.clone(), end.clone());
         }
-        // This table has rows only from data format 2 on.
+        // `AttemptsByRecord` has rows only from data format 2 on, so the range is deleted only if it has any.
         if any(context.txn, Table::AttemptsByRecord, &start, &end)? {
             context
                 .txn
@@ -174,8 +176,8 @@ fn drop_attempts(
     })
 }
 
-/// Whether any attempt started or was recorded in this range. A day's only record may be of an attempt that started the
-/// evening before.
+/// Whether the attempt log or its recording-order index has a row in this key range. Both are checked, because an
+/// attempt that starts before midnight and is recorded after it has its index row in the next day.
 fn any_attempts(read: &dyn Read, start: &[u8], end: &[u8]) -> Result<bool, StoreError> {
     Ok(any(read, Table::Attempts, start, end)? || any(read, Table::AttemptsByRecord, start, end)?)
 }
@@ -195,8 +197,8 @@ fn any(read: &dyn Read, table: Table, start: &[u8], end: &[u8]) -> Result<bool, 
     Ok(any)
 }
 
-/// Deletes expired idempotency keys one by one, because they are sorted by hash. Each expiry row identifies its key's
-/// row, so that row need not be read.
+/// Deletes expired idempotency keys. Their rows are sorted by hash and not by time, so they are deleted one by one. The
+/// expiry index contains each key's hash, so the rows need not be read first.
 fn drop_keys(
     context: &mut Context<'_, '_>,
     command: &DropBuckets,
@@ -223,7 +225,8 @@ fn drop_keys(
         };
         tables::delete(context.txn, &kept);
     }
-    // Expiry rows are contiguous only within a tenant, because rows of other tenants in between may be kept.
+    // Delete the expiry rows tenant by tenant. A range across tenants could include another tenant's rows that have not
+    // expired.
     for of_tenant in expired.chunk_by(|one, next| one.tenant == next.tenant) {
         let mut run = Run::default();
         for key in of_tenant {

@@ -28,14 +28,15 @@ pub struct DropEvents {
     pub partition: Partition,
     /// The tenant.
     pub tenant: TenantNo,
-    /// The expected position of the tenant's deletion cursor. The command has no effect if the cursor has moved.
+    /// The expected position up to which the tenant's expired events have already been deleted. The command has no
+    /// effect if the stored position differs.
     pub from: EventSeq,
-    /// The next events after the cursor, in order and without gaps, at most
+    /// The events that follow the position `from`, in order and without gaps, at most
     /// [`pushrail_model::limits::UPKEEP_EVENTS_MAX`].
     pub events: Vec<EventSeq>,
-    /// All destinations of these events.
+    /// Every destination that any of the listed events was routed to.
     pub destinations: Vec<DestinationNo>,
-    /// The events' index rows, at most [`pushrail_model::limits::UPKEEP_ROWS_MAX`].
+    /// The events' rows in the search index, at most [`pushrail_model::limits::UPKEEP_ROWS_MAX`].
     pub index: Vec<EventIndexRow>,
 }
 
@@ -125,8 +126,8 @@ fn beyond_bounds(command: &DropEvents) -> Option<Response> {
         .map(|(what, _, limit)| reject::limit_reached(what, u64::try_from(limit).unwrap_or(u64::MAX)))
 }
 
-/// Whether the events are next in order and have expired. Events are sorted by acceptance, so checking the last one is
-/// enough.
+/// Whether the command starts at the tenant's deletion cursor, and its events are in order and have all expired. Events
+/// are sorted by acceptance time, so only the last event's expiry is checked.
 fn due(context: &mut Context<'_, '_>, command: &DropEvents) -> Result<bool, StoreError> {
     let EventCursor(cursor) = tables::get(context.txn, &cursor_key(command))?.unwrap_or_default();
     let in_order = command.events.is_sorted_by(|one, next| one < next);
@@ -147,8 +148,8 @@ fn due(context: &mut Context<'_, '_>, command: &DropEvents) -> Result<bool, Stor
 
 type Deliveries = BTreeMap<DestinationNo, Vec<(DeliveryKey, DeliveryState)>>;
 
-/// Reads the events' deliveries, grouped by destination. The leader can list the destinations because they never
-/// change. The deliveries' states can change until the command is applied, so they are read here.
+/// Reads the events' deliveries, grouped by destination. An event's destinations never change, so the command lists
+/// them. A delivery's state can change between proposing and applying the command, so the states are read here.
 fn deliveries(context: &Context<'_, '_>, command: &DropEvents) -> Result<Deliveries, StoreError> {
     let mut found = Deliveries::new();
     let (Some(first), Some(last)) = (command.events.first(), command.events.last()) else {
@@ -171,7 +172,7 @@ fn deliveries(context: &Context<'_, '_>, command: &DropEvents) -> Result<Deliver
     Ok(found)
 }
 
-/// For each event, how much of it is still needed, and its destinations.
+/// Maps each expired event to how much of it its deliveries still need, and to the destinations of those deliveries.
 type Needs = BTreeMap<EventSeq, (Need, Vec<DestinationNo>)>;
 
 fn needs(deliveries: &Deliveries, need: impl Fn(DeliveryState) -> Need) -> Needs {

@@ -104,7 +104,8 @@ fn drop_row(
                 tenant,
                 job: *job,
             };
-            // Keep the newest job, so that its number is not reused.
+            // Keep the tenant's newest job, because the next job's number is derived from it and numbers must not be
+            // reused.
             if jobs::is_newest(context.txn, &key)? {
                 return Ok(false);
             }

@@ -20,7 +20,8 @@ use crate::store::StoreError;
 use crate::tables::retained::Retained;
 use crate::tables::{self, events, transformed};
 
-/// Checks a tenant's retained events, and deletes what is no longer needed.
+/// Checks events that were kept past their retention, and deletes the events or payloads that no delivery needs
+/// anymore.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DropRetained {
     /// The tenant's partition.
@@ -29,7 +30,7 @@ pub struct DropRetained {
     pub tenant: TenantNo,
     /// The events, at most [`pushrail_model::limits::UPKEEP_RETAINED_MAX`].
     pub events: Vec<EventSeq>,
-    /// The events' index rows.
+    /// The events' rows in the search index, which are deleted together with the events.
     pub index: Vec<EventIndexRow>,
 }
 
@@ -66,7 +67,8 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &DropRetained) -> R
     })
 }
 
-/// Checks one retained event. Returns whether it was deleted.
+/// Checks one event that was kept past its retention, and deletes the event or its payload if no delivery needs it.
+/// Returns whether the whole event was deleted.
 fn look_again(
     context: &mut Context<'_, '_>,
     command: &DropRetained,

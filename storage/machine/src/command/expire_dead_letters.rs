@@ -36,7 +36,8 @@ pub struct ExpireDeadLetters {
 pub struct LetterRef {
     /// The delivery.
     pub delivery: DeliveryKey,
-    /// When it became a dead letter. If it was replayed and failed again, the new dead letter has a different time.
+    /// When the delivery became a dead letter. If the delivery is replayed and fails again, the new dead letter has a
+    /// different time and is not expired by mistake.
     pub died: Timestamp,
 }
 
@@ -74,7 +75,8 @@ pub(super) fn handle(
     })
 }
 
-/// Writes one change log entry per destination. The deliveries also show that they expired, but are deleted later.
+/// Writes one change log entry per destination, with the number of dead letters that expired. The delivery rows also
+/// record the expiry, but retention deletes those rows later.
 fn put_on_record(
     context: &mut Context<'_, '_>,
     command: &ExpireDeadLetters,
@@ -95,7 +97,8 @@ fn put_on_record(
     Ok(())
 }
 
-/// Expires a dead letter, unless it was replayed or discarded or its retention is now longer. Returns whether it did.
+/// Expires a dead letter, and returns whether it was expired. Nothing changes if the dead letter has been replayed or
+/// discarded, or if the tenant's retention has been extended, since the command was proposed.
 fn expire(context: &mut Context<'_, '_>, letter: &LetterRef) -> Result<bool, StoreError> {
     let key = &letter.delivery;
     let retention = context.retention(key.partition, key.tenant)?;

@@ -1,5 +1,6 @@
 //! `ExpungeTenant` starts erasing the payloads of all events that a tenant has published, even if the tenant has been
-//! removed. It advances cluster time by one tick, so that later events have a later timestamp and are kept.
+//! removed. It advances cluster time by one microsecond, so that later events have a later timestamp and are not
+//! erased.
 
 use bytes::Bytes;
 use pushrail_model::change::{Action, Actor, ChangeDetails};
@@ -17,7 +18,7 @@ use crate::{changes, reject, tables};
 pub struct ExpungeTenant {
     /// The tenant.
     pub tenant: TenantId,
-    /// The request id. A repeated request does not erase events that were published in between.
+    /// The request id. If the request is repeated, events that were published after the first request are not erased.
     pub request_id: String,
     /// The caller.
     pub actor: Actor,

@@ -11,7 +11,8 @@ use crate::command::{
 };
 
 impl Command {
-    /// Returns the oldest data format that supports this command, including the ids in it.
+    /// Returns the oldest data format that supports this command. The ids in the command matter too, because data
+    /// format 1 allows fewer characters and shorter ids.
     pub fn format(&self) -> u32 {
         let names: &[&str] = match self {
             Self::InitCluster(command) => return command.format,
@@ -82,7 +83,7 @@ impl Command {
             Self::RemoveDestination(command) => &[command.tenant.as_str(), command.id.as_str()],
             Self::RemoveRoute(command) => &[command.tenant.as_str(), command.id.as_str()],
             Self::RotateCredential(command) => &[command.tenant.as_str(), command.id.as_str()],
-            // These commands contain no ids that a caller chose.
+            // These commands contain no user-chosen ids, so there are no ids to check.
             Self::RecordAttempts(_)
             | Self::AssignShards(_)
             | Self::ReleaseShards(_)

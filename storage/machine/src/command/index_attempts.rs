@@ -18,7 +18,8 @@ use crate::tables::index_reach::IndexReach;
 /// Runs one step of indexing existing failed attempts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IndexAttempts {
-    /// The last key that was examined, or empty at the start. The command has no effect if the position has moved.
+    /// The key of the last attempt that was examined, or empty for the first step. The command has no effect if the
+    /// stored position differs, so a repeated step is harmless.
     pub from: Bytes,
     /// The maximum number of attempts to examine, up to [`pushrail_model::limits::JOB_STEP_READ_MAX`].
     pub read_max: u32,
@@ -36,7 +37,8 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &IndexAttempts) -> 
         return Ok(Response::Done);
     }
     let reach = tables::get(context.txn, &IndexReachKey {})?.unwrap_or_else(|| IndexReach {
-        // Some events of this entry may have been accepted in data format 1, without index rows.
+        // The search index is complete only from the next log entry on. Some events of this entry may have been
+        // accepted in data format 1, which writes no index rows.
         events_from: context.index.0 + context.id_offset + 1,
         ..IndexReach::default()
     });
@@ -77,7 +79,8 @@ fn look(context: &Context<'_, '_>, from: &Bytes, read_max: usize) -> Result<Look
     };
     let (mut rows, mut bytes) = (0, 0);
     tables::scan(context.txn, range, |key: AttemptKey, record| {
-        // Responses can be large, so the step is limited by bytes as well as by rows.
+        // An attempt record includes the receiver's response and can be large, so limit the step by bytes as well as by
+        // rows.
         if rows >= read_max || bytes >= limits::UPKEEP_BYTES_MAX {
             looked.all = false;
             return Ok(tables::more(false));

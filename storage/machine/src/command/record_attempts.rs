@@ -38,7 +38,7 @@ pub struct RecordAttempts {
 message!(RecordAttempts = RecordAttempts { partition, attempts });
 
 /// The actor's name in the change log when a receiver's response disables a destination.
-/// Invariant: it never changes, because it is stored and hashed.
+/// Invariant: this string never changes, because it is stored in change log entries and included in their hashes.
 const RECEIVER: &str = "receiver";
 
 pub(super) fn handle(
@@ -96,7 +96,8 @@ fn record(
         Step::Settle | Step::DeadLetter(_) | Step::Nothing | Step::Cancel => None,
     };
     attempts::record(context, &mut delivery, attempt, step != Step::Nothing, next_due);
-    // The first release has no per-minute counters, and all replicas must stay identical.
+    // Update the per-minute counters only from data format 2 on. In format 1, some nodes may run the first release,
+    // which has no such counters, and all nodes must reach the same state.
     if context.format >= format::SECOND {
         let ended = match step {
             Step::Settle => Some(FinalState::Delivered),
@@ -139,11 +140,12 @@ enum Step {
     Nothing,
 }
 
-/// Decides the effect of an attempt's verdict.
+/// Decides how an attempt's verdict changes the delivery.
 ///
-/// A success settles its own run whichever node made it, unless the delivery was discarded or cancelled. A failure
-/// applies only if it is the next attempt of the current run and epoch, and the destination has not been removed: a
-/// removal cancels deliveries in key order and would miss one that moved.
+/// A success in the current run settles the delivery whichever node made the attempt, unless the delivery was discarded
+/// or cancelled. A failure applies only if it is the next attempt of the current run and epoch. Failures at a removed
+/// destination are ignored, because its deliveries are being cancelled in order of due time, and a rescheduled delivery
+/// could be missed.
 fn next_step(
     attempt: &Attempt,
     delivery: &Delivery,
@@ -187,11 +189,13 @@ fn may_settle(state: DeliveryState) -> bool {
     }
 }
 
-/// Whether an owner could have made this attempt in some earlier state. Attempt numbers have no gaps within a run.
+/// Whether the attempt's run and number are consistent with the delivery's history, so that a shard's owner could
+/// really have made the attempt. Within a run, attempts are numbered without gaps.
 fn could_have_been_made(attempt: &Attempt, delivery: &Delivery) -> bool {
     let number = attempt.number.0;
     if attempt.run == delivery.run && delivery.state == (DeliveryState::Scheduled { due: NEVER }) {
-        // The delivery waits behind others with its ordering key, and has never been due.
+        // The delivery is waiting for an earlier delivery with the same ordering key. It has never been due, so it
+        // cannot have been attempted.
         return false;
     }
     if attempt.run == delivery.run {
@@ -200,7 +204,8 @@ fn could_have_been_made(attempt: &Attempt, delivery: &Delivery) -> bool {
     let of_that_run = delivery.marks.iter().filter(|mark| mark.run == attempt.run);
     match of_that_run.map(|mark| mark.number.0).max() {
         Some(last) => attempt.run < delivery.run && (1..=last).contains(&number),
-        // The delivery lists no attempt of that run, which is possible only if older attempts were evicted.
+        // The delivery's list of attempts has none from the attempt's run. That is plausible only if the list is full,
+        // so that older attempts have been dropped from it.
         None => {
             attempt.run < delivery.run
                 && attempt.run.0 >= 1

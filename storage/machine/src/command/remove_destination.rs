@@ -1,6 +1,6 @@
 //! `RemoveDestination` removes a destination with its routes and its credential, and advances the tenant's routing
 //! revision. The id can be reused immediately, and no more attempts start. `CancelDeliveries` then cancels the open
-//! deliveries in steps. The row is kept under its number, because stored deliveries refer to it.
+//! deliveries in steps. The destination's row is kept under its internal number, because stored deliveries refer to it.
 
 use bytes::Bytes;
 
@@ -132,7 +132,8 @@ pub(super) fn handle(
     ))
 }
 
-/// Frees the destination's id for reuse. The old mapping is kept separately, so its history can still be queried by id.
+/// Frees the destination's id for reuse. The old mapping from id to number moves to `FormerDestinations`, so that the
+/// removed destination's history can still be queried by id.
 fn free_name(
     context: &mut Context<'_, '_>,
     partition: Partition,
@@ -154,7 +155,7 @@ fn free_name(
     tables::put(context.txn, &former, &DestinationPlace(destination.number));
 }
 
-/// Marks the destination as removed, which holds its deliveries permanently, and deletes its credentials.
+/// Marks the destination as removed, so that no more attempts start, and deletes its credentials.
 fn dead_letter(context: &Context<'_, '_>, destination: &mut Destination, command: &RemoveDestination) {
     destination.state = DestinationState::Removed {
         at: context.now,

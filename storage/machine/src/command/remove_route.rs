@@ -1,5 +1,5 @@
-//! `RemoveRoute` removes a route, and advances the tenant's routing revision. A copy is kept under the route's number,
-//! because routing decisions refer to it.
+//! `RemoveRoute` removes a route, and advances the tenant's routing revision. A copy of the route is kept under its
+//! internal number, because the routing decisions of stored events refer to that number.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails};
 use pushrail_model::ids::{RouteId, TenantId};

@@ -89,14 +89,16 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &RemoveTenant) -> R
             tenant: tenant.number,
         },
     );
-    // The tenant's removed routes and destinations can no longer be queried.
+    // Delete the rows that describe the tenant's removed routes and destinations, because they can no longer be
+    // queried.
     let of_tenant = prefix(&[&partition, &tenant.number]);
     if let Some(end) = prefix_end(&of_tenant) {
         for table in [Table::FormerRoutes, Table::FormerDestinations] {
             context.txn.delete_range(table, of_tenant.clone(), end.clone());
         }
     }
-    // A later tenant with this id, and its objects, must start above every version that this tenant has used.
+    // Record the highest version that this tenant or its objects have used. A later tenant with the same id starts
+    // above that version, so that no version is repeated under the same id.
     let next = cluster::next_tenant(context.txn, partition)?;
     tables::put(
         context.txn,

@@ -11,7 +11,8 @@ use crate::store::{KeyRange, StoreError};
 use crate::tables::cluster::Format;
 use crate::{changes, id_offset, tables};
 
-/// Resumes a restored cluster. It has no effect on any other cluster.
+/// Lets a cluster that was restored from a backup start delivering. The command has no effect unless the cluster is
+/// waiting to be resumed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ResumeCluster {
     /// The caller.
@@ -25,7 +26,8 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &ResumeCluster) -> 
         return Ok(Response::Done);
     }
     tables::delete(context.txn, &RestoredKey {});
-    // The original cluster may have elected leaders and issued ids until now, so new ids must start above them.
+    // The cluster that was backed up may have kept running and issuing event ids until now. Raise the id offset, so
+    // that this cluster's new ids are higher than all of those.
     context.id_offset = id_offset::lifted(context.id_offset, context.index, context.now);
     let format = Format {
         format: context.format,
@@ -33,7 +35,8 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &ResumeCluster) -> 
         id_offset: context.id_offset,
     };
     tables::put(context.txn, &FormatKey {}, &format);
-    // All destinations can be updated in one step, because no publish or attempt is waiting yet.
+    // Let the retry windows of all active destinations run again. Updating all destinations in one step is acceptable,
+    // because no publish or attempt is waiting to be applied yet.
     for (key, mut destination) in
         tables::rows::<DestinationKey>(context.txn, KeyRange::prefix(&[]), usize::MAX)?
     {

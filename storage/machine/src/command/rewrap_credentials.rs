@@ -1,5 +1,6 @@
-//! `RewrapCredentials` stores credentials that the leader has re-encrypted, without the expired ones. The plaintext is
-//! the same, so versions do not change. A credential that has changed in the meantime is skipped.
+//! `RewrapCredentials` stores credentials that the leader has re-encrypted, and drops previous credentials that have
+//! expired. The plaintext is the same, so the destinations' versions do not change. A destination is skipped if its
+//! credential has changed since the leader read it.
 
 use bytes::Bytes;
 
@@ -23,7 +24,7 @@ pub struct RewrapCredentials {
     pub credentials: Vec<Rewrap>,
 }
 
-/// One destination's re-encrypted credentials, without the expired ones.
+/// One destination's re-encrypted credentials. Previous credentials that have expired are omitted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rewrap {
     /// The tenant's partition.

@@ -18,7 +18,7 @@ pub struct RewrapKeys {
     pub keys: Vec<SealedKey>,
 }
 
-/// The key to a private event.
+/// The encrypted key that decrypts one private event's payload.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SealedKey {
     /// The event's tenant.

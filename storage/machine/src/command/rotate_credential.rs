@@ -21,7 +21,7 @@ use crate::store::StoreError;
 use crate::tables::names;
 use crate::tables::requests::Led;
 
-/// Replaces a destination's credential. The previous one stays valid during the overlap.
+/// Replaces a destination's credential. The previous credential stays valid for the duration `overlap`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RotateCredential {
     /// The tenant.
@@ -30,11 +30,11 @@ pub struct RotateCredential {
     pub id: DestinationId,
     /// The new credential, encrypted by the receiving node.
     pub credential: Bytes,
-    /// How long the previous credential stays valid. Zero invalidates it and all earlier ones immediately.
+    /// How long the previous credential stays valid. With zero, all earlier credentials become invalid immediately.
     pub overlap: Span,
     /// The expected version, or 0 to accept any version.
     pub version: u64,
-    /// The request id. A repeated request keeps the credential of the first one.
+    /// The request id. If the request is repeated, the destination keeps the credential from the first request.
     pub request_id: String,
     /// The caller.
     pub actor: Option<Actor>,
@@ -62,7 +62,8 @@ pub(super) fn handle(
         act: Act::Rotate,
         id: &command.request_id,
     };
-    // The credential in a repeated request is ignored, so that a secret that was rotated out cannot come back.
+    // The content hash omits the credential. A repeated request therefore gets the stored response and its credential
+    // is ignored, so it cannot restore a secret that has since been replaced.
     let content_hash = rotation_content(command.overlap);
     if let Some(answer) = requests::answer(context.txn, &asked, content_hash)? {
         return Ok(answer);

@@ -36,9 +36,9 @@ pub struct SetDestinationState {
 /// The state that a user requests for a destination or a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WantedState {
-    /// Resume. This also enables a disabled destination.
+    /// Resume the destination or job. This also enables a disabled destination.
     Active,
-    /// Pause.
+    /// Pause the destination or job.
     Paused,
 }
 
@@ -82,7 +82,8 @@ pub(super) fn handle(
         WantedState::Paused => DestinationState::Paused,
     };
     if destination.state == wanted {
-        // Remember the request although it changes nothing, so that repeating it cannot undo a later change.
+        // The destination is already in the requested state. Store the request's result anyway, so that a repeat of the
+        // request cannot undo a later change.
         let led = Led {
             tenant: tenant.number,
             object: destination.number.0,
@@ -147,7 +148,8 @@ fn fail_anew(
         tenant,
         destination,
     };
-    // Write only if there are failures. The first release records none, so data format 1 is unaffected.
+    // Write the row only if the destination has recorded failures. Failures are never recorded in data format 1, so
+    // this code does not change the state in that format.
     let counts = tables::get(context.txn, &key)?.unwrap_or_default();
     if counts.latest.failing_since.is_some() {
         let latest = Latest {

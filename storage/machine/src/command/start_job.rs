@@ -1,6 +1,6 @@
 //! `StartJob` starts a job: a replay or discard of a destination's current dead letters, a replay of a time range, or a
-//! retry of all waiting deliveries. It advances cluster time by one tick, so that later dead letters have a later
-//! timestamp and are not part of the job.
+//! retry of all waiting deliveries. It advances cluster time by one microsecond, so that later dead letters have a
+//! later timestamp and are not part of the job.
 
 use pushrail_model::change::Actor;
 use pushrail_model::ids::{DestinationId, DestinationNo, EventSeq, TenantId, TenantNo};
@@ -30,9 +30,9 @@ pub struct StartJob {
     pub destination: Option<DestinationId>,
     /// If set, the job covers only dead letters whose last attempt failed with this cause.
     pub cause: Option<Cause>,
-    /// The caller's name in older commands, which write no change log entry. Empty otherwise.
+    /// The caller's name, in commands of older versions that have no `actor`. It is empty in newer commands.
     pub former_actor: String,
-    /// The request id. A repeated request gets the job that the first one started.
+    /// The request id. A repeated request returns the job that the first request started.
     pub request_id: String,
     /// The caller. If `None`, neither the start nor the end of the job is written to the change log.
     pub actor: Option<Actor>,
@@ -40,7 +40,8 @@ pub struct StartJob {
     pub window: Option<JobWindow>,
     /// The maximum number of events per second, or 0 for as many as the destination can handle.
     pub rate: u32,
-    /// The number of matching deliveries that the proposer counted. It is ignored for jobs over dead letters.
+    /// The number of matching deliveries, as counted by the proposing node. Jobs over dead letters ignore this field
+    /// and use the stored counters.
     pub total: Option<u64>,
     /// Whether deliveries run their destination's current transform instead of reusing the earlier result.
     pub retransform: bool,
@@ -165,7 +166,8 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &StartJob) -> Resul
     Ok(jobs::response(&job))
 }
 
-/// Returns the number of deliveries that the job covers. For dead letters, it comes from the counters.
+/// Returns the number of deliveries that the job covers, if it is known. For a job over dead letters, the number comes
+/// from the stored counters. For other jobs, it comes from the command.
 fn total(
     context: &mut Context<'_, '_>,
     command: &StartJob,
@@ -207,7 +209,8 @@ fn of(partition: Partition, tenant: TenantNo, destination: DestinationNo) -> Des
     }
 }
 
-/// Whether the destination at `key` has this id, even if it has been removed.
+/// Whether the destination at `key` has the given `id`, even if the destination has been removed. An `id` of `None`
+/// matches destination number 0, which means all destinations.
 fn was_named(
     context: &Context<'_, '_>,
     key: &DestinationKey,

@@ -1,6 +1,6 @@
-//! `StartReplay` replays selected deliveries in a single command. Each starts a new run, and its earlier attempts
-//! remain recorded. The command can also make deliveries that are waiting for a retry due immediately, which starts a
-//! new run too.
+//! `StartReplay` replays selected deliveries in a single command. Each delivery starts a new run, and its earlier
+//! attempts remain recorded. The command also implements retries: a delivery that is waiting for a retry starts a new
+//! run and becomes due immediately.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails};
 use pushrail_model::delivery::{Content, Delivery, DeliveryKey, DeliveryState};
@@ -27,23 +27,26 @@ use crate::working_keys;
 pub struct StartReplay {
     /// The tenant.
     pub tenant: TenantId,
-    /// The request id. A repeated request gets the results of the first one.
+    /// The request id. A repeated request gets the results of the first request.
     pub request_id: String,
     /// All deliveries that the caller listed, including any that are not this tenant's, at most
     /// [`pushrail_model::limits::COMMAND_REPLAYS_MAX`].
     pub deliveries: Vec<DeliveryKey>,
-    /// The hash of the delivery ids as the caller listed them. The receiving node computes it, because the ids may no
-    /// longer resolve to keys when the request is repeated.
+    /// The hash of the delivery ids as the caller listed them, which a repeated request must match. The node that
+    /// receives the API call hashes the ids and not the storage keys, because an id may no longer resolve to a key by
+    /// the time of the repeat.
     pub content_hash: u128,
     /// The caller. If `None`, no change log entry is written.
     pub actor: Option<Actor>,
-    /// Whether to write one change log entry per destination, so that filtering by destination finds it.
+    /// Whether to write one change log entry per destination instead of a single entry, so that the replay is found
+    /// when the change log is filtered by destination.
     pub by_destination: bool,
-    /// Which of the listed deliveries are replayed.
+    /// The states in which a listed delivery is replayed: dead, finished in any way, or waiting for a retry.
     pub of: ReplayOf,
     /// Whether deliveries run their destination's current transform instead of reusing the earlier result.
     pub retransform: bool,
-    /// The key that the caller supplied, if all deliveries belong to one private event.
+    /// The key that decrypts a private event, if the caller supplied one. All listed deliveries then belong to that
+    /// event.
     pub working_key: Option<WorkingKey>,
 }
 
@@ -205,7 +208,8 @@ pub(super) fn forget_transform(delivery: &mut Delivery) {
     delivery.cancelled_by_transform = false;
 }
 
-/// Returns why a delivery cannot be replayed, or `None` if it can. Successful deliveries can be replayed.
+/// Returns why a delivery cannot be replayed, or `None` if it can. A delivery that has already succeeded can be
+/// replayed too.
 pub(super) fn why_not_again(
     context: &Context<'_, '_>,
     target: DestinationContext,
@@ -249,14 +253,16 @@ fn retry(
         return Ok(ReplayAnswer::NotWaiting);
     };
     if due > context.now && delivery.attempts_made == 0 {
-        // The first attempt is delayed on purpose, so this is not a retry.
+        // The delivery has never been attempted and its first attempt is delayed on purpose, so there is nothing to
+        // retry.
         return Ok(ReplayAnswer::NotWaiting);
     }
     context.hint_again(target.queue);
     if due <= context.now {
         return Ok(ReplayAnswer::Underway);
     }
-    // A new run resets the retry count, so that retrying too early does not use up the retries.
+    // Start a new run, which resets the retry count. A user who retries before the receiver has recovered then does not
+    // use up the delivery's retries.
     lifecycle::run_again(context, target, key, delivery)?;
     Ok(ReplayAnswer::Started)
 }

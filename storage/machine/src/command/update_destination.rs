@@ -31,13 +31,16 @@ pub struct UpdateDestination {
     pub version: u64,
     /// The request id, which makes the command idempotent.
     pub request_id: String,
-    /// The hash of the caller's request, computed before the receiving node filled in the unchanged fields.
+    /// The hash of the caller's request, which a repeated request must match. It is computed before the fields that the
+    /// caller omitted are filled in with their current values.
     pub content_hash: u128,
     /// The caller.
     pub actor: Option<Actor>,
 }
 
-/// Maximum dead letters that one update may unblock, which takes the apply thread a few hundred milliseconds.
+/// The maximum number of dead letters that a destination may have when an update turns off `hold_behind_dead`. The
+/// update unblocks the deliveries that wait behind each dead letter, which at this limit takes a few hundred
+/// milliseconds.
 const LETTERS_MAX: usize = 10_000;
 
 message!(
@@ -124,7 +127,8 @@ pub(super) fn handle(
     Ok(requests::carried_out(context, &asked, command.content_hash, led))
 }
 
-/// Returns a destination's dead letters, up to one more than an update may unblock.
+/// Returns the keys of a destination's dead letters. It returns at most `LETTERS_MAX + 1`, so that the caller can tell
+/// whether the limit is exceeded.
 fn held_behind(read: &dyn Read, place: &DestinationKey) -> Result<Vec<DeliveryKey>, StoreError> {
     let of_destination = prefix(&[&place.partition, &place.tenant, &place.destination]);
     let mut dead = Vec::new();

@@ -1,5 +1,6 @@
 //! `UpdateRoute` changes a route if its version is still the expected one, and advances the tenant's routing revision.
-//! The route gets a new number. The old version is kept under the old number, because routing decisions refer to it.
+//! The route gets a new internal number. The old version is kept under the old number, because the routing decisions of
+//! stored events refer to that number.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails};
 use pushrail_model::ids::{DestinationId, RouteId, RouteNo, TenantId};
@@ -34,7 +35,8 @@ pub struct UpdateRoute {
     pub version: u64,
     /// The request id, which makes the command idempotent.
     pub request_id: String,
-    /// The hash of the caller's request, computed before the receiving node filled in the unchanged fields.
+    /// The hash of the caller's request, which a repeated request must match. It is computed before the fields that the
+    /// caller omitted are filled in with their current values.
     pub content_hash: u128,
     /// The caller.
     pub actor: Option<Actor>,

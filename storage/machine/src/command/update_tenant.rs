@@ -32,7 +32,8 @@ pub struct UpdateTenant {
     pub version: u64,
     /// The request id, which makes the command idempotent.
     pub request_id: String,
-    /// The hash of the caller's request, computed before the receiving node filled in the unchanged fields.
+    /// The hash of the caller's request, which a repeated request must match. It is computed before the fields that the
+    /// caller omitted are filled in with their current values.
     pub content_hash: u128,
     /// The caller.
     pub actor: Option<Actor>,
@@ -75,7 +76,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &UpdateTenant) -> R
     tenant.description.clone_from(&command.description);
     tenant.retention = command.retention;
     if tenant.quota != command.quota {
-        // Reset the usage, because it was computed with the old rates.
+        // The quota has changed. Reset the tenant's recorded usage, because it was computed with the old rates.
         let used = QuotaUseKey {
             partition: Partition::of(&tenant.id),
             tenant: tenant.number,
@@ -84,7 +85,8 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &UpdateTenant) -> R
     }
     tenant.quota = command.quota;
     if tenant.recipients != command.recipients {
-        // Events that were encrypted for the previous recipients, or not encrypted, must be prepared again.
+        // Events in flight may have been encrypted for the previous recipients, or not at all. Advancing the routing
+        // revision rejects those events, so that their nodes encrypt them again.
         tenant.routing_revision = context.index;
         tenant.recipients.clone_from(&command.recipients);
     }

@@ -1,5 +1,6 @@
-//! Estimates the work that a command causes. Size alone is not enough: a command of 80 bytes can change 256 deliveries.
-//! The proposer limits both size and weight when it combines commands. `apply` never uses the weight.
+//! Estimates the work that applying a command causes, which is called its weight. Size alone is a poor measure: a
+//! command of 80 bytes can change 256 deliveries. The proposer limits both size and weight when it combines commands.
+//! `apply` never uses the weight.
 
 use pushrail_model::limits;
 
@@ -17,7 +18,7 @@ impl Command {
             Self::CountCauses(CountCauses { read_max, .. }) => size(*read_max),
             Self::IndexAttempts(IndexAttempts { read_max, .. }) => size(*read_max),
             Self::CancelDeliveries(_) => limits::COMMAND_CANCELS_MAX,
-            // These commands affect more rows than they list. Their proposer has limited the total.
+            // These commands affect more rows than they list, so use the upper limit that their proposer observes.
             Self::DropBuckets(_)
             | Self::DropEvents(_)
             | Self::DropRetained(_)
@@ -66,7 +67,8 @@ impl Batch {
 }
 
 fn deliveries(command: &AcceptEvents) -> usize {
-    // An event without destinations is stored too. Index rows are small, so eight of them count as one delivery.
+    // An event without destinations is stored too, so it counts as one delivery. Each attribute adds a small row to the
+    // search index, so eight attributes count as one delivery.
     let each = command
         .events
         .iter()

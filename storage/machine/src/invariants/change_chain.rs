@@ -11,11 +11,11 @@ use crate::store::{KeyRange, Read, StoreError};
 use crate::tables;
 use crate::tables::change_heads::ChangeHead;
 
-/// The tag byte that the keys of chain heads start with.
+/// The first byte of every `ChangeHeadKey` in the `Meta` table.
 const HEADS: u8 = 31;
 
-/// Checks that each entry links to the previous one, and that the head is the last entry. Only entries that predate the
-/// chain may lack a hash.
+/// Checks that each change log entry links to the tenant's previous entry, and that the stored head of each chain
+/// matches its last entry. Only entries that predate the chain may lack a hash.
 pub(super) fn chains(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     let mut heads: BTreeMap<ChangeHeadKey, ChangeHead> = BTreeMap::new();
     for (key, change) in all::<ChangeKey>(read)? {

@@ -1,5 +1,5 @@
-//! Checks that each ordering group has exactly one delivery at its head, scheduled or dead, and that all others wait.
-//! No delivery waits outside a group.
+//! Checks that each ordering group has exactly one delivery at its head, which is scheduled or dead, and that the
+//! group's other deliveries wait. Also checks that every waiting delivery belongs to a group.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -44,7 +44,7 @@ pub(super) fn check(check: &mut Check, read: &dyn Read) -> Result<(), StoreError
             tenant: group.tenant,
             destination: group.destination,
         };
-        // At a removed destination no delivery becomes the head, because all are being cancelled.
+        // At a removed destination, a group may have no head, because all its deliveries are being cancelled.
         let removed = tables::get(read, &destination)?.is_some_and(|destination| destination.is_removed());
         check.expect(removed || turns == 1, || {
             format!("it is the turn of {turns} of {group:?}")

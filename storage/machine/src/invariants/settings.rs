@@ -1,4 +1,4 @@
-//! Checks tenants, destinations and routes, the rows that removed ones leave behind, and the change log.
+//! Checks tenants, destinations and routes, the rows that remain after they are removed, and the change log.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -103,8 +103,9 @@ fn tenants(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Checks that removal rows belong to removed destinations, and that any removed destination without one has no open
-/// deliveries. Also checks that numbers are not reused, and that the change log matches its index by time.
+/// Checks that each `Removal` row belongs to a removed destination, and that a removed destination without such a row
+/// has no open deliveries. Also checks that the numbers of objects are not reused, and that the change log matches its
+/// index by time.
 pub(super) fn rest(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     let removals: BTreeSet<_> = keys_of(&all::<RemovalKey>(read)?);
     let mut removed = BTreeSet::new();
@@ -154,7 +155,8 @@ pub(super) fn rest(check: &mut Check, read: &dyn Read) -> Result<(), StoreError>
     Ok(())
 }
 
-/// Checks that no open delivery of a removed destination is before the removal's cursor, which only moves forward.
+/// Checks that a removed destination has no open delivery before the position up to which its deliveries have been
+/// cancelled. That position only moves forward, so such a delivery would never be cancelled.
 fn ahead(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     let removals: BTreeMap<_, _> = all::<RemovalKey>(read)?.into_iter().collect();
     let removal_of = |partition, tenant, destination| {
@@ -177,7 +179,8 @@ fn ahead(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Checks that the versions of removed objects count as used, so that a new object never repeats a version of its id.
+/// Checks that `spent_version` covers the versions of all removed objects. A new object starts above `spent_version`,
+/// so it never repeats a version of an earlier object with the same id.
 fn versions(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     let mut spent = BTreeMap::new();
     for (key, tenant) in all::<TenantKey>(read)? {
@@ -213,7 +216,7 @@ fn versions(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Checks that each remembered request has an expiry row.
+/// Checks that each stored request result has a row in the expiry index.
 fn requests(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     let now = clock(read)?;
     let known = all::<RequestKey>(read)?;
@@ -226,7 +229,7 @@ fn requests(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Checks that the version under an id never decreases, even if a new object reuses the id.
+/// Checks that the version of the object with a given id never decreases, even if a new object reuses the id.
 pub(super) fn step(check: &mut Check, before: &dyn Read, after: &dyn Read) -> Result<(), StoreError> {
     let (then, now) = (named(before)?, named(after)?);
     for (name, (was, old)) in then {

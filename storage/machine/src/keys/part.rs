@@ -126,7 +126,7 @@ impl Part for TenantId {
 
     fn read(rest: &mut &[u8]) -> Option<Self> {
         match std::mem::take(rest) {
-            // The change log uses an empty id for changes to the cluster.
+            // The change log uses an empty tenant id for changes that concern the whole cluster.
             [] => Some(Self::none()),
             name => std::str::from_utf8(name).ok()?.parse().ok(),
         }

@@ -79,7 +79,7 @@ impl ChangeByTimeKey {
 }
 
 impl RequestKey {
-    /// Returns the key of the request's expiry row.
+    /// Returns the request's key in the expiry index, given that the request was applied at `at`.
     pub(crate) fn expiry(&self, at: Timestamp) -> RequestExpiryKey {
         RequestExpiryKey {
             hour: at.plus(limits::REQUEST_WINDOW).hour(),
@@ -108,7 +108,7 @@ impl RequestExpiryKey {
 }
 
 impl KeptKeyKey {
-    /// Returns the key of the idempotency key's expiry row.
+    /// Returns the row of the expiry index for this idempotency key, whose event was accepted at `accepted`.
     pub(crate) fn expiry(&self, accepted: Timestamp) -> KeptKeyExpiryKey {
         KeptKeyExpiryKey {
             hour: accepted.plus(limits::IDEMPOTENCY_WINDOW).hour(),
@@ -261,7 +261,8 @@ impl FailedAttemptKey {
     }
 }
 
-/// Whether all attempts with this status are in the index of failed attempts.
+/// Whether `status` is outside 2xx. Every attempt with such a status is in the index of failed attempts, even if it
+/// counted as delivered.
 pub(crate) fn is_of_failure(status: u16) -> bool {
     !(200..300).contains(&status)
 }

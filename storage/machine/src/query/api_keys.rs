@@ -9,7 +9,7 @@ use crate::keys::{ApiKeyKey, DeniedKey, Key, prefix};
 use crate::store::{Direction, KeyRange, Read, StoreError, prefix_end};
 use crate::tables;
 
-/// The tag bytes of the rows for API keys and for denied requests.
+/// The first bytes of the keys in the `Meta` table: `KEYS` for API keys, and `DENIED` for denied requests.
 const KEYS: u8 = 6;
 const DENIED: u8 = 7;
 const MINUTE: Span = Span::from_secs(60);
@@ -45,7 +45,8 @@ pub struct DeniedRow {
     pub denied: Denied,
 }
 
-/// Returns records of denied requests with their keys, newest first. `from` is the last key of the previous page.
+/// Returns records of denied requests, newest first, each with its storage key. `from` is the last storage key of the
+/// previous page.
 pub fn denied(
     read: &dyn Read,
     now: Timestamp,

@@ -52,14 +52,15 @@ pub fn of_event(
     if of_type.is_some_and(|wanted| *wanted != event.new.event_type) {
         return Ok(look.page());
     }
-    // Collect only the keys first, because the records can be large.
+    // Collect and sort only the attempts' keys, and read the records later, because records can be large.
     let mut rows = Vec::new();
     for key in delivery_keys(event) {
         if let Some(delivery) = tables::get(read, &key)? {
             rows.extend(delivery.marks.iter().map(|mark| row(&key, mark)));
         }
     }
-    // Use the same order as `list`, which can then continue from this cursor after the event is deleted.
+    // Sort by the same keys as `list`. If the event is deleted between two pages, `list` can then continue from this
+    // function's cursor.
     let place = |row: AttemptKey| (row.by_tenant().encode(), row);
     let mut rows: Vec<(Vec<u8>, AttemptKey)> = rows.into_iter().map(place).collect();
     rows.sort_by(|(one, _), (other, _)| match direction {
@@ -87,7 +88,7 @@ pub fn of_event(
     Ok(look.page())
 }
 
-/// Returns the key of the attempt record that a delivery's `mark` refers to.
+/// Returns the key of the attempt record for `mark`, which is an item in the delivery's list of attempts.
 pub(crate) fn row(key: &DeliveryKey, mark: &AttemptMark) -> AttemptKey {
     AttemptKey {
         day: mark.start.day(),
@@ -102,7 +103,8 @@ pub(crate) fn row(key: &DeliveryKey, mark: &AttemptMark) -> AttemptKey {
     }
 }
 
-/// Reads an attempt record that a delivery refers to. Returns `None` if the record has expired before the delivery.
+/// Reads an attempt record that a delivery's row refers to. Returns `None` if retention has already deleted the record.
+/// A record that is missing before it can have expired is reported as corruption.
 fn remembered(
     read: &dyn Read,
     row: &AttemptKey,
@@ -116,7 +118,8 @@ fn remembered(
     record.map(|record| whole(read, record)).transpose()
 }
 
-/// Completes a record with its batch's response, which is stored only with the batch's first event.
+/// Copies the receiver's response into the record of an attempt that was sent in a batch. The response to a batch is
+/// stored only in the record of the batch's first event.
 pub(super) fn whole(read: &dyn Read, mut record: AttemptRecord) -> Result<AttemptRecord, StoreError> {
     let attempt = &mut record.attempt;
     let Some(exchange) = attempt
@@ -131,11 +134,12 @@ pub(super) fn whole(read: &dyn Read, mut record: AttemptRecord) -> Result<Attemp
         number: exchange.number,
         ..AttemptKey::of(attempt)
     };
-    // The attempt has its own encrypted error, which takes the place of the shared response.
+    // This record has its own encrypted error text, so keep that text instead of the batch's response.
     if attempt.observed.excerpt_sealed {
         return Ok(record);
     }
-    // The first event's record has the same retention, but may have been deleted one step earlier.
+    // The record of the batch's first event may be missing. It has the same retention as this record, but may have been
+    // deleted one step earlier.
     if let Some(first) = tables::get(read, &first)? {
         let shared = first.attempt.observed;
         attempt.observed.excerpt = shared.excerpt;
@@ -148,7 +152,8 @@ pub(super) fn whole(read: &dyn Read, mut record: AttemptRecord) -> Result<Attemp
 /// A filter for a tenant's attempts. Unset fields match everything.
 #[derive(Clone, Debug)]
 pub struct Filter {
-    /// Only attempts of this event. Use this for a deleted event, and `of_event` for one that still exists.
+    /// Only attempts of this event. Use this field if the event has been deleted. If the event still exists, call
+    /// `of_event` instead.
     pub event: Option<EventSeq>,
     /// Only attempts at this destination.
     pub destination: Option<DestinationNo>,
@@ -202,10 +207,11 @@ impl Filter {
         self.outcome == Some(Came::Failed) || self.cause.is_some() || self.status.is_some_and(is_of_failure)
     }
 
-    /// Returns the destination whose records the list scans directly, or `None` if it scans a tenant-wide index.
+    /// Returns the destination whose records can be scanned directly for this filter, or `None` if a tenant-wide index
+    /// must be scanned instead.
     fn of_destination(&self) -> Option<DestinationNo> {
-        // An event's attempts can be anywhere in the log. The per-tenant index has only keys, whereas scanning a
-        // destination would read every record with its response.
+        // A filter by event may have to search the whole attempt log. That is cheaper in the per-tenant index, which
+        // has only keys, than in the destination's records, which include the responses.
         self.destination
             .filter(|_| self.event.is_none() && !self.is_indexed())
     }
@@ -229,8 +235,8 @@ impl Filter {
     }
 }
 
-/// Whether a destination's latest requests all failed transiently, at least `exchanges` of them over at least `time`.
-/// It reads at most 500 attempts.
+/// Whether a destination's latest requests all failed transiently. The failures must include at least `exchanges`
+/// requests and span at least `time`. This function reads at most 500 attempts.
 pub fn only_fails(
     read: &dyn Read,
     of: (Partition, TenantNo),
@@ -300,7 +306,8 @@ pub fn list(
         let range = behind(range, from);
         let ended = match destination {
             Some(_) => of_destination(read, range, filter, &mut look)?,
-            // Days that the index does not cover yet are scanned in full. Both paths use the same order and cursors.
+            // Use the index of failed attempts if it covers this day, and otherwise scan all of the day's attempts.
+            // Both paths use the same order and cursors.
             None if reach.as_ref().is_some_and(|reach| reach.holds_attempts(&of_day)) => {
                 failed::of_day(read, &of_day, range, filter, &mut look)?
             }
@@ -309,7 +316,8 @@ pub fn list(
         if ended {
             break;
         }
-        // Move the cursor past this day, so that the next page starts there if this one ends now.
+        // Move the cursor past this day, so that the next page starts with the following day if the current page ends
+        // here.
         look.passed(match direction {
             Direction::Ascending => (day.saturating_add(1)).to_be_bytes().to_vec(),
             Direction::Descending => day.to_be_bytes().to_vec(),
@@ -364,8 +372,8 @@ fn of_tenant(
     Ok(ended)
 }
 
-/// Returns the record at `key` if it matches the filter. A record may be deleted before its index row, because
-/// retention works in steps.
+/// Returns the attempt record at `key` if it exists and matches the filter. A missing record is not an error, because
+/// retention works in steps and may delete a record before its index row.
 fn wanted(
     read: &dyn Read,
     filter: &Filter,
@@ -379,7 +387,7 @@ fn wanted(
     }
 }
 
-/// Returns the start time up to which [`list`] has searched, given a page's `next`.
+/// Returns the attempt start time up to which [`list`] has searched. `next` is the cursor of the page that it returned.
 pub fn reached(filter: &Filter, next: &[u8]) -> Option<Timestamp> {
     if let Ok(day) = <[u8; 4]>::try_from(next) {
         return Some(Timestamp(u64::from(u32::from_be_bytes(day)) * Span::DAY.0));
@@ -390,7 +398,7 @@ pub fn reached(filter: &Filter, next: &[u8]) -> Option<Timestamp> {
     }
 }
 
-/// Like [`reached`], but for a page of [`of_event`].
+/// Like [`reached`], but for a cursor that [`of_event`] returned.
 pub fn reached_of_event(next: &[u8]) -> Option<Timestamp> {
     AttemptByTenantKey::decode(next).map(|key| key.start)
 }
@@ -431,7 +439,7 @@ fn days(
         .map(|day| u32::from_be_bytes(*day));
     Ok(match direction {
         Direction::Ascending => (first.max(begun.unwrap_or(first))..=last).collect(),
-        // A cursor that consists only of a day means that the day is finished.
+        // A cursor that consists only of a day means that this day has been scanned completely, so skip the day.
         Direction::Descending => (first..=last.min(begun.unwrap_or(last)))
             .rev()
             .filter(|day| from != Some(day.to_be_bytes().as_slice()))

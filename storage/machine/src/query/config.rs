@@ -44,7 +44,8 @@ pub fn destination(
     names::destination(read, Partition::of(&tenant.id), tenant.number, id)
 }
 
-/// Returns the tenant's destination with this id, or else the last removed one that had it, whose history may remain.
+/// Returns the tenant's destination with this id. If there is none, returns the last removed destination that had the
+/// id, because its deliveries and attempts may still be stored.
 pub fn last_destination(
     read: &dyn Read,
     tenant: &Tenant,
@@ -119,8 +120,8 @@ pub fn former_route(read: &dyn Read, tenant: &Tenant, number: RouteNo) -> Result
 /// A destination with its partition and tenant.
 pub type Placed = (Partition, TenantNo, Destination);
 
-/// Lists the destinations of all tenants after the key `after`, except removed ones, and examines at most `limit` rows.
-/// Also returns the last examined key if there may be more.
+/// Lists the destinations of all tenants after the key `after`, except removed destinations. It examines at most
+/// `limit` rows. If more rows may follow, it also returns the last examined key as a cursor.
 pub fn all_destinations(
     read: &dyn Read,
     after: Option<&[u8]>,

@@ -220,7 +220,8 @@ pub fn deaths(
     Ok(deaths)
 }
 
-/// Returns the position at which counting dead letters by cause continues, or `None` if it is complete.
+/// Returns the key after which the `CountCauses` backfill continues, or `None` if all dead letters have been counted by
+/// cause.
 pub fn counted_to(read: &dyn Read) -> Result<Option<Bytes>, StoreError> {
     let counting = tables::get(read, &CauseCountingKey {})?.unwrap_or_default();
     Ok((!counting.done).then_some(counting.counted_to))

@@ -102,8 +102,8 @@ pub struct Found {
     pub event: Option<(EventType, Timestamp)>,
 }
 
-/// Lists a tenant's deliveries. `from` is the previous page's `next`. Each call searches for the ends of the time range
-/// again, so fetch a whole page with one call.
+/// Lists a tenant's deliveries. `from` is the previous page's `next`. Each call repeats the binary search for both ends
+/// of the time range, so callers should fetch a whole page with one call.
 pub fn list(
     read: &dyn Read,
     of: (Partition, TenantNo),
@@ -168,7 +168,8 @@ fn of_destination(
     })
 }
 
-/// A cursor: an event's key and a delivery's index, because a page can end between two deliveries of one event.
+/// A cursor in a tenant's deliveries. It holds an event's key and an index into the event's deliveries, because a page
+/// can end between two deliveries of one event.
 struct Place<'a> {
     event: &'a [u8],
     place: u16,
@@ -232,7 +233,8 @@ fn of_tenant(
         let event = events::of_row(&tables::key_of(event_key)?, value)?;
         let mut keys: Vec<(u16, DeliveryKey)> = (0..).zip(delivery_keys(&event)).collect();
         if keys.is_empty() && from.as_ref().is_none_or(|from| from.event != event_key) {
-            // Charge events without deliveries to the budget too, or the scan could be unbounded.
+            // Count an event without deliveries against the page's read budget too. Otherwise a long series of such
+            // events would make the scan unbounded.
             look.passed([event_key, &last_place(direction)].concat());
         }
         if direction == Direction::Descending {

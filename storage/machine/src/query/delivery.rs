@@ -19,8 +19,9 @@ const ASKED_FIRST_MAX: usize = 16;
 
 /// Resolves the public ids of a tenant's deliveries to keys, in order. An unknown id gives `None`.
 ///
-/// An event lists its destinations, but reading it also reads its payload. The ids of one request usually share a few
-/// destinations, so those already seen are tried first, at the cost of one small read each.
+/// A key contains the destination, which can be looked up in the event, but reading the event also reads its payload.
+/// The ids of one request usually share a few destinations, so the destinations of earlier ids are tried first, at the
+/// cost of one small read each.
 pub fn keys(
     read: &dyn Read,
     (partition, tenant): (Partition, TenantNo),
@@ -45,8 +46,8 @@ pub fn keys(
     Ok(keys)
 }
 
-/// Looks for a delivery at each of `destinations`. An event has one delivery per destination, so a matching index
-/// identifies it.
+/// Tries to find the key of the delivery `id` without reading its event, by trying each of `destinations`. An event has
+/// one delivery per destination, so a delivery of the event whose `place` equals `id.place` is the right one.
 fn at_one_of(
     read: &dyn Read,
     tenant: TenantNo,

@@ -1,5 +1,5 @@
-//! Queries for due deliveries, which a shard's owner runs on its own copy. A scan starts at the owner's cursor, so that
-//! recently deleted rows cost nothing.
+//! Queries for due deliveries, which a shard's owner runs on its own copy of the state. A scan starts at a position
+//! that the owner remembers, so it does not iterate over the tombstones of recently deleted rows.
 
 use std::ops::ControlFlow;
 
@@ -18,7 +18,7 @@ use crate::store::{Direction, KeyRange, Read, StoreError, prefix_end};
 use crate::tables::{self, damaged, events};
 use crate::working_keys;
 
-/// Everything that one attempt needs.
+/// The data that an owner needs to make one attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DueDelivery {
     /// The delivery.
@@ -27,13 +27,13 @@ pub struct DueDelivery {
     pub event: Event,
     /// The destination.
     pub destination: Destination,
-    /// What its transform returned at an earlier attempt.
+    /// The result of the destination's transform, if an earlier attempt has already run it.
     pub transformed: Option<Transformed>,
-    /// The key of its event, if the event is private.
+    /// The key that decrypts the event's payload, if the event is private.
     pub working_key: Option<WorkingKey>,
 }
 
-/// Returns the first due row of each destination of a shard, with one seek for each.
+/// Returns the earliest scheduled delivery of each destination in a shard. This costs one seek per destination.
 pub fn heads(read: &dyn Read, shard: ShardId) -> Result<Vec<(QueueKey, Timestamp, EventSeq)>, StoreError> {
     let of_shard = prefix(&[&shard]);
     let end = prefix_end(&of_shard);
@@ -54,7 +54,8 @@ pub fn heads(read: &dyn Read, shard: ShardId) -> Result<Vec<(QueueKey, Timestamp
     Ok(heads)
 }
 
-/// Returns a destination's due rows from `from` up to the time `until`, both inclusive, earliest first.
+/// Returns the due time and event of up to `limit` scheduled deliveries of a destination, earliest first. The scan runs
+/// from the position `from` to the time `until`, both inclusive.
 pub fn after(
     read: &dyn Read,
     queue: QueueKey,
@@ -81,7 +82,8 @@ pub fn after(
     Ok(due)
 }
 
-/// Returns the newest row that is due at `until` and was never attempted. It reads at most `limit` rows.
+/// Returns the newest delivery in `queue` that is due by `until` and has never been attempted. Only the newest `limit`
+/// due deliveries are examined.
 pub fn newest_untried(
     read: &dyn Read,
     queue: QueueKey,
@@ -108,7 +110,8 @@ pub fn newest_untried(
     Ok(None)
 }
 
-/// Returns up to `limit` open deliveries of an order group, in their order: from its start, or those behind `after`.
+/// Returns the events of up to `limit` open deliveries in an ordering group, in order. The list starts after the event
+/// `after`, or at the start of the group if `after` is `None`.
 pub fn group(
     read: &dyn Read,
     queue: QueueKey,
@@ -132,7 +135,7 @@ pub(crate) fn delivery_key(queue: QueueKey, seq: EventSeq) -> DeliveryKey {
     }
 }
 
-/// Returns everything that an attempt needs, or `None` if the delivery is no longer scheduled.
+/// Reads the data that an attempt needs. Returns `None` if the delivery is no longer scheduled.
 pub fn dispatch(read: &dyn Read, queue: QueueKey, seq: EventSeq) -> Result<Option<DueDelivery>, StoreError> {
     let key = delivery_key(queue, seq);
     let Some(delivery) = tables::get(read, &key)? else {

@@ -14,8 +14,8 @@ use crate::store::{Read, StoreError};
 use crate::tables::retained::EventCursor;
 use crate::tables::{self, damaged, events};
 
-/// Maximum bytes of transform results in one explanation. The largest result fits, and the whole explanation still fits
-/// into a gRPC message.
+/// The maximum total bytes of transform results that `explain` returns. The limit is large enough for the largest
+/// possible result, and small enough for the whole response to fit into a gRPC message.
 const TRANSFORMED_BYTES_MAX: usize = 1280 * 1024;
 
 /// An event with its deliveries and their attempts.
@@ -23,7 +23,7 @@ const TRANSFORMED_BYTES_MAX: usize = 1280 * 1024;
 pub struct Explained {
     /// The event, with its routing decisions.
     pub event: Event,
-    /// Its deliveries, in the order of its destinations.
+    /// The event's deliveries, in the order of the event's destinations.
     pub deliveries: Vec<ExplainedDelivery>,
 }
 
@@ -36,9 +36,9 @@ pub struct ExplainedDelivery {
     pub destination: Destination,
     /// The delivery.
     pub delivery: Delivery,
-    /// Its newest attempts, oldest first.
+    /// The delivery's latest attempts, oldest first.
     pub attempts: Vec<AttemptRecord>,
-    /// The event at the head of the ordering group, if the delivery is waiting behind it.
+    /// The event that this delivery is waiting for, if another delivery with the same ordering key must end first.
     pub behind: Option<EventId>,
 }
 
@@ -53,8 +53,8 @@ pub fn owed(read: &dyn Read, tenant: TenantNo, id: EventId) -> Result<Option<Vec
     Ok(event.map(|event| delivery_keys(&event).collect()))
 }
 
-/// Whether retention has already passed this event's position. If the event existed, its attempts may still be stored,
-/// because they can be kept for longer.
+/// Whether retention has already deleted the tenant's events up to and including this id. If such an event existed, its
+/// attempts may still be stored, because attempts can be kept for longer than events.
 pub fn may_have_gone(read: &dyn Read, tenant: TenantNo, id: EventId) -> Result<bool, StoreError> {
     let cursor = EventCursorKey {
         partition: id.partition,
@@ -106,7 +106,8 @@ pub fn explain(
     Ok(Some(Explained { event, deliveries }))
 }
 
-/// Attaches each transform result to the first attempt that sent it, until `room` is used up.
+/// Attaches each transform result to the first attempt that sent it. `room` is the number of bytes that may still be
+/// attached, and decreases with each result.
 fn add_transformed(
     read: &dyn Read,
     records: &mut [AttemptRecord],
@@ -143,8 +144,9 @@ fn behind(read: &dyn Read, key: &DeliveryKey, delivery: &Delivery) -> Result<Opt
     }))
 }
 
-/// Whether a delivery's event has the type `wanted`. `told` is the type stored with an attempt or dead letter. Older
-/// rows lack it, so the event is read instead, and a deleted event matches no type.
+/// Whether a delivery's event has the type `wanted`. `told` is the event type that is stored with an attempt or dead
+/// letter. Rows from older versions have no type, so the event is read instead. If the event has been deleted too, the
+/// result is false.
 pub(crate) fn is_of_type<T>(
     read: &dyn Read,
     of: &DeliveryKey,

@@ -30,7 +30,7 @@ pub struct Filter {
     pub idempotency_key: Option<String>,
     /// Whether to list only events that no route matched.
     pub unrouted: bool,
-    /// Only events accepted after this one.
+    /// Only events that were accepted after the event at this position.
     pub after: Option<EventSeq>,
     /// Only events accepted at or after this time.
     pub since: Timestamp,
@@ -164,7 +164,8 @@ fn split(
     filter: &Filter,
     range: KeyRange,
 ) -> Result<(KeyRange, KeyRange), StoreError> {
-    // Attributes were introduced together with the index, so every event with attributes is indexed.
+    // Attributes were introduced together with the search index, so every event with attributes is indexed. A filter by
+    // attributes can therefore use the index for the whole range.
     let from = match filter.attributes.is_empty() {
         true => tables::get(read, &IndexReachKey {})?.map_or(u64::MAX, |reach| reach.events_from),
         false => 0,
@@ -186,7 +187,7 @@ fn split(
     Ok((before, indexed))
 }
 
-/// Returns the acceptance time up to which a list has searched, given a page's `next`.
+/// Returns the acceptance time up to which `list` has searched. `next` is the cursor of the page that it returned.
 pub fn reached(
     read: &dyn Read,
     of: (Partition, TenantNo),
@@ -199,7 +200,8 @@ pub fn reached(
     Ok(first_event(read, range)?.map(|(_, accepted)| accepted))
 }
 
-/// The end of a tenant's events in one state.
+/// Marks the end of a tenant's events in one view of the state. It is used to build a cursor that lists only later
+/// events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct End {
     of: (Partition, TenantNo),
@@ -207,7 +209,7 @@ pub struct End {
 }
 
 impl End {
-    /// Returns the end of the tenant's events in `read`.
+    /// Captures where the tenant's events end in the view `read`.
     pub fn of(read: &dyn Read, of: (Partition, TenantNo)) -> Result<Self, StoreError> {
         let format = tables::get(read, &FormatKey {})?;
         Ok(Self {
@@ -216,8 +218,9 @@ impl End {
         })
     }
 
-    /// Returns a cursor that is after all events of this state, which has applied up to `applied`. It is before all
-    /// future events, because the id offset never decreases.
+    /// Returns a cursor that sorts after all events in the view. `applied` is the last log index that the view
+    /// includes. The cursor sorts before all future events, because the offset that ids add to the log index never
+    /// decreases.
     pub fn place(self, applied: LogIndex) -> Vec<u8> {
         let last = EventSeq {
             index: applied.0.saturating_add(self.id_offset),
@@ -227,8 +230,8 @@ impl End {
     }
 }
 
-/// Converts the filter's time range to a key range. With a cursor, the search for the starting end is skipped, and only
-/// the events' own times are checked.
+/// Converts the filter's time range to a key range, with a binary search for each end. If there is a cursor, the scan
+/// starts at the cursor, so the search for that end is skipped. The caller still checks each event's own time.
 fn range<T>(
     read: &dyn Read,
     of: (Partition, TenantNo),
@@ -260,7 +263,8 @@ fn range<T>(
 /// Returns the position of the tenant's first event that was accepted at or after `time`.
 ///
 /// Acceptance times never decrease along the log, so this is a binary search: about twenty reads for a million events.
-/// The reads count towards the budget but their bytes do not, so that some budget is left for the page's rows.
+/// Each read counts once against the page's read budget, whatever the size of the event, so that some budget is left
+/// for the page's rows.
 pub(crate) fn first_since<T>(
     read: &dyn Read,
     (partition, tenant): (Partition, TenantNo),
@@ -281,7 +285,8 @@ pub(crate) fn first_since<T>(
     ) else {
         return Ok(EventSeq::ZERO);
     };
-    // Invariant: all events below `low` were accepted before `time`, and no event from `high` on was.
+    // Invariant: all events below `low` were accepted before `time`, and all events from `high` on were accepted at or
+    // after `time`.
     let (mut low, mut high) = (first.index, last.index.saturating_add(1));
     while low < high {
         let middle = low + (high - low) / 2;

@@ -41,7 +41,8 @@ pub fn next_step(read: &dyn Read) -> Result<Option<AdvanceExpunge>, StoreError> 
     Ok(step)
 }
 
-/// Returns the erasure key of each tenant that has or had this id. A removed tenant's events remain until they expire.
+/// Returns the erasure key of each tenant that has or had this id. Removed tenants are included, because their events
+/// remain stored until they expire.
 pub(crate) fn keys(read: &dyn Read, id: &TenantId) -> Result<Vec<ExpungeKey>, StoreError> {
     let mut keys = Vec::new();
     let range = KeyRange::prefix(&prefix(&[&Partition::of(id)]));

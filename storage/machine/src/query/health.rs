@@ -1,4 +1,5 @@
-//! Reads the inputs for a destination's health. This takes a few rows, regardless of the size of its backlog.
+//! Reads the counters and other inputs from which a destination's health is computed. This reads only a few rows,
+//! regardless of the size of the destination's backlog.
 
 use std::collections::BTreeMap;
 
@@ -38,14 +39,16 @@ pub fn of_all(
     destinations: &[(Partition, TenantNo, &Destination)],
     now: Timestamp,
 ) -> Result<Vec<Health>, StoreError> {
-    // The recent counters affect health only if there was a failure. Their oldest minute counts in full.
+    // The per-minute counters affect health only if an attempt failed recently, so they are read only in that case. The
+    // period is extended by a minute, because its oldest minute is counted in full.
     let since = now.minus(LOOKS_BACK.plus(MINUTE));
     let failed_lately = |latest: &Latest| latest.last_failed().is_some_and(|at| at >= since);
     let signs = signs_of_all(read, destinations, now, failed_lately)?;
     Ok(signs.iter().map(|signs| signs.judge().0).collect())
 }
 
-/// Returns the health inputs of each destination. It reads the recent counters only if `needs_recent` returns true.
+/// Returns the inputs for the health of each destination. A destination's per-minute counters are read only if
+/// `needs_recent` returns true for it.
 fn signs_of_all(
     read: &dyn Read,
     destinations: &[(Partition, TenantNo, &Destination)],
@@ -74,7 +77,8 @@ fn signs_of_all(
                 latest: counts.latest,
                 recent: recent.get(&place).copied().unwrap_or_default(),
                 overdue: match destination.state {
-                    // Skip an empty queue, because a scan would iterate over all its tombstones.
+                    // Scan the queue only if it has scheduled deliveries. Scanning an empty queue would iterate over
+                    // all its tombstones.
                     DestinationState::Active if counts.scheduled > 0 => overdue(read, queue, now)?,
                     DestinationState::Active
                     | DestinationState::Paused
@@ -112,7 +116,8 @@ fn counts_of_all(
     Ok(found)
 }
 
-/// Sums each destination's recent counters. It seeks past the hour's earlier minutes, which would be most of the work.
+/// Sums each destination's per-minute counters for the last 15 minutes. The scan seeks past the earlier minutes of the
+/// hour, because reading them would be most of the work.
 fn recent_of_all(
     read: &dyn Read,
     places: impl Iterator<Item = Place>,
@@ -158,7 +163,8 @@ fn overdue(read: &dyn Read, queue: QueueKey, now: Timestamp) -> Result<Span, Sto
     Ok(first.map_or(Span::ZERO, |due| now.since(due)))
 }
 
-/// Whether any delivery waits behind others with its ordering key. Such deliveries sort last in the queue.
+/// Whether any delivery in `queue` is waiting for an earlier delivery with the same ordering key. Such deliveries have
+/// the due time `NEVER`, so they sort last in the queue.
 fn any_waits(read: &dyn Read, queue: QueueKey) -> Result<bool, StoreError> {
     let mut last = None;
     let of_queue = prefix(&[&queue.shard, &queue.tenant, &queue.destination]);

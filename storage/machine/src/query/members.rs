@@ -9,10 +9,10 @@ use crate::keys::MemberKey;
 use crate::store::{KeyRange, Read, StoreError};
 use crate::tables;
 
-/// The tag byte that the keys of member rows start with.
+/// The first byte of every `MemberKey` in the `Meta` table.
 const TAG: u8 = 5;
 
-/// Returns the last requested state of each member that was ever changed.
+/// Returns the last requested state of each node that a `ChangeMembers` command has added, moved or removed.
 pub fn wishes(read: &dyn Read) -> Result<BTreeMap<NodeId, MemberWish>, StoreError> {
     let rows = tables::rows::<MemberKey>(read, KeyRange::prefix(&[TAG]), usize::MAX)?;
     Ok(rows.into_iter().map(|(key, wish)| (key.node, wish)).collect())

@@ -1,4 +1,5 @@
-//! Finds the notices about destinations that are published to tenants.
+//! Finds the notices that are due to be published. A notice is an event that Pushrail itself publishes to a tenant, for
+//! example that one of the tenant's destinations is failing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
@@ -36,7 +37,7 @@ pub enum Happened {
     Recovered,
     /// The destination was disabled.
     Disabled {
-        /// The change log entry that records it.
+        /// The change log entry that records that the destination was disabled.
         change: ChangeId,
     },
     /// Deliveries became dead letters within a minute.
@@ -48,7 +49,7 @@ pub enum Happened {
     },
     /// A replay job finished.
     Replayed {
-        /// The change log entry that records it.
+        /// The change log entry that records the end of the job.
         change: ChangeId,
         /// The job.
         job: Option<JobId>,
@@ -57,27 +58,27 @@ pub enum Happened {
     },
 }
 
-/// A notice for a tenant.
+/// A notice: an event that tells a tenant what happened to one of its destinations or replays.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Notice {
     /// The tenant.
     pub tenant: TenantId,
-    /// The destination's id, or empty if the notice concerns several.
+    /// The destination's id, or empty if the notice concerns all of the tenant's destinations.
     pub destination: String,
     /// The destination type. Empty for a finished replay.
     pub kind: String,
-    /// When it happened.
+    /// When the reported change happened.
     pub at: Timestamp,
     /// What happened.
     pub happened: Happened,
 }
 
-/// The destinations that may have notices, each with a time at which it changed.
+/// The destinations that must be checked for notices, because their health or their dead letters have changed.
 #[derive(Clone, Debug, Default)]
 pub struct Candidates {
-    /// The earliest change of each destination whose health has not been checked since.
+    /// The destinations whose health must be checked, each with the time of its earliest change since the last check.
     health: BTreeMap<DestinationRef, Timestamp>,
-    /// The minutes that may have dead letters, by their start.
+    /// The minutes in which a destination may have gained dead letters, each identified by the minute's start.
     minutes: BTreeSet<(Timestamp, DestinationRef)>,
 }
 
@@ -89,7 +90,8 @@ impl Candidates {
         self.minutes.insert((Timestamp(at.0 / MINUTE.0 * MINUTE.0), of));
     }
 
-    /// Adds all destinations that had attempts since `since`. This reads all counters of the hours since then.
+    /// Adds all destinations that had attempts at or after `since`. This reads all per-minute counters from the hour of
+    /// `since` on.
     pub fn add_all(&mut self, read: &dyn Read, since: Timestamp) -> Result<(), StoreError> {
         stats::minutes(read, Scope::default(), since, Timestamp::MAX, |minute| {
             let of = (minute.partition, minute.tenant, minute.destination);
@@ -101,7 +103,8 @@ impl Candidates {
         })
     }
 
-    /// Removes the candidates that [`find`] has covered with this `minutes_until`.
+    /// Removes the candidates that a call to [`find`] has checked. `minutes_until` must be the value that was passed to
+    /// that call.
     pub fn remove_found(&mut self, minutes_until: Timestamp) {
         self.health.clear();
         self.minutes
@@ -109,8 +112,9 @@ impl Candidates {
     }
 }
 
-/// Returns the notices of the candidates, and those of the change log from `changes_since` on. Dead letters are
-/// included only for minutes that ended by `minutes_until`, so that each minute is complete when it is counted.
+/// Returns the notices for the destinations in `candidates`, and for the change log entries from `changes_since` on.
+/// Dead letters are reported only for minutes that ended by `minutes_until`, so that each minute is complete when it is
+/// counted.
 pub fn find(
     read: &dyn Read,
     candidates: &Candidates,
@@ -170,7 +174,8 @@ fn of_health(read: &dyn Read, place: DestinationRef, since: Timestamp) -> Result
     Ok(notices.collect())
 }
 
-/// Returns one notice per cause. Dead letters of notices are not counted, because that would create an endless loop.
+/// Returns one notice per cause for a destination's dead letters in the minute that starts at `begins`. Notices that
+/// became dead letters themselves are not counted, because each would trigger another notice, endlessly.
 fn of_dead_letters(
     read: &dyn Read,
     place: DestinationRef,

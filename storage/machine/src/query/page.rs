@@ -18,16 +18,19 @@ pub struct Page<T> {
 pub struct Budget {
     /// The maximum number of rows in the page.
     pub rows: usize,
-    /// The number of rows that may still be read. If few rows match, the page ends early and the next one continues.
+    /// The number of rows that may still be read. If this is used up before enough rows match, the page ends early and
+    /// the next page continues the search.
     pub reads: usize,
 }
 
-/// The bytes of a value that count as one more read, because a large payload costs as much as many small rows.
+/// A value is charged to the budget as one extra read for each multiple of this many bytes, because reading a large
+/// payload costs as much as reading many small rows.
 const READ_BYTES: usize = 16 * 1024;
-/// The number of index keys that count as one read. Adjacent keys are cheap to read.
+/// The number of skipped index keys that are charged to the budget as one read, because adjacent keys are cheap to
+/// read.
 const READ_KEYS: usize = 16;
 
-/// Builds a page row by row, within a budget.
+/// Builds a page row by row, and tracks its cursor and its remaining read budget.
 pub(crate) struct Look<'b, T> {
     budget: &'b mut Budget,
     rows: Vec<T>,
@@ -48,8 +51,8 @@ impl<'b, T> Look<'b, T> {
         }
     }
 
-    /// Whether the page is full or the budget is used up. It is false until a row was examined, so every page
-    /// progresses.
+    /// Whether the page is full or the read budget is used up. This is false until one row has been examined, so that
+    /// every page advances the cursor.
     pub(crate) fn is_over(&self) -> bool {
         self.last.is_some() && (self.rows.len() >= self.budget.rows || self.budget.reads == 0)
     }
@@ -112,8 +115,8 @@ impl<'b, T> Look<'b, T> {
     }
 }
 
-/// Returns the part of `range` after `cursor`. A cursor can only narrow the range, so one from a different query cannot
-/// expose another tenant's rows.
+/// Returns the part of `range` after `cursor`. A cursor can only narrow the range, so a cursor from a different query
+/// cannot expose another tenant's rows.
 pub(crate) fn behind(mut range: KeyRange, cursor: Option<&[u8]>) -> KeyRange {
     let Some(cursor) = cursor else {
         return range;

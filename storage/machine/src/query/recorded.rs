@@ -1,9 +1,8 @@
-//! Lists a tenant's attempts in recording order, for tailing and exports. Start order would not work: an attempt is
-//! recorded when it ends, or later if its node was disconnected, so it could sort before a cursor that was already
-//! returned.
-//!
-//! Invariant: new records sort after all existing ones. Their keys contain the cluster time and the log index, which
-//! never decrease. A cursor from one node is therefore valid on any node that has applied as much.
+//! Lists a tenant's attempts in recording order, for tailing and exports. Ordering by start time would not work: an
+//! attempt is recorded when it ends, or later if its node was disconnected, so it could sort before a cursor that was
+//! already returned.
+//! Invariant: new records sort after all existing records. Their keys contain the cluster time and the log index, which
+//! never decrease. A cursor from one node is therefore valid on any node that has applied the same entries.
 
 use pushrail_model::attempt::AttemptRecord;
 use pushrail_model::ids::{LogIndex, TenantNo};
@@ -18,13 +17,16 @@ use crate::tables::cluster::clock;
 use crate::tables::recorded::RecordOrderBegun;
 use crate::tables::{self, more};
 
-/// The first byte of a cursor among attempts that predate the recording-order index. They are listed by start time.
+/// The first byte of a cursor that points among the attempts that predate the recording-order index. Those attempts are
+/// listed by start time.
 const BEFORE: u8 = 0;
 /// The first byte of a cursor in the recording-order index.
 const IN_ORDER: u8 = 1;
-/// How long before its recording an attempt that predates the index may have started.
+/// The longest assumed delay between an attempt's start and its recording. Attempts that predate the recording-order
+/// index are searched by start time, so the search starts this much earlier.
 const LATEST: Span = Span::DAY;
-/// How far the clock of the attempt's node may have been ahead.
+/// How far a node's clock is assumed to be ahead at most. An attempt's start time can then be later than its recording
+/// time, so a search by start time ends this much later.
 const AHEAD: Span = Span::from_secs(60);
 
 /// Lists attempts in recording order. `from` is the previous page's `next`, or an [`End::place`]. The filter's time
@@ -46,7 +48,8 @@ pub fn list(
     }
 }
 
-/// The end of a tenant's attempts in one state.
+/// Marks the end of a tenant's attempts in one view of the state. It is used to build a cursor that lists only attempts
+/// that are recorded later.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct End {
     of: (Partition, TenantNo),
@@ -55,7 +58,7 @@ pub struct End {
 }
 
 impl End {
-    /// Returns the end of the tenant's attempts in `read`.
+    /// Captures where the tenant's attempts end in the view `read`.
     pub fn of(read: &dyn Read, of: (Partition, TenantNo)) -> Result<Self, StoreError> {
         let format = tables::get(read, &FormatKey {})?;
         Ok(Self {
@@ -65,8 +68,8 @@ impl End {
         })
     }
 
-    /// Returns a cursor after all attempts of this state, which has applied up to `applied`, and before all future
-    /// ones.
+    /// Returns a cursor that sorts after all attempts in the view, and before all attempts that are recorded later.
+    /// `applied` is the last log index that the view includes.
     pub fn place(self, applied: LogIndex) -> Vec<u8> {
         let key = AttemptsByRecordKey {
             day: self.now.day(),
@@ -84,7 +87,8 @@ fn place(row: &AttemptsByRecordKey, number: u32) -> Vec<u8> {
     [row.encode().as_slice(), &number.to_be_bytes()].concat()
 }
 
-/// Lists the attempts that predate the recording-order index. No more of them are ever added.
+/// Lists the attempts that were recorded before the recording-order index was introduced. This set never grows, so it
+/// is safe to list by start time.
 fn before(
     read: &dyn Read,
     of: (Partition, TenantNo),
@@ -117,7 +121,8 @@ fn in_order(
     budget: &mut Budget,
 ) -> Result<Page<AttemptRecord>, StoreError> {
     let mut look = Look::new(budget);
-    // The key range already limits the recording time. The filter would wrongly apply it to the start time.
+    // Remove the time range from the filter. The key range already limits the recording time, and the filter would
+    // wrongly apply the same limits to the start time.
     let at_any_time = Filter {
         since: Timestamp::ZERO,
         until: Timestamp::MAX,
@@ -131,7 +136,8 @@ fn in_order(
         }
         let of_day = prefix(&[&present, &partition, &tenant]);
         let at = |time: Timestamp| [of_day.as_slice(), &time.0.to_be_bytes()].concat();
-        // Start at the cursor's own row, which may contain more attempts.
+        // A cursor is a row's key followed by a 4-byte index into the row. Start at that row, because it may list more
+        // attempts after the cursor.
         let row = from.get(..from.len().saturating_sub(4)).unwrap_or_default();
         let range = KeyRange {
             start: at(filter.since).max(row.to_vec()),
@@ -150,7 +156,8 @@ fn in_order(
                     return Ok(look.stop());
                 }
                 let record = key.attempt(attempt);
-                // The record may have been deleted before this row, because retention works in steps.
+                // A missing attempt record is skipped. Retention works in steps, so it may have deleted the record
+                // before this index row.
                 let record = match at_any_time.may_match(record.seq, record.destination) {
                     true => tables::get(read, &record)?.filter(|record| at_any_time.matches(record)),
                     false => None,

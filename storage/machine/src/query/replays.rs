@@ -80,7 +80,7 @@ pub struct Counted {
     pub next: Option<Vec<u8>>,
 }
 
-/// Returns the window for a job that replays the selected deliveries.
+/// Converts the selection `wanted` to a `JobWindow`, which adds the log positions of both ends of the time range.
 pub fn window(read: &dyn Read, of: (Partition, TenantNo), wanted: Wanted) -> Result<JobWindow, StoreError> {
     Ok(JobWindow {
         since: wanted.since,
@@ -98,8 +98,8 @@ fn place(read: &dyn Read, of: (Partition, TenantNo), time: Timestamp) -> Result<
     first_since::<()>(read, of, time, &mut Look::new(&mut budget))
 }
 
-/// Counts the deliveries of a tenant or destination in `parts` intervals, and reads at most `reads` of them. Like a
-/// tenant-wide replay, a tenant-wide count skips paused and disabled destinations.
+/// Counts the deliveries of a tenant or destination, with the time range split into `parts` intervals. It reads at most
+/// `reads` deliveries. Like a tenant-wide replay, a tenant-wide count skips paused and disabled destinations.
 pub fn count(
     read: &dyn Read,
     of: (Partition, TenantNo),
@@ -200,8 +200,9 @@ impl Counter<'_> {
     }
 }
 
-/// Returns the deliveries after a replay's cursor that it can skip, or `None` if there are too few to matter. The
-/// leader scans ahead like this so that a few failures among millions of deliveries take only a few steps.
+/// Scans ahead of a replay job's cursor, and returns the consecutive deliveries that the job would not replay. Returns
+/// `None` if a normal step can skip that many. The leader uses this so that replaying a few failures among millions of
+/// deliveries takes only a few steps.
 pub fn passed_by(
     read: &dyn Read,
     (partition, tenant): (Partition, TenantNo),
@@ -241,8 +242,8 @@ pub fn passed_by(
     Ok((looked > limits::JOB_STEP_READ_MAX).then_some(PassedBy { to, deliveries }))
 }
 
-/// Counts a destination's deliveries that are waiting for a retry. Returns `None` if that takes more than `reads`
-/// reads.
+/// Counts a destination's deliveries that are waiting for a retry. Returns `None` if counting would read more than
+/// `reads` deliveries.
 pub fn waiting(
     read: &dyn Read,
     queue: QueueKey,

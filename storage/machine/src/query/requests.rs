@@ -1,5 +1,5 @@
-//! Looks up remembered requests that changed settings. A node uses this to recognise a repeat when it must read an
-//! object before it can propose the change.
+//! Looks up the stored results of requests that changed settings. For some changes, a node must read the object before
+//! it can propose the command. The node uses these queries to recognise a repeated request first.
 
 use bytes::Bytes;
 use pushrail_model::destination::DestinationSpec;
@@ -16,11 +16,11 @@ pub use crate::requests::{Act, Asked, Object};
 pub struct Remembered {
     /// The hash of the request's content; see [`creation_content`] and [`rotation_content`].
     pub content_hash: u128,
-    /// Whether the request's object still exists.
+    /// Whether the tenant, destination or route that the request applied to still exists.
     pub stands: bool,
 }
 
-/// Returns what is remembered of a request, or `None` if it is unknown.
+/// Looks up a request that was applied earlier. Returns `None` if no result is stored for the request.
 pub fn remembered(read: &dyn Read, asked: &Asked<'_>) -> Result<Option<Remembered>, StoreError> {
     let Some(known) = requests::known(read, asked)? else {
         return Ok(None);
@@ -31,8 +31,8 @@ pub fn remembered(read: &dyn Read, asked: &Asked<'_>) -> Result<Option<Remembere
     }))
 }
 
-/// Returns the content hash of a destination's creation. It excludes the credential, which a node may generate anew for
-/// each repeat.
+/// Returns the hash that a repeated request to create a destination must match. The hash excludes the credential,
+/// because a node may generate a new credential for each repeat.
 pub fn creation_content(command: &PutDestination) -> u128 {
     requests::content_hash(&PutDestination {
         spec: DestinationSpec {
@@ -45,7 +45,8 @@ pub fn creation_content(command: &PutDestination) -> u128 {
     })
 }
 
-/// Returns the content hash of a rotation. It excludes the credential, which a node may generate anew for each repeat.
+/// Returns the hash that a repeated request to rotate a credential must match. The hash excludes the credential,
+/// because a node may generate a new credential for each repeat.
 pub fn rotation_content(overlap: Span) -> u128 {
     u128::from(overlap.0)
 }

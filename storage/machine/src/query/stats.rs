@@ -11,7 +11,7 @@ use crate::keys::{MinuteCountsKey, prefix};
 use crate::store::{Direction, KeyRange, Read, StoreError, prefix_end};
 use crate::tables;
 
-/// Selects whose counters are read.
+/// Selects the counters to read: those of one destination, of one tenant or of the whole cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Scope {
     /// The tenant, or `None` for all tenants.
@@ -35,7 +35,8 @@ pub struct Minute {
     pub counted: Counted,
 }
 
-/// Calls `show` for each minute from the one that contains `since` up to `until`, one hour after another.
+/// Calls `show` with the counters of each destination and minute, from the minute that contains `since` up to `until`.
+/// The hours are visited in order.
 pub fn minutes(
     read: &dyn Read,
     scope: Scope,
@@ -74,7 +75,7 @@ pub fn minutes(
             },
         )?;
         if let Some(start) = prefix_end(&prefix(&[&hour])).filter(|_| !ended && hour < until.hour()) {
-            // Hours without attempts have no rows, so one seek finds the next hour that has some.
+            // Seek to the next hour that has counters. Hours without attempts have no rows, so one seek skips them all.
             let later = KeyRange {
                 start,
                 end: None,

@@ -7,7 +7,7 @@ use crate::codec::wire::message;
 use crate::keys::ChangeHeadKey;
 use crate::tables::Row;
 
-/// The head of a hash chain, which the tenant's next entry links to.
+/// The end of a tenant's change log hash chain. The tenant's next change log entry links to this hash.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ChangeHead {
     /// The number of entries in the chain.

@@ -58,8 +58,8 @@ pub(crate) struct Format {
 pub(crate) struct NextTenant {
     /// The tenant's number.
     pub(crate) number: TenantNo,
-    /// The highest version of any removed tenant of the partition, or of its removed objects. New tenants start above
-    /// it.
+    /// The highest version that any removed tenant of the partition, or any of its objects, has had. A new tenant's
+    /// versions start above this value.
     pub(crate) spent_version: u64,
 }
 

@@ -21,13 +21,13 @@ pub struct DestinationCounts {
     pub delivered: u64,
     /// Expired dead letters since the destination was created.
     pub expired: u64,
-    /// How many of `delivered` have had their row deleted.
+    /// How many of the deliveries counted in `delivered` have since been deleted by retention.
     pub delivered_dropped: u64,
-    /// How many of `expired` have had their row deleted.
+    /// How many of the deliveries counted in `expired` have since been deleted by retention.
     pub expired_dropped: u64,
     /// Discarded deliveries since the destination was created.
     pub discarded: u64,
-    /// How many of `discarded` have had their row deleted.
+    /// How many of the deliveries counted in `discarded` have since been deleted by retention.
     pub discarded_dropped: u64,
     /// The summary of the destination's latest attempts.
     pub latest: Latest,
@@ -81,7 +81,7 @@ message!(
     }
 );
 
-/// Omitted if no attempt has been counted.
+/// The protobuf field is omitted if no attempt has been counted.
 impl Field<Option<proto::Latest>> for Latest {
     fn to_field(&self) -> Option<proto::Latest> {
         (*self != Self::default()).then(|| proto::Latest {

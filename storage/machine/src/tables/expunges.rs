@@ -8,8 +8,8 @@ use crate::codec::wire::message;
 use crate::keys::ExpungeKey;
 use crate::tables::Row;
 
-/// The progress of erasing a tenant's payloads. It processes the events first, and then the attempts, which outlive
-/// them.
+/// The progress of erasing a tenant's payloads. The erasure processes the events first. It then processes the attempts
+/// separately, because attempts can be kept for longer than their events.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Expunge {
     /// The id of the request that started the erasure.

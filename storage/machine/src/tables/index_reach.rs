@@ -6,7 +6,8 @@ use crate::codec::wire::message;
 use crate::keys::IndexReachKey;
 use crate::tables::Row;
 
-/// How far back the search indexes are complete. Without this row, they must not be assumed to cover anything.
+/// How much of the existing events and attempts the search indexes cover. If this row is missing, queries must assume
+/// that the indexes cover nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct IndexReach {
     /// Events whose `EventSeq::index` is at least this are indexed.

@@ -19,7 +19,8 @@ impl Row for QuotaUseKey {
     type Value = QuotaUse;
 }
 
-/// Charges an accepted event to the quota. This never rejects it: nodes enforce the quota before they propose an event.
+/// Adds an accepted event to the tenant's quota usage. This never rejects the event, because nodes enforce the quota
+/// before they propose an event.
 pub(crate) fn spend(
     context: &mut Context<'_, '_>,
     key: &QuotaUseKey,

@@ -47,7 +47,7 @@ impl Row for RemovalKey {
     type Value = Removal;
 }
 
-/// Omitted for the initial position.
+/// The protobuf field is omitted if the position is still at the start.
 impl Field<Option<proto::RemovalPlace>> for Reached {
     fn to_field(&self) -> Option<proto::RemovalPlace> {
         let (at, seq) = *self;

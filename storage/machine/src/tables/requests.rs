@@ -24,7 +24,7 @@ pub(crate) struct KnownRequest {
 pub(crate) struct Led {
     /// The tenant's number.
     pub(crate) tenant: TenantNo,
-    /// The destination's number or the route's original number, or 0 if the object is the tenant.
+    /// The destination's number, the number that the route was created with, or 0 if the object is the tenant.
     pub(crate) object: u32,
     /// The object's version after the request.
     pub(crate) version: u64,

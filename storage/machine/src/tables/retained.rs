@@ -1,4 +1,5 @@
-//! Tracks expired events: how far each tenant's have been deleted, and which were kept because a delivery needs them.
+//! Tracks expired events: the position up to which each tenant's events have been deleted, and the events that were
+//! kept because a delivery still needs them.
 
 use pushrail_model::ids::{DestinationNo, EventSeq};
 

@@ -7,12 +7,12 @@ use crate::codec::wire::message;
 use crate::keys::{SessionBatchKey, SessionKey};
 use crate::tables::Row;
 
-/// A node's current boot, and its lowest batch that has no response yet.
+/// The row that is used to detect a node's repeated and obsolete batches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Session {
-    /// The current boot. Batches of earlier boots are ignored.
+    /// Identifies the node's current process. Batches that the node sent before its last restart are ignored.
     pub(crate) boot: BootId,
-    /// The lowest open batch. Batches with lower numbers are ignored.
+    /// The lowest batch number for which the node still awaits a response. Batches with lower numbers are ignored.
     pub(crate) lowest_open: BatchNumber,
 }
 

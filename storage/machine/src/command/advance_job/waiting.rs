@@ -1,5 +1,5 @@
-//! Scans a retry job's next waiting deliveries in order of due time. A delivery that the job has already retried and
-//! that failed again is skipped, so the job never sends it twice.
+//! Selects the deliveries for the next step of a retry job, in order of due time. A delivery that the job has already
+//! retried and that failed again is skipped, so the job never retries a delivery twice.
 
 use pushrail_model::delivery::{Delivery, DeliveryKey};
 use pushrail_model::job::{Job, JobCursor};

@@ -1,5 +1,6 @@
-//! Scans the next deliveries of a time-range replay, in event order for each destination. A tenant-wide replay handles
-//! one destination after another. It skips paused and disabled destinations, so that they do not block the others.
+//! Selects the deliveries for the next step of a time-range replay, in event order for each destination. A tenant-wide
+//! replay handles one destination after another. It skips paused and disabled destinations, so that they do not block
+//! the tenant's other destinations.
 
 use pushrail_model::delivery::{Content, Delivery, DeliveryKey, DeliveryState};
 use pushrail_model::destination::{Destination, DestinationState};
@@ -44,8 +45,8 @@ pub(crate) fn is_served(destination: &Destination) -> bool {
     destination.state == DestinationState::Active
 }
 
-/// Whether a replay selects this delivery, provided that it can still be sent. Finished deliveries of a private event
-/// are skipped, because they need a recipient's key.
+/// Whether a time-range replay selects this delivery. The caller must still check that the payload can be sent.
+/// Finished deliveries of a private event are not selected, because only a recipient's key can decrypt their payload.
 pub(crate) fn takes(window: &JobWindow, delivery: &Delivery) -> bool {
     let readable = delivery.content == Content::Plain;
     match delivery.state {
@@ -95,7 +96,7 @@ fn of_destination(
 }
 
 /// Moves the cursor to the next destination that has deliveries in the time range. The step ends there, so that the
-/// leader can first check that destination's backlog.
+/// leader can check that destination's backlog before it proposes the next step.
 fn next_destination(
     read: &dyn Read,
     behind: &DestinationKey,

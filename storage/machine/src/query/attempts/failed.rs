@@ -9,14 +9,15 @@ use crate::query::page::{Look, behind, under};
 use crate::store::{Direction, KeyRange, Read, StoreError, prefix_end};
 use crate::tables;
 
-/// Maximum keys that the first round reads per group. Each further round reads twice as many, because the filter has
-/// proved selective.
+/// The maximum number of index keys that the first round of a search reads for each cause and status. Another round is
+/// needed only if too few keys matched the filter, so each further round reads twice as many.
 const KEYS_MIN: usize = 64;
-/// Maximum keys that any round reads per group.
+/// The maximum number of index keys that any round of a search reads for each cause and status.
 const KEYS_MAX: usize = 4096;
 
-/// Collects a tenant's failed attempts of the day whose keys start with `of_day`. Both `range` and the page's cursor
-/// use keys of the per-tenant index. Returns whether the page ended within the range.
+/// Adds a tenant's failed attempts of one day to the page. `of_day` is the key prefix for that day and tenant. Both
+/// `range` and the page's cursor are expressed as `AttemptByTenantKey`s. Returns whether the page ended within the
+/// range.
 pub(super) fn of_day(
     read: &dyn Read,
     of_day: &[u8],
@@ -50,7 +51,8 @@ pub(super) fn of_day(
     }
 }
 
-/// Returns the prefixes of the day's groups that match the filter. This costs one seek per existing group.
+/// Returns the index key prefix of each combination of cause and status that occurs on this day and matches the filter.
+/// This costs one seek per combination that occurs.
 fn groups(
     read: &dyn Read,
     of_day: &[u8],
@@ -86,7 +88,8 @@ fn holds_wanted(filter: &Filter, group: FailureGroup) -> bool {
         && filter.status.is_none_or(|wanted| wanted == group.status)
 }
 
-/// The next candidates from all groups, as keys of the per-tenant index.
+/// The result of one round of the search: the next attempts that may match, merged across all causes and statuses. The
+/// keys are encoded `AttemptByTenantKey`s.
 struct Round {
     keys: Vec<Vec<u8>>,
     /// The key up to which `keys` is complete, or `None` if the range is exhausted.
@@ -122,7 +125,8 @@ fn round(
             if filter.may_match(failed.seq, failed.destination) {
                 keys.push(by_tenant());
             }
-            // The group may have more keys after the last one that was read.
+            // The scan stopped at its limit, so this group may have unread keys. The round's result is therefore
+            // complete only up to the last key that was read.
             if left == 0 {
                 let last = by_tenant();
                 if horizon.as_ref().is_none_or(|horizon| is_behind(horizon, &last)) {

@@ -1,5 +1,5 @@
-//! Finds the events that are indexed under all of several hashes, in log order. The search seeks from one candidate to
-//! the next, so rare matches are found as quickly as frequent ones.
+//! Finds the events that match all of several search terms, in log order. Each term is given as its hash in the search
+//! index. The search seeks from one candidate to the next, so rare matches are found as quickly as frequent ones.
 
 use pushrail_model::event::Event;
 use pushrail_model::ids::{EventId, EventSeq, TenantNo};
@@ -72,8 +72,9 @@ fn from(range: KeyRange, key: Vec<u8>) -> KeyRange {
     }
 }
 
-/// Finds the first event under each hash, and returns the nearest and the farthest of them. No event before the
-/// farthest can match all hashes, and if both are equal, that event matches. Returns `None` if no match is left.
+/// Finds the first event in `range` for each hash, and returns the nearest and the farthest of those events. No event
+/// before the farthest can match all hashes. If the nearest and the farthest are the same event, that event matches.
+/// Returns `None` if no match is left.
 fn next<T>(
     read: &dyn Read,
     of: (Partition, TenantNo),

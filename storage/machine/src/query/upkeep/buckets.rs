@@ -1,4 +1,5 @@
-//! Finds expired time buckets: attempts by day, and idempotency keys, requests and per-minute counters by hour.
+//! Finds expired time buckets. A bucket is one day of attempts, or one hour of idempotency keys, request results or
+//! per-minute counters.
 
 use pushrail_model::ids::TenantNo;
 use pushrail_model::limits;
@@ -15,8 +16,8 @@ use crate::retention;
 use crate::store::{KeyRange, Read, StoreError, prefix_end};
 use crate::tables;
 
-/// Returns up to `limit` commands that delete the expired buckets of `rows` for `keepers`, oldest first. There is one
-/// command per bucket and partition, or several if the partition has many tenants.
+/// Returns up to `limit` commands that delete the expired days or hours of `rows` for the tenants in `keepers`, oldest
+/// first. There is one command per day or hour and partition, or several if the partition has many tenants.
 pub fn over(
     read: &dyn Read,
     rows: Bucketed,
@@ -63,7 +64,8 @@ pub fn over(
     Ok(found)
 }
 
-/// Handles rows with the same retention for all tenants, including removed ones: one command per bucket and partition.
+/// Returns the commands that delete expired request results or per-minute counters, one per hour and partition. These
+/// rows have the same retention for all tenants, including removed tenants.
 fn of_all_over(
     read: &dyn Read,
     rows: Bucketed,
@@ -120,8 +122,8 @@ fn first_of_all(
 
 type Holder = (Partition, TenantNo);
 
-/// Returns the tenants in `over`, which is in key order, that have rows in `bucket`. It alternately skips ahead in the
-/// list and in the table, so the number of seeks is that of the shorter one.
+/// Returns the tenants in `over` that have rows in `bucket`. `over` must be in key order. The search skips ahead
+/// alternately in `over` and in the table, so the number of seeks depends on whichever has fewer tenants.
 fn holders(read: &dyn Read, rows: Bucketed, bucket: u32, over: &[Holder]) -> Result<Vec<Holder>, StoreError> {
     let mut found = Vec::new();
     let mut rest = over;
@@ -162,8 +164,8 @@ fn holder_from(
 
 fn first(read: &dyn Read, rows: Bucketed, range: KeyRange) -> Result<Option<(u32, Holder)>, StoreError> {
     Ok(match rows {
-        // Check both the key-only index by start time and the recording-order index, because a day's only record may be
-        // of an attempt that started the evening before.
+        // Check both the index by start time and the index by recording time. An attempt that starts before midnight
+        // and is recorded after it may be the tenant's only row on the second day.
         Bucketed::Attempts => {
             let begun = first_key(read, range.clone(), |key: AttemptByTenantKey| {
                 (key.day, (key.partition, key.tenant))
@@ -176,7 +178,7 @@ fn first(read: &dyn Read, rows: Bucketed, range: KeyRange) -> Result<Option<(u32
         Bucketed::IdempotencyKeys => first_key(read, range, |key: KeptKeyExpiryKey| {
             (key.hour, (key.partition, key.tenant))
         })?,
-        // These are not deleted per tenant; see `of_all_over`.
+        // Request results and per-minute counters are not deleted per tenant. `of_all_over` handles them.
         Bucketed::Requests | Bucketed::Minutes => None,
     })
 }

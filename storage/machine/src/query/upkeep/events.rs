@@ -17,8 +17,8 @@ use crate::store::{KeyRange, Read, StoreError};
 use crate::tables::retained::EventCursor;
 use crate::tables::{self, unreadable};
 
-/// Returns a command that deletes as many of a tenant's oldest expired events as fit, or `None` if there are none.
-/// Events are sorted by acceptance, so the scan stops at the first one that has not expired.
+/// Returns a command that deletes a tenant's oldest expired events, up to the command's size limits, or `None` if no
+/// event has expired. Events are sorted by acceptance time, so the scan stops at the first event that has not expired.
 pub fn over(read: &dyn Read, keeper: &Keeper, now: Timestamp) -> Result<Option<DropEvents>, StoreError> {
     let cursor = EventCursorKey {
         partition: keeper.partition,

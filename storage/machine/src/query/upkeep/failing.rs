@@ -14,7 +14,8 @@ use crate::query::stats::{self, Scope};
 use crate::store::{KeyRange, Read, StoreError};
 use crate::tables;
 
-/// The period is split into this many intervals, and each must have a failure. Two isolated failures are not an outage.
+/// The period for which a destination must have been failing is split into this many intervals. The destination is
+/// disabled only if each interval has a failure, so that two isolated failures are not mistaken for an outage.
 const PARTS: u64 = 5;
 
 /// A destination to disable.
@@ -82,7 +83,8 @@ pub fn too_long(read: &dyn Read, now: Timestamp) -> Result<Vec<Failing>, StoreEr
     Ok(found)
 }
 
-/// Whether each interval of the period has a failed attempt.
+/// Splits the time from `since` to `until` into `PARTS` intervals, and returns whether the destination had a failed
+/// attempt in each.
 fn failed_throughout(
     read: &dyn Read,
     place: &DestinationKey,

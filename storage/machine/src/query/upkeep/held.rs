@@ -18,8 +18,9 @@ use crate::tables;
 
 const WHY: &str = "its destination stayed disabled for as long as dead letters are kept";
 
-/// Returns commands that turn these deliveries into dead letters, one command per destination, with attempts in the
-/// name of `node`. They cover at most [`limits::COMMAND_ATTEMPTS_MAX`] deliveries in total, so more may remain.
+/// Returns commands that turn deliveries into dead letters once they have waited at a disabled destination for the
+/// tenant's dead-letter retention. Each command covers one destination, and records failed attempts that are attributed
+/// to `node`. The commands cover at most [`limits::COMMAND_ATTEMPTS_MAX`] deliveries in total, so more may remain.
 pub fn over(
     read: &dyn Read,
     keepers: &[Keeper],

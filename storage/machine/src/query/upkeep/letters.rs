@@ -14,12 +14,12 @@ use crate::retention;
 use crate::store::{KeyRange, Read, StoreError, prefix_end};
 use crate::tables;
 
-/// Scans the expiry rows and returns commands that expire dead letters, one per partition. They cover at most
+/// Scans the expiry index and returns commands that expire dead letters, one per partition. The commands cover at most
 /// [`limits::UPKEEP_LETTERS_MAX`] dead letters in total, so more may remain.
 ///
-/// Expiry rows are keyed by the day on which the default retention would end. For a tenant with a longer retention,
-/// every call therefore costs one seek per day that has dead letters. A partly expired day costs one seek per
-/// destination that has unexpired dead letters.
+/// The index is keyed by the day on which the default retention would end. If a tenant has a longer retention, every
+/// call must therefore skip its rows, with one seek per day. A partly expired day costs one seek per destination that
+/// has unexpired dead letters.
 pub fn over(
     read: &dyn Read,
     keepers: &[Keeper],
@@ -43,8 +43,8 @@ pub fn over(
                 let end = part.end.clone();
                 tables::scan_keys(read, part, |key: DeadLetterExpiryKey| {
                     if !retention::letter_over(key.died, &retention, now) {
-                        // This destination's remaining dead letters are newer, but the next destination's may have
-                        // expired.
+                        // This dead letter has not expired, and the destination's remaining dead letters are even
+                        // newer. Skip to the next destination.
                         range = behind_destination(&key, end.clone());
                         return Ok(tables::more(false));
                     }
@@ -72,7 +72,7 @@ pub fn over(
         .collect())
 }
 
-/// Returns the last day that can hold the expiry row of an expired dead letter.
+/// Returns the last day in the expiry index that can contain a dead letter that has expired under `retention`.
 fn last_day(retention: Span, now: Timestamp) -> u32 {
     now.minus(retention).plus(limits::DEAD_LETTER_RETENTION).day()
 }
@@ -90,7 +90,8 @@ fn first_from(read: &dyn Read, start: Vec<u8>) -> Result<Option<DeadLetterExpiry
     Ok(found)
 }
 
-/// Returns the range from after the destination of `key` to `end`, the end of the tenant's day.
+/// Returns the key range that starts after all rows of `key`'s destination and stops at `end`, which is the end of the
+/// tenant's rows for that day.
 fn behind_destination(key: &DeadLetterExpiryKey, end: Option<Vec<u8>>) -> Option<KeyRange> {
     let start = prefix_end(&prefix(&[
         &key.day,

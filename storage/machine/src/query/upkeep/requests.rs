@@ -87,7 +87,8 @@ fn piece<K: Row>(
     tables::scan(read, range, |key: K, value| {
         if let Some((partition, row)) = over(&key, &value)? {
             let (of, rows) = found.get_or_insert_with(|| (partition, Vec::new()));
-            // A command covers one partition and has a size limit. The next step starts again at this row.
+            // A command covers one partition and has a size limit, so this row does not fit. Stop here, and let the
+            // next step start at this row.
             if *of != partition || rows.len() >= limits::UPKEEP_REQUESTS_MAX {
                 cut = true;
                 return Ok(tables::more(false));

@@ -20,14 +20,14 @@ use crate::tables::retained::Retained;
 /// The result of examining some of a tenant's retained events.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Looked {
-    /// The command that deletes what is no longer needed, if there is anything.
+    /// The command that deletes the events or payloads that are no longer needed, or `None` if all are still needed.
     pub command: Option<DropRetained>,
     /// The last examined event, or `None` if the search is complete.
     pub next: Option<EventSeq>,
 }
 
-/// Examines up to `limit` of a tenant's retained events after `after`. It reads one row per delivery, and reads an
-/// event only if it or its payload can be deleted.
+/// Examines up to `limit` of a tenant's events that were kept past their retention, starting after `after`. It reads
+/// one row per delivery. An event's own row is read only if the event or its payload can be deleted.
 pub fn look(
     read: &dyn Read,
     keeper: &Keeper,
@@ -57,7 +57,7 @@ pub fn look(
                     && deliveries <= limits::UPKEEP_ROWS_MAX
                     && bytes <= limits::UPKEEP_BYTES_MAX);
             if !fits {
-                // The next call starts with this event.
+                // The command is full. Return a cursor that makes the next call start with this event.
                 return Ok(Looked {
                     command: command(read, keeper, events)?,
                     next: last,
@@ -100,7 +100,8 @@ fn command(
     }
 }
 
-/// Builds the command that checks these events again. It lists their index rows, in case the events are deleted.
+/// Builds the `DropRetained` command for `events`. The command lists the events' rows in the search index, so that the
+/// handler can delete those rows if it deletes the events.
 pub fn again(
     read: &dyn Read,
     partition: Partition,
