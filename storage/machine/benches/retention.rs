@@ -39,7 +39,7 @@ use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::verdict::{DeathReason, Verdict};
 use pushrail_rocks::{RocksOptions, RocksStore};
 
-/// The number of days that the data is spread over, which is also its retention.
+/// The number of days that the data is spread over. The tenants' retention has the same length.
 const DAYS: u64 = 10;
 const TENANTS: usize = 8;
 const IN_ENTRY: usize = 250;
@@ -50,7 +50,7 @@ const BEGINNING: Timestamp = Timestamp(20_000 * Span::DAY.0);
 
 fn main() {
     if std::env::args().any(|argument| argument == "--list") {
-        // Test runners ask every binary to list its tests. This one has none.
+        // Test runners call every binary with `--list` to discover its tests. This benchmark has no tests to list.
         return;
     }
     let attempts = std::env::args().find_map(|argument| argument.parse::<u64>().ok());
@@ -66,7 +66,8 @@ fn main() {
         built.elapsed()
     );
 
-    // Idempotency keys are kept for at most a week, so first delete those that would already have expired.
+    // Idempotency keys are kept for at most a week, so a real cluster would already have deleted the oldest keys.
+    // Delete them before the measurement starts.
     log.time = BEGINNING.plus(Span(DAYS * Span::DAY.0));
     keys(&mut log);
     log.rest();
@@ -250,7 +251,8 @@ fn retained(log: &mut Log) {
     log.lap("carried events", rows, spent);
 }
 
-/// Creates tenants whose retention equals the age of the oldest data, so that each day one day's data expires.
+/// Creates tenants whose retention equals the age of the oldest data. Advancing the clock by a day then makes exactly
+/// one day's data expire.
 fn set_up(log: &mut Log) -> Vec<Tenant> {
     let kept = Some(Span(DAYS * Span::DAY.0));
     for place in 0..TENANTS {

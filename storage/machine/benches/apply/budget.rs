@@ -2,8 +2,9 @@
 
 use std::process::Command;
 
-/// The number, name and instruction budget per event of each measured part. A budget is about 15% above the count of an
-/// optimised x86-64 build. Parts 1 and 4 only set up the state.
+/// The instruction budgets. Each item has the number of a Callgrind dump, the name of the measured work, and the
+/// permitted instructions per event. A budget is about 15% above the count of an optimised x86-64 build. Dumps 1 and 4
+/// only cover setting up the state.
 const BUDGETS: [(usize, &str, usize); 4] = [
     (2, "event accepted, among 64", 17_300),
     (3, "attempt recorded, among 64", 22_900),
@@ -12,7 +13,8 @@ const BUDGETS: [(usize, &str, usize); 4] = [
 ];
 const INSIDE: &str = "--under-callgrind";
 
-/// Runs `work` in a copy of this process, and fails if a part is far from its budget.
+/// Runs `work` in a copy of this process under Callgrind. Fails if a measurement exceeds its budget or is below half of
+/// it.
 pub(crate) fn check(events: usize, work: impl FnOnce()) {
     if std::env::args().any(|argument| argument == INSIDE) {
         return work();
@@ -38,7 +40,8 @@ pub(crate) fn check(events: usize, work: impl FnOnce()) {
             .unwrap();
         let used = total.parse::<usize>().unwrap() / events;
         println!("{what:<28} {used:>6} instructions of {budget:>6}");
-        // A much lower count means that nothing was counted, or that the budget is too loose to catch regressions.
+        // A count below half the budget fails too. It means that nothing was counted, or that the budget is too loose
+        // to catch regressions.
         if !(budget / 2..=budget).contains(&used) {
             missed.push(what);
         }
@@ -55,7 +58,8 @@ pub(crate) fn counted<T>(work: impl FnOnce() -> T) -> T {
     std::hint::black_box(work())
 }
 
-/// Makes Callgrind write its count and reset it.
+/// Ends one measurement. Callgrind writes its instruction count to a file and resets it whenever this function is
+/// called.
 #[inline(never)]
 pub(crate) fn end_part() {
     std::hint::black_box(INSIDE);

@@ -1,6 +1,6 @@
 //! Measures the apply thread's cost of accepting events and recording attempts: one or 64 per entry, and with and
 //! without the search indexes. The ratios show the gain from batching and the cost of the indexes, while the absolute
-//! times depend on the machine. With `--budget`, it counts instructions instead.
+//! times depend on the machine. With `--budget`, the benchmark counts instructions instead of measuring time.
 
 #![allow(
     clippy::print_stdout,
@@ -48,7 +48,7 @@ const ROUNDS: usize = 15;
 
 fn main() {
     if std::env::args().any(|argument| argument == "--list") {
-        // Test runners ask every binary to list its tests. This one has none.
+        // Test runners call every binary with `--list` to discover its tests. This benchmark has no tests to list.
         return;
     }
     if std::env::args().any(|argument| argument == "--budget") {
@@ -92,7 +92,8 @@ enum Sort {
     Found,
 }
 
-/// Returns the minimum costs with and without the indexes. The runs alternate, so both see the same machine load.
+/// Returns the lowest measured costs with and without the search indexes. The two kinds of run alternate, so that both
+/// are measured under the same machine load.
 fn compare(sort: Sort) -> (Costs, Costs) {
     let least = |one: Costs, other: Costs| Costs {
         accept: one.accept.min(other.accept),
@@ -109,7 +110,8 @@ struct Costs {
     record: Duration,
 }
 
-/// Times decoding entries, applying them and collecting their changes. Committing them to memory is not timed.
+/// An in-memory state that measures the time to decode each entry, apply it and collect its changes. Committing the
+/// changes is not timed.
 struct Log {
     store: MemoryStore,
     index: u64,
@@ -144,7 +146,8 @@ impl Log {
         }
     }
 
-    /// Returns the time per event since the last call. It uses the median entry, which other processes hardly affect.
+    /// Returns the time per event for the entries since the last call. It uses the median entry's time, because other
+    /// processes on the machine hardly affect the median.
     fn lap(&mut self, events_in_entry: usize) -> Duration {
         budget::end_part();
         let mut spent = std::mem::take(&mut self.spent);

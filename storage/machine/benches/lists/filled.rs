@@ -40,7 +40,7 @@ const DAYS: u64 = 10;
 /// The number of events per entry while the state is being filled.
 const TOGETHER: usize = 256;
 
-/// The filled store and its tenant.
+/// A RocksDB store that is filled with one tenant's events and attempts.
 pub(crate) struct Filled {
     pub(crate) store: RocksStore,
     /// The ids of all initial events.
@@ -49,14 +49,14 @@ pub(crate) struct Filled {
     index: u64,
     now: Timestamp,
     step: Span,
-    // Declared last, so that the database is closed before its files are deleted.
+    // This field is declared last, so that the database is closed before its directory is deleted.
     _folder: TempDir,
 }
 
 impl Filled {
-    /// Fills a store with `attempts` events and one attempt for each. One in ten becomes a dead letter, mostly with one
-    /// of two causes. Each event has a unique attribute and idempotency key, and about one in 130,000 has no
-    /// destination.
+    /// Fills a store with `attempts` events and one attempt for each. One delivery in ten becomes a dead letter, mostly
+    /// with one of two causes. Each event has a unique attribute and idempotency key, and about one event in 130,000
+    /// has no destination.
     pub(crate) fn with(attempts: usize) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let store = RocksStore::open(folder.path(), &RocksOptions::default()).unwrap();
@@ -77,7 +77,7 @@ impl Filled {
         }
         filled.ids = ids;
         filled.store.flush().unwrap();
-        // From here on, entries arrive at a realistic rate.
+        // The initial data is complete. Later entries are 50 ms apart in cluster time, which is a realistic rate.
         filled.step = Span::from_millis(50);
         filled
     }
@@ -275,7 +275,7 @@ impl Filled {
     }
 }
 
-/// Returns the value of an event's attribute and idempotency key.
+/// Returns a unique string for an event, which serves as both its `order` attribute and its idempotency key.
 pub(crate) fn order(entry: u64, place: usize) -> String {
     format!("{entry}-{place}")
 }
@@ -313,7 +313,7 @@ fn spec() -> DestinationSpec {
     }
 }
 
-/// Returns a placeholder that is used until the tenant has been created.
+/// Returns a placeholder tenant, which is used until the real tenant has been created.
 fn nobody() -> Tenant {
     Tenant {
         id: "acme".parse().unwrap(),

@@ -1,7 +1,7 @@
 //! Measures list and explain queries on RocksDB while entries are being applied, with 10,000 and with 1,000,000 stored
-//! attempts (set `ATTEMPTS=…` for another number). The times depend on the machine. Everywhere, they should hardly grow
-//! with the stored data, and a filter that matches nothing should read a bounded number of rows. A "search" follows
-//! cursors, as the command line does, until it has a full page or reaches the end.
+//! attempts (set `ATTEMPTS=…` for another number). The times depend on the machine. On any machine, they should hardly
+//! grow with the stored data, and a filter that matches nothing should read a bounded number of rows. A "search"
+//! follows cursors, as the command line does, until it has a full page or reaches the end.
 
 #![allow(
     clippy::print_stdout,
@@ -35,13 +35,14 @@ use crate::filled::Filled;
 const QUESTIONS: u64 = 200;
 /// The number of attempts in the small baseline store.
 const FEW: usize = 10_000;
-/// The interval of the background writes. Each has [`MEANWHILE_EVENTS`] events and as many attempts.
+/// The interval between the writes that run in the background during the measurement. Each write stores
+/// [`MEANWHILE_EVENTS`] events and as many attempts.
 const MEANWHILE_EVERY: Duration = Duration::from_millis(50);
 const MEANWHILE_EVENTS: usize = 64;
 
 fn main() {
     if std::env::args().any(|argument| argument == "--list") {
-        // Test runners ask every binary to list its tests. This one has none.
+        // Test runners call every binary with `--list` to discover its tests. This benchmark has no tests to list.
         return;
     }
     let many = std::env::var("ATTEMPTS").map_or(1_000_000, |number| number.parse().unwrap());
@@ -103,7 +104,8 @@ fn measure(count: usize) -> Took {
     })
 }
 
-/// Runs queries as a service does: one page of the default size, with the additional lookups for each row.
+/// Runs queries as the API does: it fetches one page of the default size, and makes the additional lookups for each
+/// row.
 struct Asker<'a> {
     of: (Partition, TenantNo),
     ids: &'a [EventId],
@@ -278,7 +280,7 @@ impl Asker<'_> {
         ]
     }
 
-    /// Returns a pseudo-random event, far from the previous one.
+    /// Returns a pseudo-random event. Consecutive values of `number` select events that are far apart in the store.
     fn event(&self, number: u64) -> EventId {
         let place = number.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 16;
         self.ids[usize::try_from(place).unwrap() % self.ids.len()]

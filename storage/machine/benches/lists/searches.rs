@@ -1,4 +1,4 @@
-//! The searches that support staff run: for an event with a known property, and for failures.
+//! Benchmarks the searches that support staff run: for an event with a known property, and for failed attempts.
 
 use std::collections::BTreeMap;
 
@@ -147,7 +147,7 @@ impl Asker<'_> {
     }
 }
 
-/// Follows cursors until it has a full page of rows or reaches the end.
+/// Fetches pages with `ask` until a default page's worth of rows has been collected or the list ends.
 fn whole<T>(mut ask: impl FnMut(Option<&[u8]>) -> Page<T>) -> Vec<T> {
     let (mut found, mut next) = (Vec::new(), None::<Vec<u8>>);
     loop {

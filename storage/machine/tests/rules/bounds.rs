@@ -1,4 +1,5 @@
-//! Tests behaviour at the limits: deliveries with many attempts, full tenants and oversized commands.
+//! Tests behaviour at the limits: deliveries with many attempts, tenants with the maximum number of routes, and
+//! oversized commands.
 
 use pushrail_machine::command::{Command, StartReplay};
 use pushrail_machine::query;
@@ -15,7 +16,7 @@ use pushrail_model::verdict::{DeathReason, Verdict};
 use crate::samples;
 use crate::world::World;
 
-/// Returns a world with a tenant, a destination and a route to it.
+/// Returns a test state with a tenant, a destination and a route to it.
 fn world() -> World {
     let mut world = World::new();
     world.run(samples::tenant("acme", "r1"));

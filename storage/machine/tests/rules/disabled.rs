@@ -30,7 +30,7 @@ fn hook(world: &World) -> Destination {
     hook.unwrap().unwrap()
 }
 
-/// Returns a world whose destination has failed every six hours for `days` days.
+/// Returns a test state whose destination has failed every six hours for `days` days.
 fn failing_for(days: u64) -> (World, DeliveryKey) {
     let mut world = world(pushrail_model::format::SECOND);
     let key = publish(&mut world);

@@ -49,7 +49,8 @@ use crate::payloads::private_world;
 use crate::samples;
 use crate::world::{BEGINNING, World};
 
-/// Checks that `comes` equals the golden file `name`, and returns the file's bytes. `UPDATE=1` writes the file first.
+/// Checks that the bytes `comes` equal the golden file `name`, and returns the file's bytes. If `UPDATE=1` is set, the
+/// file is first overwritten with `comes`.
 fn golden(name: &str, comes: &[u8]) -> Bytes {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR"))
         .join("golden")
@@ -327,7 +328,8 @@ fn every_answer_about_jobs_is_written_as_it_was() {
 
 #[test]
 fn every_table_is_written_as_it_was_and_read_as_it_was_meant() {
-    // The first world must never change, so rows of later features are in the other worlds.
+    // The golden files of `full_world` must never change, so the rows of later features are created in separate test
+    // states.
     let worlds = [
         ("", full_world()),
         ("kept-", kept_world()),
@@ -377,7 +379,7 @@ fn rows_of(store: &MemoryStore, table: Table) -> Vec<u8> {
     comes
 }
 
-/// Parses the output of `rows_of` into puts.
+/// Parses the output of `rows_of` into the writes that recreate those rows.
 fn puts(table: Table, mut kept: Bytes) -> Vec<Change> {
     let mut changes = Vec::new();
     while kept.has_remaining() {

@@ -1,5 +1,5 @@
-//! Tests that attempts and dead letters can be listed after their event is deleted or their destination is removed, and
-//! that lists do not read events for fields that these records contain.
+//! Tests that attempts and dead letters can be listed after their event is deleted or their destination is removed.
+//! Also tests that a list does not read an event to get a field that the attempt or dead letter already contains.
 
 use std::cell::Cell;
 
@@ -22,7 +22,8 @@ use crate::samples;
 use crate::upkeep::run_upkeep;
 use crate::world::World;
 
-/// Returns a world whose tenant keeps events for a day and attempts for ten, and has two destinations for all events.
+/// Returns a test state whose tenant keeps events for a day and attempts for ten, and has two destinations for all
+/// events.
 fn world() -> World {
     let mut world = World::new();
     let retention = Retention {
@@ -119,7 +120,8 @@ fn attempts_are_found_by_the_type_of_an_event_that_has_gone() {
 #[test]
 fn the_attempts_of_an_event_are_the_same_when_it_has_gone_and_pages_go_on_from_before() {
     let mut world = world();
-    // Skipping the index keys of other events is cheap, so it takes many events to exhaust a page's budget.
+    // Publish enough events that the search needs several pages. Skipping the index keys of other events uses little of
+    // a page's read budget, so this takes many events.
     for _ in 0..60 {
         publish(&mut world, "order.paid", &Outcome::Delivered);
     }
@@ -263,13 +265,13 @@ fn dead_letters_are_found_without_their_events() {
     let lost = lost.unwrap().rows;
     assert_eq!((lost.len(), read.events.get()), (40, 0));
 
-    // A replay identifies deliveries by event and index.
+    // A replay request names each delivery by its event and its index in the event's list of destinations.
     let id = |event, place| DeliveryId { event, place };
     let mut ids: Vec<DeliveryId> = world.events.iter().map(|(_, event)| id(*event, 1)).collect();
     ids.extend(world.events.iter().map(|(_, event)| id(*event, 0)));
     ids.push(id(world.events[0].1, 2));
     let found = delivery::keys(&read, (partition, tenant), &ids).unwrap();
-    // One event is read for each destination, and one for the id that does not exist.
+    // Resolving the ids reads only three events: one per destination, and one for the delivery id that does not exist.
     assert_eq!(read.events.get(), 3);
     let one_by_one = ids
         .iter()

@@ -81,7 +81,7 @@ fn judged(world: &World) -> (Health, Reason, Latest) {
     (health, reason, signs.latest)
 }
 
-/// Returns a world with counters for one successful and one failed attempt.
+/// Returns a test state with counters for one successful and one failed attempt.
 pub(crate) fn counted_world() -> World {
     let mut world = world(format::SECOND);
     let first = publish(&mut world);
@@ -138,7 +138,7 @@ fn health_counts_a_quarter_of_an_hour_at_every_minute_of_an_hour() {
 
         let recent =
             query::health::recent(&world.store, (partition, key.tenant), key.destination, world.time);
-        // The period covers 15 full minutes and the current one.
+        // The recent counters cover 15 full minutes plus the current minute, so they include at most 16 deliveries.
         assert_eq!(recent.unwrap().delivered, minutes.min(16));
     }
 }
@@ -162,8 +162,8 @@ fn destinations_are_judged_together_as_each_is_alone() {
         world.time = world.time.plus(Span::from_secs(20));
         let key = publish(&mut world);
         let to = |destination| DeliveryKey { destination, ..key };
-        // Fail in three bursts, each at a different second of the minute. A success follows, so only the rate shows
-        // them.
+        // The destination `flaky` fails in three bursts, each at a different second of the minute. A success follows
+        // each burst, so only the failure rate can make the destination degraded.
         for _ in 0..if step % 70 == 30 { 5 } else { 0 } {
             let failed = samples::failed(FailureClass::Transient, Cause::Server);
             attempt(&mut world, to(flaky.number), failed, RETRY);
@@ -180,7 +180,7 @@ fn destinations_are_judged_together_as_each_is_alone() {
         assert_eq!(together[1..], [Health::Healthy; 2]);
         degraded += usize::from(together[0] == Health::Degraded);
     }
-    // Each burst degrades the destination for 15 to 16 minutes.
+    // Each of the three bursts makes the destination degraded for 15 to 16 minutes, which is 45 to 48 steps of 20 s.
     assert!((3 * 45..=3 * 48).contains(&degraded), "{degraded}");
 }
 

@@ -17,7 +17,8 @@ use crate::samples;
 use crate::upkeep::run_upkeep;
 use crate::world::World;
 
-/// Returns a world with `events` events of `payload_bytes` bytes, each a dead letter at `destinations` destinations.
+/// Returns a test state with `events` events of `payload_bytes` bytes. Each event is routed to `destinations`
+/// destinations, and all its deliveries are dead letters.
 fn world(events: usize, payload_bytes: usize, destinations: usize) -> World {
     let mut world = World::new();
     let days = |number: u64| Some(Span(number * Span::DAY.0));
@@ -57,7 +58,8 @@ fn world(events: usize, payload_bytes: usize, destinations: usize) -> World {
     world
 }
 
-/// Advances time by `days` and runs maintenance. Returns each command that deletes or retains events, with its events.
+/// Advances time by `days` and deletes expired rows. Returns each `DropEvents` and `DropRetained` command that ran,
+/// with the events that it lists.
 fn named_after(world: &mut World, days: u64) -> Vec<(Command, Vec<EventSeq>)> {
     world.time = world.time.plus(Span(days * Span::DAY.0));
     let done = run_upkeep(world).into_iter().map(|(command, _)| command);
@@ -86,7 +88,8 @@ fn a_command_of_upkeep_names_no_more_bytes_of_events_than_it_may_read() {
         })
         .collect();
 
-    // The expired events are first retained for their dead letters. Their payloads are deleted once those expire.
+    // After one day the events have expired, but are kept because their dead letters need them. After the second day
+    // the dead letters expire too, and the payloads are deleted.
     let mut commands = named_after(&mut world, 1);
     commands.extend(named_after(&mut world, 1));
 

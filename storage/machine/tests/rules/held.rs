@@ -54,7 +54,7 @@ proptest! {
             script.line(line);
         }
         let mut reckoned = Reckoned::default();
-        // Pauses before the delivery was created do not affect its window.
+        // These pauses and resumes happen before the delivery is created, so they must not affect its retry window.
         for (number, op) in before.into_iter().enumerate() {
             step(&mut script, &mut reckoned, op, number);
         }

@@ -20,7 +20,8 @@ use crate::world::{BEGINNING, World};
 
 const TYPES: [&str; 3] = ["order.paid", "order.lost", "user.made"];
 
-/// Returns a world of two tenants, each with two destinations and twelve events half a day apart, with mixed outcomes.
+/// Returns a test state with two tenants, each with two destinations and twelve events half a day apart, with mixed
+/// outcomes.
 pub(crate) fn world() -> World {
     let mut world = World::new();
     for tenant in ["acme", "globex"] {
@@ -174,7 +175,7 @@ fn attempts_come_whole_in_any_pages_under_any_filter() {
                 && (filter.event_type.is_none() || lost.contains(&record.attempt.delivery.seq))
         };
         let mut wanted: Vec<AttemptRecord> = all.iter().filter(wanted).cloned().collect();
-        // Attempts at two destinations can start at the same time.
+        // Attempts at two destinations can start at the same time, so sort by destination as well.
         wanted.sort_by_key(|record| (record.attempt.start, record.attempt.delivery.destination));
         assert_eq!(found, wanted, "{filter:?}");
         counts.push(found.len());
@@ -284,7 +285,8 @@ fn finding_a_span_of_time_is_part_of_what_a_page_of_deliveries_may_read() {
         ..deliveries::Filter::default()
     });
 
-    // The search for each end reads the first event, the last one and some in between.
+    // The binary search for each end of the time range reads the first event, the last event and some events in
+    // between.
     assert!(between >= all + 8, "{between} rows and {all}");
 }
 
@@ -392,7 +394,8 @@ fn who_has_seen_a_state_to_its_end_is_shown_what_came_after_it_and_nothing_twice
             .collect::<Vec<_>>()
     };
 
-    // Ids first follow only the log, then also the time, and then jump again with each new leader.
+    // Test each way in which ids are assigned. In format 1, ids follow the log index. Raising the format makes them
+    // jump to the cluster time, and each new leader makes them jump again.
     for format in [format::FIRST, format::SECOND, format::SECOND] {
         world.run(Command::RaiseFormat(RaiseFormat { format }));
         publish(&mut world, "acme", 1);

@@ -1,4 +1,5 @@
-//! Tests that notices are found from hints, without reading the rows of other destinations.
+//! Tests that the hints from `apply` are enough to find the notices about a destination, without reading the rows of
+//! other destinations.
 
 use std::cell::Cell;
 
@@ -16,7 +17,7 @@ use crate::samples;
 
 const MINUTE: Span = Span::from_secs(60);
 
-/// Counts the rows that are read.
+/// Wraps a store and counts the rows that are read from it.
 struct Counting<'a>(&'a dyn Read, Cell<usize>);
 
 impl Read for Counting<'_> {

@@ -83,7 +83,7 @@ fn die(world: &mut World, key: &DeliveryKey) {
     world.run(samples::record(vec![attempt]));
 }
 
-/// Returns a world in which an event waits behind another with the same ordering key.
+/// Returns a test state in which an event waits behind another with the same ordering key.
 pub(crate) fn ordered_world() -> World {
     let mut world = world(true);
     publish(&mut world, &["a", "a"]);
@@ -102,7 +102,7 @@ fn events_of_one_key_go_one_at_a_time_and_others_beside_them() {
         Some(world.events[0].1)
     );
 
-    // A delivery that is retried stays at the head of its group.
+    // A delivery that is waiting for a retry stays first in its ordering group, so the next delivery keeps waiting.
     let failed = samples::failed(FailureClass::Transient, Cause::Server);
     let retry = Verdict::Retry {
         after: Span::from_secs(60),

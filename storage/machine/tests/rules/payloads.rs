@@ -125,7 +125,7 @@ fn delivery(world: &World, key: DeliveryKey) -> Delivery {
     query::delivery::delivery(&world.store, &key).unwrap().unwrap()
 }
 
-/// Returns the table of each row that contains `words`.
+/// Searches the whole state for rows whose value contains `words`, and returns the table of each such row.
 fn rows_with(world: &World, words: &str) -> Vec<Table> {
     let mut found = Vec::new();
     for table in Table::ALL {
@@ -138,7 +138,7 @@ fn rows_with(world: &World, words: &str) -> Vec<Table> {
     found
 }
 
-/// Returns a world built with every command that this file tests.
+/// Returns a test state built with every command that this file tests.
 pub(crate) fn private_world() -> World {
     let mut world = world(SECOND);
     let erased = publish(&mut world);

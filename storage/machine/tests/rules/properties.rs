@@ -34,7 +34,7 @@ fn ops(length: usize) -> impl Strategy<Value = Vec<Op>> {
     prop::collection::vec(any::<(u8, u8, u8, u8, u8, u8)>().prop_map(Op::from), 1..length)
 }
 
-/// Generates the numbers of entries per commit, as a short list that is cycled through.
+/// Generates a short list of commit sizes, in entries. The tests repeat the list until all entries are committed.
 fn cuts() -> impl Strategy<Value = Vec<usize>> {
     prop::collection::vec(1..9usize, 1..6)
 }
@@ -71,8 +71,8 @@ fn in_memory(entries: &[Entry], cuts: &[usize]) -> (Digest, Vec<Applied>) {
     (digest(&store).unwrap(), all)
 }
 
-/// Like `in_memory`, but in RocksDB, which is reopened between some commits. As on a node, applying continues after the
-/// stored applied index.
+/// Like `in_memory`, but applies the entries to RocksDB, and reopens the database between some commits. As on a real
+/// node, applying resumes after the applied index that is stored in the database.
 fn on_disk(entries: &[Entry], cuts: &[usize], restart_every: usize) -> (Digest, Vec<Applied>) {
     let folder = tempfile::tempdir().unwrap();
     let open = || RocksStore::open(folder.path(), &RocksOptions::default()).unwrap();
@@ -141,7 +141,8 @@ proptest! {
         let owed = scheduled(&world);
         world.received_by = NodeId(9);
 
-        // The first round expires the dead letters. The second deletes their deliveries, after the attempt retention.
+        // The first round expires the dead letters. Their delivery rows are then kept for as long as attempts are, so a
+        // second round is needed to delete them.
         for _ in 0..2 {
             world.time = world.clock().plus(Span(100 * Span::DAY.0));
             run_upkeep(&mut world);
@@ -190,8 +191,8 @@ proptest! {
     }
 }
 
-/// Returns the settings requests that were applied within the last day, with their responses. A request's age counts
-/// from when it was first applied, not from its repeats.
+/// Returns the settings requests that were applied within the last day, with their responses. A request's age is
+/// measured from when it was first applied, not from its repeats.
 fn granted(world: &World, applied: &[Applied]) -> Vec<(Command, Response)> {
     let mut found = Vec::new();
     let mut first_times = BTreeMap::new();
@@ -202,7 +203,7 @@ fn granted(world: &World, applied: &[Applied]) -> Vec<(Command, Response)> {
             let BatchAnswer::Answered(answers) = answer else {
                 continue;
             };
-            // A repeated batch gets its stored responses however old they are, so skip it.
+            // Skip a repeated batch. It returns the responses that an earlier entry stored, however old those are.
             if answers.index != entry.index {
                 continue;
             }
@@ -259,7 +260,8 @@ fn scheduled(world: &World) -> BTreeMap<DeliveryKey, DeliveryState> {
     all
 }
 
-/// Counts all deliveries of the events that have one in `owed`. An event's deliveries are deleted together.
+/// Counts all deliveries of the events that have a delivery in `owed`. All of them must still be stored, because an
+/// event's deliveries are only deleted together.
 fn deliveries_of_events_of(world: &World, owed: &BTreeMap<DeliveryKey, DeliveryState>) -> usize {
     let events: BTreeSet<_> = owed
         .keys()
@@ -280,7 +282,8 @@ fn deliveries_of_events_of(world: &World, owed: &BTreeMap<DeliveryKey, DeliveryS
     events.iter().map(of).sum()
 }
 
-/// Checks that the generator reaches every response, because the property tests say nothing about cases that it misses.
+/// Checks that the random commands produce every kind of response. The property tests prove nothing about cases that
+/// the generator never produces.
 #[test]
 fn chance_meets_every_answer() {
     let mut runner = TestRunner::deterministic();

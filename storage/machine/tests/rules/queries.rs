@@ -25,7 +25,7 @@ use crate::world::{BEGINNING, World};
 /// A budget for pages of two rows.
 const TWO: Budget = Budget { rows: 2, reads: 100 };
 
-/// Returns a world of two tenants, each with two destinations and five events a day apart.
+/// Returns a test state with two tenants, each with two destinations and five events a day apart.
 fn world() -> World {
     let mut world = World::new();
     for tenant in ["acme", "globex"] {
@@ -176,7 +176,8 @@ fn attempts_of_a_destination_come_in_pages_over_days_both_ways() {
     assert!(none.is_empty(), "{none:?}");
 }
 
-/// Records two attempts at each of an event's two destinations, a minute apart. Each second attempt succeeds.
+/// Records two attempts at each of an event's two destinations, a minute apart. At each destination, the first attempt
+/// fails and the second succeeds.
 fn two_attempts_each(world: &mut World) -> Event {
     let (tenant, id) = world.events[0];
     let story = query::event::explain(&world.store, tenant, id, usize::MAX).unwrap();
@@ -414,7 +415,7 @@ fn jobs_are_told_in_turns_however_many_wait() {
         last = turns.last().copied();
     }
 
-    // Twelve results for four jobs: each job was returned three times.
+    // The four calls returned twelve results for four jobs, so each job must have been returned three times.
     let mut times = BTreeMap::new();
     for turn in turns {
         *times.entry(turn).or_insert(0) += 1;

@@ -48,7 +48,8 @@ fn deliver(world: &mut World, keys: &[DeliveryKey], start: Timestamp) {
     world.run(command);
 }
 
-/// Reads all attempts after `from` in pages of `rows`. Returns them, and the cursor to continue from.
+/// Reads all attempts after the cursor `from`, in pages of `rows`. Returns the attempts and the cursor to continue
+/// from.
 fn follow(
     world: &World,
     filter: &Filter,

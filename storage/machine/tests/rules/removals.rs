@@ -1,4 +1,5 @@
-//! Tests that a removal which takes several steps continues each one where the previous one ended.
+//! Tests that when a removed destination's deliveries are cancelled in several steps, each step starts where the
+//! previous step ended.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -48,7 +49,7 @@ impl Read for Tombstones<'_> {
     }
 }
 
-/// Applies one step, and returns the number of tombstones that it iterated over.
+/// Applies one `CancelDeliveries` command, and returns the number of tombstones that its scans iterated over.
 fn step(world: &mut World, deleted: &mut BTreeSet<(Table, Vec<u8>)>, step: CancelDeliveries) -> usize {
     let batch = world.batch(vec![Command::CancelDeliveries(step)]);
     let entry = Entry {
@@ -125,7 +126,8 @@ fn no_step_of_a_removal_walks_over_what_the_steps_before_have_ended() {
     let mut deleted = BTreeSet::new();
     while let Some(next) = query::removals::steps(&world.store, 1).unwrap().pop() {
         walked.push(step(&mut world, &mut deleted, next));
-        // Meanwhile, in-flight attempts fail with verdicts that would retry or dead-letter their deliveries.
+        // Between the steps, attempts that were in flight fail, with verdicts that would retry or dead-letter their
+        // deliveries.
         let late = &waiting[waiting.len() - 2..];
         let retry = Verdict::Retry {
             after: Span::ZERO,
@@ -141,7 +143,8 @@ fn no_step_of_a_removal_walks_over_what_the_steps_before_have_ended() {
     }
 
     assert_eq!(walked.len(), 4);
-    // Each step starts at the last row that it saw, both in the queue and among the dead letters.
+    // Each step starts at the last row that the previous step read. It therefore meets at most two tombstones: one
+    // among the scheduled deliveries, and one among the dead letters.
     assert!(walked.iter().all(|walked| *walked <= 2), "{walked:?}");
     for key in waiting.iter().chain(&dead) {
         let delivery = query::delivery::delivery(&world.store, key).unwrap().unwrap();

@@ -1,5 +1,5 @@
-//! Renders responses, hints and rows for scenarios. Events and destinations appear by name, and times relative to the
-//! start.
+//! Formats responses, hints and rows as the text output of scenario tests. Events and destinations appear by name, and
+//! times are relative to the start of the scenario.
 
 use std::ops::ControlFlow;
 

@@ -1,4 +1,4 @@
-//! Tests time-range replays: counting their deliveries in intervals, and skipping ahead.
+//! Tests time-range replays: counting their deliveries per interval, and skipping deliveries that need no replay.
 
 use pushrail_machine::command::{AdvanceJob, Command, StartJob};
 use pushrail_machine::query;
@@ -15,7 +15,8 @@ use pushrail_model::verdict::{DeathReason, Verdict};
 use crate::samples;
 use crate::world::{BEGINNING, World};
 
-/// Returns a world with one destination and `events` events. The last is a dead letter, and the others are delivered.
+/// Returns a test state with one destination and `events` events. The last event's delivery is a dead letter, and all
+/// other events are delivered.
 fn world(events: usize) -> (World, (Partition, TenantNo), Vec<DeliveryKey>) {
     let mut world = World::new();
     world.run(samples::tenant("acme", "r1"));

@@ -1,4 +1,5 @@
-//! Tests retention beyond the scenarios: limits, repeated commands, range deletions and rows that must be kept.
+//! Tests the parts of retention that the scenario files do not cover: limits, repeated commands, range deletions and
+//! rows that must be kept.
 
 use std::ops::ControlFlow;
 
@@ -30,7 +31,7 @@ fn days(number: u64) -> Span {
     Span(number * Span::DAY.0)
 }
 
-/// Returns a world whose tenant keeps its data for a day, and has a destination and a route to it.
+/// Returns a test state whose tenant keeps its data for a day, and has a destination and a route to it.
 fn world() -> World {
     let mut world = World::new();
     add(&mut world, "acme", 1);
@@ -299,7 +300,8 @@ fn a_command_beyond_its_bounds_is_refused_whole() {
 #[test]
 fn neighbours_days_go_in_one_range_and_leave_whom_they_do_not_concern() {
     let mut world = World::new();
-    // All tenants are in one partition, in the order of their numbers. Every fourth has a long retention.
+    // Create twelve tenants in one partition, so that their rows are adjacent. Every fourth tenant has a long
+    // retention.
     let names: Vec<String> = (0..2000)
         .map(|number| format!("t-{number}"))
         .filter(|name| Partition::of(&name.parse().unwrap()) == Partition::of(&"t-0".parse().unwrap()))
@@ -322,7 +324,8 @@ fn neighbours_days_go_in_one_range_and_leave_whom_they_do_not_concern() {
 #[test]
 fn owed_events_are_carried_through_many_runs_and_gone_when_they_are_not() {
     let mut world = world();
-    // Dead letters have the maximum retention. A third of the deliveries are dead, and a third stay scheduled.
+    // This tenant keeps events for a day, but dead letters for the maximum of 90 days. A third of its deliveries
+    // succeed, a third become dead letters, and a third stay scheduled.
     world.run(samples::tenant_keeping(
         "globex",
         "r1",
@@ -350,8 +353,8 @@ fn owed_events_are_carried_through_many_runs_and_gone_when_they_are_not() {
     assert_eq!(rows(&world, Table::RetainedEvents), 100);
     assert_eq!(proposals(&world), [], "what is still owed is not proposed again");
 
-    // The scheduled deliveries succeed and are deleted by the next run. The dead ones expire, but their metadata is
-    // kept.
+    // The scheduled deliveries now succeed, so the next maintenance round deletes their events. When the dead letters
+    // expire, their payloads are deleted but their events' metadata is kept.
     deliver(&mut world, &every(2));
     run_upkeep(&mut world);
     assert_eq!(rows(&world, Table::Events), 50);
@@ -368,7 +371,7 @@ fn owed_events_are_carried_through_many_runs_and_gone_when_they_are_not() {
         .unwrap();
     assert!(matches!(delivery.state, DeliveryState::Expired { at, .. } if at == world.time));
 
-    // The metadata is kept for as long as attempts are.
+    // The metadata of events with expired dead letters is kept for as long as attempts are, which is one more day.
     world.time = world.time.plus(days(1));
     run_upkeep(&mut world);
     assert_eq!(rows(&world, Table::Events), 0);

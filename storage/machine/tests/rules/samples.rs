@@ -210,7 +210,7 @@ pub(crate) fn route(tenant: &str, id: &str, pattern: &str, destination: &str, re
     })
 }
 
-/// Builds an event as a node would, routed under the state in `read`.
+/// Builds an event as a node would, and routes it with the tenant's routes in `read`.
 pub(crate) fn event(
     read: &dyn Read,
     tenant: &Tenant,

@@ -1,4 +1,4 @@
-//! The scenario language. Each line runs one action on a world and returns its output. `line` has all actions, such as
+//! The scenario language. Each line runs one action and returns its output. `Script::line` defines the actions, such as
 //! `wait 5s`, `tenant acme request=r1 keys=1h dead=2d`, `destination acme/hook`, `route acme all pattern=** to=hook`,
 //! `publish acme order.paid body=x key=k revision=3`, `attempt e1/hook delivered`,
 //! `attempt e1/hook failed 500 retry=5s`, `pause acme/hook`, `resume acme/hook`, `replay acme e1/hook`,
@@ -266,7 +266,8 @@ impl Script {
     fn publish(&self, words: &Words<'_>) -> Command {
         let id = words.plain(1).parse().unwrap();
         let tenant = query::config::tenant(&self.world.store, &id).unwrap();
-        // A node never publishes for an unknown tenant, but a lagging node may publish for a removed one.
+        // If the tenant does not exist, use a made-up tenant row. This simulates a lagging node that publishes for a
+        // tenant that has been removed.
         let tenant = tenant.unwrap_or_else(|| Tenant {
             id,
             number: pushrail_model::ids::TenantNo(99),
@@ -359,7 +360,8 @@ impl Script {
             let mut owed = explained.deliveries.into_iter();
             owed.find(|delivery| delivery.destination.id.as_str() == destination)
         });
-        // A removed destination can be found only through its deliveries.
+        // Prefer the key from the event's own deliveries, because a removed destination can no longer be looked up by
+        // its id.
         if let Some(owed) = owed {
             return owed.key;
         }
@@ -372,7 +374,8 @@ impl Script {
         }
     }
 
-    /// Builds a step from the job's cursor, or from its beginning if the line says `stale`.
+    /// Builds an `AdvanceJob` command that starts at the job's cursor. If the line says `stale`, the command starts at
+    /// the job's beginning instead.
     fn advance(&self, words: &Words<'_>) -> Command {
         let tenant: TenantId = words.plain(1).parse().unwrap();
         let partition = Partition::of(&tenant);

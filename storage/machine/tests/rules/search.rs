@@ -1,5 +1,5 @@
-//! Tests that indexed searches return the same rows as a full scan, also for data that predates the index, and are
-//! cheap.
+//! Tests that searches through an index read few rows and return the same rows as a full scan, including data that
+//! predates the index.
 
 use pushrail_machine::command::{Command, IndexAttempts, RaiseFormat};
 use pushrail_machine::query::page::Budget;
@@ -20,7 +20,7 @@ fn raise(world: &mut World) {
     world.run(Command::RaiseFormat(RaiseFormat { format: SECOND }));
 }
 
-/// Runs one backfill step over `read_max` attempts. Returns whether there was a step to run.
+/// Runs one `IndexAttempts` step, which examines up to `read_max` attempts. Returns whether there was a step to run.
 fn index(world: &mut World, read_max: u32) -> bool {
     match index::next_step(&world.store).unwrap() {
         Indexing::Step(step) => {
@@ -115,7 +115,8 @@ fn a_failure_that_is_rare_costs_no_more_than_one_that_is_frequent() {
     assert!(none.1 < frequent.1, "{none:?} and {frequent:?}");
 }
 
-/// Publishes three events: a plain one, one with an idempotency key and an unrouted one. All may have attributes.
+/// Publishes three events: a plain event, one with an idempotency key, and one that no route matches. If `attributes`
+/// is true, each event also gets two attributes.
 fn publish(world: &mut World, round: usize, attributes: bool) {
     let tenant = config::tenant(&world.store, &"acme".parse().unwrap());
     let tenant = tenant.unwrap().unwrap();

@@ -1,5 +1,5 @@
-//! Pins every string that `apply` stores or hashes. If one changed, nodes of different versions would compute different
-//! states from the same log, and the hashes of existing change logs would no longer match.
+//! Pins every string that `apply` stores or hashes. If such a string changed, nodes of different versions would compute
+//! different states from the same log, and the hashes of existing change logs would no longer match.
 //!
 //! Never edit an expected string to make a test pass. Reword the text where it is displayed instead.
 
@@ -23,8 +23,8 @@ use pushrail_model::shard::Partition;
 use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::units::show_duration;
 
-/// The stored string literals of each module that rejects commands, in source order. They are the fields of rejections,
-/// which the sessions table stores, and the actor name `receiver`.
+/// For each module that rejects commands, the string literals that end up in the replicated state, in source order.
+/// They are the fields of rejections, which are stored with a batch's responses, and the actor name `receiver`.
 const STORED: &[(&str, &[&str])] = &[
     ("command/accept_events", &["events in a command"]),
     ("command/advance_job", &["dead letters in a step", "job"]),
@@ -107,7 +107,8 @@ const STORED: &[(&str, &[&str])] = &[
     ("requests", &["request", "tenant", "destination", "route"]),
 ];
 
-/// The other literals of those modules. They appear only in errors that stop the node, so they may be reworded.
+/// String literals that occur in the modules listed in `STORED`, but never end up in the state. They appear only in
+/// errors that stop the node, so they may be reworded.
 const NOT_STORED: &[&str] = &[
     "a job refers to it, but it is missing",
     "a dead letter has no dead delivery",
@@ -130,7 +131,8 @@ fn source_files(folder: &Path) -> Vec<PathBuf> {
     files
 }
 
-/// Returns a file's stored literals, or none if the file rejects no commands.
+/// Returns the string literals of a source file that end up in the state. The list is empty if the file rejects no
+/// commands.
 fn stored_literals(path: &Path) -> Vec<String> {
     let source = fs::read_to_string(path).unwrap();
     let lines = source.lines().take_while(|line| *line != "#[cfg(test)]");
@@ -145,7 +147,8 @@ fn stored_literals(path: &Path) -> Vec<String> {
     stored.map(str::to_owned).collect()
 }
 
-// Reading the source covers every rejection, including those that need thousands of rows to provoke.
+// This test reads the source code instead of running commands, so that it also covers rejections that would take
+// thousands of rows to provoke.
 #[test]
 fn the_strings_in_rejections_and_actor_names_never_change() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
@@ -182,7 +185,7 @@ fn delivery() -> DeliveryId {
 fn the_format_of_ids_never_changes() {
     let change = |index, position| ChangeId(EventSeq { index, position }).to_string();
 
-    // These two ids cover the whole alphabet.
+    // Together, these two ids contain every character of the base32 alphabet.
     assert_eq!(
         change(0x0044_3214_c742_54b6, 0x35cf_0000),
         "chg_0123456789abcdef0000"
@@ -237,7 +240,7 @@ fn record(details: ChangeDetails) -> String {
     change_record::text(ChangeId(EventSeq::ZERO), &change)
 }
 
-/// Returns the part of a record that describes `state`.
+/// Returns the JSON that a change log entry contains for the object snapshot `state`.
 fn snapshot(state: ObjectState) -> String {
     let record = record(ChangeDetails {
         after: Some(state),

@@ -1,4 +1,4 @@
-//! Runs the maintenance that a leader would propose in a world.
+//! Runs the maintenance commands that a leader would propose, such as deleting expired rows, on a test state.
 
 use pushrail_machine::command::{Bucketed, Command};
 use pushrail_machine::query::upkeep;

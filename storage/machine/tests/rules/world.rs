@@ -1,4 +1,5 @@
-//! The test world: an in-memory state that applies entries one by one, and checks all invariants after each.
+//! `World`, the state that tests run commands on. It is kept in memory, applies entries one by one, and checks all
+//! invariants after each entry.
 
 use std::collections::BTreeSet;
 
@@ -12,10 +13,10 @@ use pushrail_model::ids::{BatchNumber, BootId, EventId, LogIndex, NodeId, Tenant
 use pushrail_model::response::{EventAnswer, Response};
 use pushrail_model::time::{Span, Timestamp};
 
-/// The start time of every world.
+/// The time at which every `World` starts.
 pub(crate) const BEGINNING: Timestamp = Timestamp(20_000 * Span::DAY.0);
 
-/// A state, and the entries that produced it.
+/// An in-memory state for tests, and the log entries that produced it.
 pub(crate) struct World {
     pub(crate) store: MemoryStore,
     /// The leader's clock.
@@ -44,7 +45,7 @@ impl World {
         }
     }
 
-    /// Builds the node's next batch.
+    /// Wraps `commands` in a batch from the node `received_by`, with the next batch number.
     pub(crate) fn batch(&mut self, commands: Vec<Command>) -> Batch {
         let number = BatchNumber(self.next_batch);
         self.next_batch += 1;

@@ -1,4 +1,5 @@
-//! A world with jobs in every state, discarded deliveries, and dead letters counted by their causes.
+//! Builds a state for the golden tests that has jobs in every state, discarded deliveries, and dead letters counted by
+//! cause.
 
 use bytes::Bytes;
 
@@ -18,12 +19,12 @@ use pushrail_model::verdict::{DeathReason, Verdict};
 use crate::samples;
 use crate::world::World;
 
-/// Returns a world with eight dead letters, of which one was replayed, two were discarded and five remain.
+/// Returns a test state with eight dead letters, of which one was replayed, two were discarded and five remain.
 pub(crate) fn asking_world() -> World {
     world_of(|command| command)
 }
 
-/// Builds that world, passing each user command through `signed`, which may add an actor.
+/// Builds the same state as `asking_world`, but passes each user command through `signed`, which may add an actor.
 pub(super) fn world_of(signed: impl Fn(Command) -> Command) -> World {
     let mut world = World::new();
     world.run(samples::tenant("acme", "r1"));
@@ -85,7 +86,8 @@ pub(super) fn acme(world: &World) -> Tenant {
         .unwrap()
 }
 
-/// Creates a dead letter. `number` selects one of two causes.
+/// Publishes an event and makes its delivery a dead letter. The cause is `Auth` if `number` is even, and `Missing` if
+/// it is odd.
 pub(super) fn dead(world: &mut World, number: usize) -> DeliveryKey {
     let tenant = acme(world);
     let event = samples::event(&world.store, &tenant, &"order.paid".parse().unwrap(), "x", None);

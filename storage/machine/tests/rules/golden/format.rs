@@ -154,7 +154,8 @@ fn commands_of_maintenance_are_written_as_they_were() {
     }
 }
 
-/// Backups store their digest, and nodes of different versions compare theirs. New tables must follow these forty.
+/// The digest must never change, because backups store it and nodes of different versions compare their digests. New
+/// tables must therefore be added after the first forty in `Table::ALL`.
 #[test]
 fn the_digest_of_a_state_stays_as_it_was() {
     let rows = Table::ALL.into_iter().take(40).map(|table| Change::Put {

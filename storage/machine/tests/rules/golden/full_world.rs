@@ -1,4 +1,4 @@
-//! The first golden world, built with the basic commands.
+//! Builds the main state for the golden tests, using only the basic commands.
 
 use bytes::Bytes;
 
@@ -17,7 +17,7 @@ use pushrail_model::verdict::{DeathReason, Verdict};
 use crate::samples;
 use crate::world::World;
 
-/// Returns a world with rows in the basic tables.
+/// Returns a test state with rows in the basic tables.
 pub(crate) fn full_world() -> World {
     let mut world = World::new();
     world.run(Command::InitCluster(InitCluster {
@@ -75,7 +75,7 @@ fn publish(world: &mut World, body: &str, key: Option<&str>) {
     world.run(samples::accept(&tenant, vec![event]));
 }
 
-/// Returns the deliveries of the world's event with index `event`.
+/// Returns the delivery keys of the event at index `event` in `world.events`.
 fn deliveries(world: &World, event: usize) -> Vec<DeliveryKey> {
     let (tenant, id) = world.events[event];
     let explained = query::event::explain(&world.store, tenant, id, usize::MAX)

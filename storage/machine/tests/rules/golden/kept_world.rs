@@ -1,4 +1,4 @@
-//! A golden world after retention has run, built with the retention commands.
+//! Builds a state for the golden tests in which the retention commands have deleted expired data.
 
 use pushrail_machine::command::{Bucketed, Command};
 
@@ -13,8 +13,8 @@ use crate::samples;
 use crate::upkeep::run_upkeep_of;
 use crate::world::World;
 
-/// Returns a world with an expired delivery whose payload was deleted, an event that was retained while it was still
-/// scheduled, and a deleted event.
+/// Returns a test state with three cases: an expired delivery whose payload was deleted, an event that was kept past
+/// its retention while its delivery was still scheduled, and a deleted event.
 pub(crate) fn kept_world() -> World {
     let mut world = World::new();
     let days = |number: u64| Some(Span(number * Span::DAY.0));
@@ -50,7 +50,8 @@ pub(crate) fn kept_world() -> World {
     world
 }
 
-/// Runs maintenance except for requests, whose deletion would shift the log indexes in the golden files.
+/// Deletes all expired rows except stored request results. The extra commands to delete those would shift the log
+/// indexes that the golden files contain.
 fn run_upkeep(world: &mut World) {
     run_upkeep_of(
         world,

@@ -56,7 +56,7 @@ fn a_command_of_tomorrow_stops_the_node() {
         ..batch_of(samples::tenant("acme", "r1"))
     })
     .to_vec();
-    // Append field 5 of the batch: a command with the unknown variant 99.
+    // Append a command (field 5 of the batch) whose `oneof` has the unknown variant 99, as a newer version might write.
     batch.extend_from_slice(&[0x2a, 3, 0x9a, 0x06, 0]);
 
     let error = decode_entry(1, LogIndex(12), &encode_entry_payload(BEGINNING, &[batch.into()])).unwrap_err();

@@ -1,4 +1,5 @@
-//! A golden world whose dead-letter operations are in the change log, and whose replay results and jobs have expired.
+//! Builds a state for the golden tests in which operations on dead letters are in the change log, and replay results
+//! and jobs have expired.
 
 use pushrail_machine::codec::{decode_batch, encode_batch};
 use pushrail_machine::command::{Command, RemoveRoute, StartReplay};
@@ -10,8 +11,9 @@ use crate::samples;
 use crate::upkeep::run_upkeep_by;
 use crate::world::World;
 
-/// Builds the dead-letter world with an actor on every command, so that all of them are in the change log. It then
-/// replays one dead letter and removes a route. A month later, the other dead letters and the request results expire.
+/// Builds the state of `asking_world` with an actor on every user command, so that the commands are in the change log.
+/// It then replays one dead letter and removes a route. A month later, the other dead letters and the request results
+/// expire.
 pub(crate) fn recorded_world() -> World {
     let mut world = world_of(|command| samples::by(command, "eve"));
     let acme = acme(&world);

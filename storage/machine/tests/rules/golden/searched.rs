@@ -18,7 +18,8 @@ use crate::world::World;
 /// The index tables, which are written from data format 2 on.
 pub(super) const TABLES: [Table; 2] = [Table::EventIndex, Table::FailedAttempts];
 
-/// Returns a world with an event that has an attribute and an idempotency key, an unrouted event and a failed attempt.
+/// Returns a test state with an event that has an attribute and an idempotency key, an unrouted event and a failed
+/// attempt.
 fn searched_world() -> World {
     let mut world = World::new();
     world.run(Command::RaiseFormat(RaiseFormat { format: SECOND }));

@@ -1,4 +1,4 @@
-//! A golden world that starts in data format 2.
+//! Builds a state for the golden tests that starts in data format 2.
 
 use pushrail_machine::command::{Command, InitCluster};
 use pushrail_model::format;
@@ -7,7 +7,8 @@ use crate::golden::asking_world::dead;
 use crate::samples;
 use crate::world::World;
 
-/// Returns a world with settings that an actor created, and with failed attempts.
+/// Returns a test state with failed attempts, and with a tenant, destination and route whose creation is in the change
+/// log.
 pub(super) fn second_world() -> World {
     let mut world = World::new();
     world.run(Command::InitCluster(InitCluster {

@@ -30,7 +30,7 @@ use crate::samples;
 use crate::upkeep::run_upkeep;
 use crate::world::World;
 
-/// The tables that only these commands write.
+/// The tables that this file's test state must fill, because the golden tests in `golden.rs` may leave them empty.
 pub(super) const TABLES: [Table; 5] = [
     Table::FormerRoutes,
     Table::FormerDestinations,
@@ -62,7 +62,7 @@ fn publish(world: &mut World) -> DeliveryKey {
     explained.deliveries[0].key
 }
 
-/// Returns a world in which every settings command has been applied.
+/// Returns a test state in which every settings command has been applied.
 fn settings_world() -> World {
     let mut world = World::new();
     let run = |world: &mut World, command| {
@@ -135,7 +135,7 @@ fn settings_world() -> World {
     world.time = world.time.plus(Span::HOUR);
     rotate_and_rewrap(&mut world, run);
     remove(&mut world, run);
-    // Let the requests of the first hour expire.
+    // Advance by a day, so that the stored results of the first hour's requests expire.
     world.time = world.time.plus(Span::DAY);
     run_upkeep(&mut world);
     world
@@ -221,7 +221,8 @@ fn remove(world: &mut World, run: impl Fn(&mut World, Command)) {
                 actor: None,
             }),
         );
-        // Run only the first removal, so that the second one keeps its open deliveries.
+        // Cancel the deliveries of only the first removed destination, so that the second one keeps its open
+        // deliveries.
         if let (0, Some(step)) = (place, query::removals::steps(&world.store, 1).unwrap().pop()) {
             run(world, Command::CancelDeliveries(step));
         }

@@ -1,4 +1,4 @@
-//! Generates commands from random numbers, such as nodes, owners and leaders could send in the current state. Most are
+//! Turns random numbers into commands that nodes, owners and leaders could send in the current state. Most commands are
 //! valid, and some are late or repeated.
 
 mod settings;
@@ -63,11 +63,11 @@ impl From<(u8, u8, u8, u8, u8, u8)> for Op {
     }
 }
 
-/// Runs all operations, and returns the world and the result of each entry.
+/// Runs all operations, and returns the resulting test state and the result of each entry.
 pub(crate) fn play(ops: &[Op]) -> (World, Vec<Applied>) {
     let mut game = Game::new();
     for (number, &op) in ops.iter().enumerate() {
-        // Half of the runs switch to data format 2 at some step.
+        // In half of the test runs, raise the data format to 2 at a random step.
         if number == usize::from(ops[0].a) / 16 && ops[0].b.is_multiple_of(2) {
             game.gathered.push(samples::raise_format());
         }
@@ -93,8 +93,8 @@ fn of<T: Copy>(choices: &[T], chance: u8) -> T {
     choices[usize::from(chance) % choices.len()]
 }
 
-/// Creates a tenant with short retention, with dead letters that outlive their events, or with defaults, depending on
-/// `id`.
+/// Builds the command that creates the tenant `id`. `acme` has a short retention, `globex` keeps dead letters for
+/// longer than events, and any other tenant has the defaults.
 fn tenant_as_played(id: &str) -> Command {
     let days = |number: u64| Some(Span(number * Span::DAY.0));
     let retention = match id {
@@ -378,7 +378,8 @@ impl Game {
         self.signed(Command::StartJob(command), op);
     }
 
-    /// Queues the command, either with an actor or without one as older nodes sent it.
+    /// Adds the command to the next batch. Half of the commands get an actor, and the rest have none, like commands
+    /// from older versions.
     fn signed(&mut self, command: Command, op: Op) {
         self.gathered.push(match op.d.is_multiple_of(2) {
             true => samples::by(command, "ann"),
@@ -490,8 +491,8 @@ impl Game {
         self.signed(command, op);
     }
 
-    /// Applies some of the maintenance commands that a leader would propose now. Sometimes it adds stale commands, or
-    /// commands for rows that have not expired.
+    /// Applies some of the maintenance commands that a leader would propose now. It sometimes adds commands from the
+    /// previous round, or commands for rows that have not expired.
     fn run_upkeep(&mut self, op: Op) {
         self.send();
         let found = upkeep::proposals(&self.world);
@@ -541,7 +542,7 @@ impl Game {
             1 => Span::from_secs(60 * u64::from(op.b)),
             2 => Span::from_secs(900 * u64::from(op.b)),
             _ => {
-                // A new leader's clock may be behind the cluster time.
+                // Move the clock backwards, because a new leader's clock may be behind the cluster time.
                 self.world.time = self.world.time.minus(Span::from_secs(u64::from(op.b)));
                 return;
             }

@@ -111,7 +111,8 @@ fn update(what: &str, words: &Words<'_>) -> Command {
     }
 }
 
-/// Hashes the arguments, except those that may differ in a repeated request.
+/// Hashes a line's named arguments as the request's content. `version`, `request` and `by` are left out, because they
+/// are not part of the content.
 fn said(words: &Words<'_>) -> u128 {
     let other = |name: &&str| !["version", "request", "by"].contains(name);
     let said = words.named.iter().filter(|(name, _)| other(name));

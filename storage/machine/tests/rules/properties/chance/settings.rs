@@ -26,7 +26,7 @@ impl Game {
         }
     }
 
-    /// Returns the current version most of the time, and sometimes a stale one.
+    /// Picks the expected version for a command: usually the object's current version, and sometimes an outdated one.
     fn version(present: Option<u64>, op: Op) -> u64 {
         let present = present.unwrap_or(1);
         if op.d > 200 {
@@ -168,7 +168,7 @@ impl Game {
         }));
     }
 
-    /// Runs the next step of an unfinished removal, as the leader does.
+    /// Cancels the next deliveries of a removed destination, as the leader does.
     fn cancel(&mut self, op: Op) {
         let steps = query::removals::steps(&self.world.store, 8).unwrap();
         if steps.is_empty() {
