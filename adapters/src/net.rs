@@ -12,6 +12,7 @@ mod open_files;
 pub mod proxy;
 pub(crate) mod records;
 pub(crate) mod relay;
+mod resumption;
 pub(crate) mod silent;
 pub(crate) mod stream;
 pub(crate) mod trust;

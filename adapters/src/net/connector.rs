@@ -10,12 +10,14 @@ use futures::future::BoxFuture;
 use http::Uri;
 use hyper_rustls::MaybeHttpsStream;
 use hyper_util::rt::TokioIo;
+use rustls::client::Resumption;
 use rustls::pki_types::ServerName;
 use tokio::time::{Instant, timeout_at};
 use tokio_rustls::TlsConnector;
 use tower_service::Service;
 
 use crate::net::dial::{DialError, Dialler, TcpConnection};
+use crate::net::resumption::LatestSession;
 use crate::net::wire::{Life, Watched};
 
 tokio::task_local! {
@@ -39,9 +41,7 @@ pub(crate) struct Connector {
 
 /// The state that all links share.
 struct Shared {
-    /// Offers HTTP/2 and HTTP/1.1, and lets the receiver choose through ALPN.
-    any: TlsConnector,
-    http1: TlsConnector,
+    tls: rustls::ClientConfig,
     dialler: Dialler,
     /// The limit for pooling: once this many connections are open, new connections are not pooled.
     kept_max: usize,
@@ -53,6 +53,7 @@ struct Shared {
 #[derive(Default)]
 struct Known {
     speaks_http1: AtomicBool,
+    session: Arc<LatestSession>,
     /// Counts the link's open connections that may be pooled. Each of them holds a clone of this `Arc`.
     open: Arc<()>,
 }
@@ -68,14 +69,8 @@ impl Connector {
     }
 
     fn counting(dialler: Dialler, tls: &rustls::ClientConfig, kept_max: usize, open: Arc<()>) -> Self {
-        let speaking = |protocols: &[&[u8]]| {
-            let mut tls = tls.clone();
-            tls.alpn_protocols = protocols.iter().map(|name| name.to_vec()).collect();
-            TlsConnector::from(Arc::new(tls))
-        };
         let shared = Shared {
-            any: speaking(&[b"h2", b"http/1.1"]),
-            http1: speaking(&[b"http/1.1"]),
+            tls: tls.clone(),
             dialler,
             kept_max,
             open,
@@ -122,8 +117,20 @@ impl Connector {
 }
 
 impl Shared {
+    /// Returns the TLS connector for a link's next connection. It resumes the link's session, and lets the receiver
+    /// choose between HTTP/2 and HTTP/1.1 through ALPN unless the link has switched to HTTP/1.1.
+    fn tls_for(&self, link: &Known) -> TlsConnector {
+        let mut tls = self.tls.clone();
+        tls.resumption = Resumption::store(Arc::<LatestSession>::clone(&link.session));
+        tls.alpn_protocols = match link.speaks_http1.load(Ordering::Relaxed) {
+            true => vec![b"http/1.1".to_vec()],
+            false => vec![b"h2".to_vec(), b"http/1.1".to_vec()],
+        };
+        TlsConnector::from(Arc::new(tls))
+    }
+
     /// Connects to a URL's host within the connect timeout, with TLS if its scheme is `https`.
-    async fn open(&self, uri: &Uri, tls: &TlsConnector) -> Result<MaybeHttpsStream<TcpConnection>, BoxError> {
+    async fn open(&self, uri: &Uri, link: &Known) -> Result<MaybeHttpsStream<TcpConnection>, BoxError> {
         let is_https = uri.scheme_str() == Some("https");
         let host = uri.host().unwrap_or_default();
         let port = uri.port_u16().unwrap_or(if is_https { 443 } else { 80 });
@@ -134,7 +141,8 @@ impl Shared {
             async move {
                 match name {
                     None => Ok(MaybeHttpsStream::Http(plain)),
-                    Some(name) => tls
+                    Some(name) => self
+                        .tls_for(link)
                         .connect(name, TokioIo::new(plain))
                         .await
                         .map(MaybeHttpsStream::from),
@@ -170,9 +178,7 @@ impl Service<Uri> for Connector {
         let Self { shared, link, life } = self.clone();
         let served = SERVED.try_with(Arc::clone).unwrap_or_default();
         Box::pin(async move {
-            let speaks_http1 = link.speaks_http1.load(Ordering::Relaxed);
-            let tls = if speaks_http1 { &shared.http1 } else { &shared.any };
-            let stream = shared.open(&uri, tls).await?;
+            let stream = shared.open(&uri, &link).await?;
             // Order: check the limit before counting this connection.
             let has_room = shared.has_room();
             let mut counted = vec![Arc::clone(&shared.open)];

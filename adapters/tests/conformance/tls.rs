@@ -190,3 +190,32 @@ async fn a_receiver_without_tls_is_a_tls_fault() {
 
     assert_eq!(reply.fault, Some(Fault::Tls), "{reply:?}");
 }
+
+#[tokio::test]
+async fn a_destination_resumes_its_own_session_and_no_other() {
+    use rustls::HandshakeKind::{Full, Resumed};
+
+    let listener = crate::support::listen().await;
+    let url = format!("https://hooks.example:{}/", listener.local_addr().unwrap().port());
+    let acceptor = acceptor(&[b"http/1.1"]);
+    let receiver = tokio::spawn(async move {
+        let mut handshakes = Vec::new();
+        for _ in 0..5 {
+            let (stream, _) = listener.accept().await.unwrap();
+            let mut stream = acceptor.accept(stream).await.unwrap();
+            handshakes.push(stream.get_ref().1.handshake_kind().unwrap());
+            request(&mut stream, &mut Vec::new(), 0).await.unwrap();
+            let response = response(200, "connection: close\r\n", b"");
+            stream.write_all(&response).await.unwrap();
+        }
+        handshakes
+    });
+    let net = net(&[CERTIFICATE], "hooks.example");
+    let (first, second) = (webhook(&url, &net), webhook(&url, &net));
+
+    for link in [&first, &first, &second, &first, &second] {
+        assert_eq!(send(&**link).await.observed.status, Some(200));
+    }
+
+    assert_eq!(receiver.await.unwrap(), [Full, Resumed, Full, Resumed, Resumed]);
+}

@@ -17,7 +17,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpSocket};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
-use tokio_rustls::rustls::crypto::ring::default_provider;
+use tokio_rustls::rustls::crypto::ring::{Ticketer, default_provider};
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::bench::failed;
@@ -175,13 +175,15 @@ fn listen(address: SocketAddr) -> std::io::Result<TcpListener> {
 /// Returns a TLS acceptor and its self-signed certificate in PEM format.
 fn tls(address: SocketAddr) -> Result<(TlsAcceptor, String), Box<dyn std::error::Error>> {
     let pair = rcgen::generate_simple_self_signed([address.ip().to_string()])?;
-    let config = ServerConfig::builder_with_provider(Arc::new(default_provider()))
+    let mut config = ServerConfig::builder_with_provider(Arc::new(default_provider()))
         .with_safe_default_protocol_versions()?
         .with_no_client_auth()
         .with_single_cert(
             vec![pair.cert.der().clone()],
             pair.signing_key.serialize_der().try_into()?,
         )?;
+    // Like nginx and Go by default, the receiver lets clients resume their sessions with tickets.
+    config.ticketer = Ticketer::new()?;
     Ok((Arc::new(config).into(), pair.cert.pem()))
 }
 

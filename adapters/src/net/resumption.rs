@@ -1,0 +1,79 @@
+//! Keeps one TLS session for each link, so that the link's next connection can resume it. A resumed handshake skips the
+//! verification of certificates, which can cost more CPU time than the rest of a delivery.
+//!
+//! The default store of rustls holds only a few dozen servers, and would share sessions between tenants.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use rustls::NamedGroup;
+use rustls::client::{ClientSessionStore, Tls12ClientSessionValue, Tls13ClientSessionValue};
+use rustls::pki_types::ServerName;
+
+/// The latest TLS session of one link. A session with another server replaces it.
+#[derive(Debug, Default)]
+pub(super) struct LatestSession(Mutex<Option<Box<Session>>>);
+
+/// What a handshake with one server leaves for the next handshake.
+#[derive(Debug)]
+struct Session {
+    server: ServerName<'static>,
+    key_exchange: Option<NamedGroup>,
+    tls12: Option<Tls12ClientSessionValue>,
+    tls13: Option<Tls13ClientSessionValue>,
+}
+
+impl LatestSession {
+    fn lock(&self) -> MutexGuard<'_, Option<Box<Session>>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Calls `read` with the stored session if it belongs to `server`.
+    fn of<T>(&self, server: &ServerName<'_>, read: impl FnOnce(&mut Session) -> Option<T>) -> Option<T> {
+        let mut latest = self.lock();
+        read(latest.as_mut().filter(|session| session.server == *server)?)
+    }
+
+    /// Calls `change` with the session of `server`, which starts empty if the stored one belongs to another server.
+    fn update(&self, server: ServerName<'static>, change: impl FnOnce(&mut Session)) {
+        let mut latest = self.lock();
+        latest.take_if(|session| session.server != server);
+        change(latest.get_or_insert_with(|| {
+            Box::new(Session {
+                server,
+                key_exchange: None,
+                tls12: None,
+                tls13: None,
+            })
+        }));
+    }
+}
+
+impl ClientSessionStore for LatestSession {
+    fn set_kx_hint(&self, server: ServerName<'static>, group: NamedGroup) {
+        self.update(server, |session| session.key_exchange = Some(group));
+    }
+
+    fn kx_hint(&self, server: &ServerName<'_>) -> Option<NamedGroup> {
+        self.of(server, |session| session.key_exchange)
+    }
+
+    fn set_tls12_session(&self, server: ServerName<'static>, value: Tls12ClientSessionValue) {
+        self.update(server, |session| session.tls12 = Some(value));
+    }
+
+    fn tls12_session(&self, server: &ServerName<'_>) -> Option<Tls12ClientSessionValue> {
+        self.of(server, |session| session.tls12.clone())
+    }
+
+    fn remove_tls12_session(&self, server: &ServerName<'static>) {
+        self.of(server, |session| session.tls12.take());
+    }
+
+    fn insert_tls13_ticket(&self, server: ServerName<'static>, value: Tls13ClientSessionValue) {
+        self.update(server, |session| session.tls13 = Some(value));
+    }
+
+    fn take_tls13_ticket(&self, server: &ServerName<'static>) -> Option<Tls13ClientSessionValue> {
+        self.of(server, |session| session.tls13.take())
+    }
+}
