@@ -8,7 +8,7 @@
 #![allow(
     clippy::print_stdout,
     clippy::unwrap_used,
-    reason = "a bench measures and tells"
+    reason = "a benchmark prints its results and may panic"
 )]
 
 use pushrail_machine::command::{Command as Change, RaiseFormat};

@@ -107,8 +107,8 @@ impl Default for ScrubPolicy {
     }
 }
 
-/// The log size above which the oldest entries are purged. A purge keeps three quarters of each limit, so that nodes
-/// that were offline can catch up from the log.
+/// The log size above which the oldest entries are purged. A purge shrinks the log only to three quarters of each
+/// limit, so that nodes that were offline can still catch up from the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogLimits {
     /// The maximum size on disk.
@@ -209,7 +209,8 @@ pub(crate) fn core_config(timings: &Timings) -> Result<openraft::Config, StartEr
         // A restarted leader may have an older state, so it must be elected again.
         enable_leader_restore: Some(false),
         allow_log_reversion: Some(false),
-        // If a leader has lost its majority but still reaches some nodes, those nodes need time to elect a new leader.
+        // A leader that has lost its majority may still reach some nodes. Make this interval several election timeouts
+        // long, so that those nodes have time to elect a new leader.
         quorum_loss_probe_interval: Some(millis(timings.election_max) * 4),
         // `trim.rs` triggers snapshots and purges when the log exceeds its limits.
         snapshot_policy: SnapshotPolicy::Never,

@@ -279,7 +279,7 @@ pub enum ReadError {
     Fence {
         /// The shard's owner.
         owner: NodeId,
-        /// The fence index that the owner had to report.
+        /// The log index that the owner had to confirm as applied.
         wanted: LogIndex,
     },
     /// The token was issued by another Raft group.

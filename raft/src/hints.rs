@@ -23,8 +23,8 @@ pub struct HintSender {
     changes: broadcast::Sender<Option<Hint>>,
 }
 
-/// Wakes the delivery loop. A due delivery wakes the loop only if its shard's flag is set in `shards`, because every
-/// node applies every entry and most due deliveries belong to other nodes.
+/// Wakes the delivery loop. A hint that a delivery is due wakes the loop only if the flag for the delivery's shard is
+/// set in `shards`. Every node applies every entry, so most of these hints concern other nodes' shards.
 #[derive(Debug)]
 struct Alarm {
     shards: [AtomicBool; SHARDS as usize],

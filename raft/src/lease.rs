@@ -37,8 +37,8 @@ use crate::time::clock::Clock;
 const LEVELS: usize = 32;
 
 /// If the state's time advances this much between two lease responses, the leader may have treated the lease as
-/// expired. The leader does so after 2.2 s (`LEASE` plus `LEASE_MARGIN`). This value is 2.2 s minus 10% and minus
-/// another 100 ms, because the state's time can run that much slower than real time.
+/// expired. That happens after 2.2 s of real time (`LEASE` plus `LEASE_MARGIN`). The state's time can fall behind real
+/// time by 10% plus 100 ms, so this value is that much lower than 2.2 s.
 const LAPSED: Duration = Duration::from_millis(1_880);
 
 /// After this long without a response, a node asks the other members whether it has been removed.
@@ -127,7 +127,7 @@ impl LeaseView {
 /// The latest local status, which is sent with every lease request.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Reported {
-    /// No attempt starts on a state older than this index.
+    /// This node starts no delivery attempt based on a state older than this log index.
     pub fence: LogIndex,
     /// The pending work of the delivery loops.
     pub work: Work,
@@ -226,8 +226,8 @@ impl LeaseKeeper {
         held.valid_until = Some(held.valid_until.map_or(until, |before| before.max(until)));
     }
 
-    /// Whether this node has no lease and must catch up with the log before it gets one. A node that got a lease
-    /// earlier would be assigned shards that it cannot serve yet.
+    /// Whether this node has no lease and must catch up with the log before it gets one. With a lease, a node that is
+    /// still behind would be assigned shards that it cannot serve yet.
     pub(crate) fn is_behind(&self, applied: LogIndex) -> bool {
         let now = self.clock.monotonic();
         let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);

@@ -112,7 +112,8 @@ impl Watcher {
                 _ = tick.tick() => {}
                 Ok(()) = failure.changed() => {}
                 Ok(()) = log_failure.changed() => {}
-                // Until the cluster ID is known, check after each applied entry. The ID is in one of the first entries.
+                // Until the cluster ID is known, look for it after each applied entry. One of the log's first entries
+                // sets it.
                 Ok(()) = progress.changed(), if !named => {}
                 () = self.stop.cancelled() => return,
             }
@@ -238,10 +239,7 @@ fn leader_of(server: &RaftServerMetrics<TypeConfig>) -> Option<LeaderSeen> {
     })
 }
 
-#[allow(
-    clippy::cast_precision_loss,
-    reason = "a figure on a dashboard may be rounded"
-)]
+#[allow(clippy::cast_precision_loss, reason = "metric values may be rounded")]
 fn gauge(name: &'static str, value: u64) {
     ::metrics::gauge!(name).set(value as f64);
 }

@@ -194,8 +194,9 @@ impl Peer {
                 .map(move |request| {
                     sent.fetch_add(1, Ordering::AcqRel);
                     let mut message = calls::append_to(&request, 0);
-                    // Add the checksum of the preceding entry only if this request does not directly follow the
-                    // previous request.
+                    // The peer compares the checksum of the preceding entry with its own log to detect divergence. Omit
+                    // the checksum if this request directly follows the previous request, which already covered that
+                    // entry.
                     if request.prev_log_id != last {
                         message.previous_sum = history::sum_at(&log, request.prev_log_id);
                     }
@@ -294,8 +295,9 @@ impl NetStreamAppend<TypeConfig> for Peer {
             match self.append(input).await {
                 Ok(responses) => Ok(responses),
                 Err(error) => {
-                    // Delay the retry here. The Raft core backs off only when a request is taken from its stream, and a
-                    // call that failed to open took no request. It would retry in a busy loop while the peer is down.
+                    // Sleep here before the Raft core retries. The core backs off only after a request was taken from
+                    // its stream, and a call that failed to open took none. Without this delay, the core would retry in
+                    // a busy loop while the peer is down.
                     sleep(REOPEN).await;
                     Err(error)
                 }

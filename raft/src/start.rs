@@ -80,7 +80,8 @@ pub(crate) struct Parts {
     pub(crate) hints: HintSender,
     pub(crate) snapshots: Snapshots,
     pub(crate) verifier: Arc<Verifier>,
-    // Caches that the cluster is not waiting to be resumed after a restore. Once set, it never changes.
+    // Set once the cluster is known to be in service, that is, not waiting to be resumed after a restore. It is never
+    // cleared.
     in_service: AtomicBool,
     pub(crate) failed: watch::Sender<Option<Failure>>,
     // The log and the directory are released on stop, so that another process can use them.

@@ -21,8 +21,8 @@ pub struct Status {
     pub cluster: Option<u128>,
     /// Whether this node belongs to a cluster.
     pub initialised: bool,
-    /// Whether this node takes part in elections. It does if it founded the cluster or has ever caught up with a
-    /// leader.
+    /// Whether this node takes part in elections, which is the case if it founded the cluster or has ever caught up
+    /// with a leader.
     pub votes: bool,
     /// This node's Raft role.
     pub role: Role,

@@ -71,7 +71,7 @@ impl Supervisor {
         let mut failure = self.failure.subscribe();
         let first = failure.wait_for(Option::is_some).await;
         let first = first.ok().and_then(|failure| failure.clone());
-        first.expect("the sender lives in `self`, and something was waited for")
+        first.expect("`self` owns the sender, so the wait ends only with a failure")
     }
 }
 

@@ -26,7 +26,7 @@ pub(crate) const COUNTS_FOR: Duration = Duration::from_secs(5);
 pub struct DiskSpace {
     /// The number of bytes that the node can still write.
     pub free_bytes: u64,
-    /// The number of bytes reserved for delivering events and purging.
+    /// The number of bytes that are kept free so that the node can still deliver events and purge old data.
     pub reserve_bytes: u64,
 }
 

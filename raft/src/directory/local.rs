@@ -181,8 +181,8 @@ impl DataDir {
     }
 
     /// Saves the boot number of this start in the identity file.
-    /// Order: call this after verifying that the log belongs to this directory. That check accepts log files from any
-    /// boot number that has been saved.
+    /// Order: first verify that the log belongs to this directory. That verification accepts log files up to the saved
+    /// boot number, so saving the new number first would weaken it.
     pub(crate) fn begin(&mut self) -> Result<(), StartError> {
         self.identity.boot = self.origin.now;
         self.save()
@@ -284,8 +284,8 @@ impl DataDir {
         self.save()
     }
 
-    /// Whether this node takes part in elections. It does if it founded the cluster or has ever caught up with a
-    /// leader.
+    /// Whether this node takes part in elections, which is the case if it founded the cluster or has ever caught up
+    /// with a leader.
     pub(crate) fn votes(&self) -> bool {
         self.identity.votes
     }

@@ -61,7 +61,8 @@ impl Restore {
                 let StartError::Damaged { why, .. } = error else {
                     return error;
                 };
-                // Report the original path, because the copy is about to be removed.
+                // Report the file's path in the stopped node's directory, because the copy made for the restore is
+                // about to be removed.
                 StartError::Damaged {
                     path: root.to_path_buf(),
                     why: why.replace(&*copy.to_string_lossy(), &root.to_string_lossy()),
@@ -130,7 +131,7 @@ impl Restore {
             vec![BTreeSet::from([node_id])],
             BTreeMap::from([(node_id, addresses)]),
         );
-        let members = StoredMembership::new(Some(first), members.expect("the one voter is a member"));
+        let members = StoredMembership::new(Some(first), members.expect("the only voter is a member"));
         let store = state.current().store.clone();
         let mut txn = Txn::new(&store);
         restore(&mut txn, source, cluster, term, LogIndex(index))?;

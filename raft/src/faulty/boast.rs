@@ -45,7 +45,8 @@ where
                     .last()
                     .map(|entry| entry.log_id)
                     .or(request.prev_log_id);
-                // If the responses are no longer being read, the request stream ends too.
+                // Ignore a failed send. It means that the responses are no longer being read, and then the request
+                // stream ends too.
                 early.unbounded_send(Ok(Ok(last))).ok();
             }
             request

@@ -24,7 +24,7 @@ use crate::time::timekeeper::{Sight, Timekeeper};
 /// with another successor.
 const AGAIN: Duration = Duration::from_secs(2);
 /// If a new leader has not applied the entries of earlier terms after this long, it looks for a successor that has
-/// applied more. All members have reported to the leader by then.
+/// applied more entries. This is long enough for all members to have reported their progress.
 const LATE: Duration = Duration::from_secs(3);
 
 /// The state of a node's leadership transfer.
@@ -116,7 +116,8 @@ impl LeadershipTransfer {
         raft.trigger().transfer_leader(candidate.0).await.ok();
     }
 
-    /// Returns how many entries the leader must apply before it can assign timestamps, or 0 in its first few seconds.
+    /// Returns how many entries the leader must apply before it can assign timestamps. Always returns 0 during the
+    /// first few seconds of its leadership.
     fn left_to_apply(&self, term: u64) -> u64 {
         if !self.is_settled(term) {
             return 0;

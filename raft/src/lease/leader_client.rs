@@ -141,7 +141,7 @@ impl LeaderClient {
                 }
                 let mut client = self.client(&leader)?;
                 // Ask the leader to stop waiting slightly before our deadline. Its response then arrives in time to
-                // tell us which owner has not reported the fence.
+                // tell us which shard owner has not confirmed the index.
                 let waits = left.saturating_sub(ROUND_TRIP);
                 let request = proto::AwaitFenceRequest {
                     shard: u32::from(shard.number()),

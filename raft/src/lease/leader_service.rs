@@ -122,8 +122,8 @@ impl LeaderService {
     /// Grants `node` a lease if a majority confirms this leader and a majority of the clocks agree.
     ///
     /// While the clocks disagree, attempts cannot be recorded, so none may be started. A node that is behind receives
-    /// the time and the commit index but no lease, because a lease holder is assigned shards and callers wait for its
-    /// fence.
+    /// the time and the commit index but no lease. With a lease it would be assigned shards, and callers of
+    /// `await_fence` would have to wait for it to catch up.
     pub(crate) async fn lease(&self, node: NodeId, report: MemberReport) -> Result<Grant, LeaderError> {
         // This check is valid even if this node is not the leader, because a committed removal is final.
         if self.has_removed(node)? {
@@ -161,7 +161,7 @@ impl LeaderService {
         {
             return Err(LeaderError::NotLeading {
                 why: format!(
-                    "the leadership of term {term} has just begun or ended, or the node's shards are being reassigned"
+                    "the leader of term {term} is new or has stepped down, or the node's shards are being reassigned"
                 ),
             });
         }
@@ -209,7 +209,8 @@ impl LeaderService {
     /// without ever learning of their due deliveries.
     fn reaches(&self, node: NodeId) -> bool {
         let answered = self.peers.since_answer(node);
-        // A leader that was only just elected may have no responses yet, so its election counts as one.
+        // A leader that was only just elected may have no responses yet, so treat the election as a response from the
+        // node.
         let led = self
             .lease_table
             .leading()

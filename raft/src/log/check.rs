@@ -225,8 +225,8 @@ pub(crate) fn cut_since(before: &[(u64, u64)], dir: &Path) -> io::Result<u64> {
     Ok(cut.sum())
 }
 
-/// Syncs the log file that starts at offset `newest`, and all later files. `newest` is the last file that a flush has
-/// reached.
+/// Syncs the log file that starts at offset `newest`, and all later files. `newest` identifies the last file that is
+/// known to contain flushed data.
 pub(crate) fn sync_from(wal: &chunked_wal::Config, dir: &Path, newest: u64) -> io::Result<()> {
     for (chunk, _) in files_in(dir)? {
         if chunk >= newest {

@@ -41,8 +41,8 @@ impl Origin {
         self.directory.wrapping_add(self.now)
     }
 
-    /// Checks that a file was written during the last start that opened the log, or during a later start that failed
-    /// earlier. `found` is the value of `Origin::mark` that is stored in the file.
+    /// Checks that a file was written during the last start that opened the log, or during a later start that did not
+    /// complete. `found` is the value of `Origin::mark` that is stored in the file.
     pub(crate) fn check(&self, found: u64) -> Result<(), Stranger> {
         let start = found.wrapping_sub(self.directory);
         if (self.completed..=self.begun).contains(&start) {

@@ -260,8 +260,8 @@ fn named(what: &str, path: &Path, error: &io::Error) -> io::Error {
 struct Head {
     /// The ID of the data directory.
     directory: u64,
-    /// The start offset of the first log file whose checksum is stored. If no checksum is stored, this is the offset of
-    /// the next file to get one.
+    /// The start offset of the first log file whose checksum is stored. If no checksum is stored yet, this is the
+    /// offset of the log file whose checksum will be stored next.
     begins: u64,
 }
 

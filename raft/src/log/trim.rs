@@ -142,7 +142,7 @@ fn surplus(extent: &LogExtent, limits: &LogLimits) -> Option<u64> {
     let kept = limits.bytes / 4 * 3;
     let mut left = extent.bytes;
     let too_large = (extent.bytes > limits.bytes).then(|| {
-        // Only removing whole files frees space.
+        // Purge in whole log files, because disk space is freed only when a file is removed.
         let go = extent.files.iter().take_while(|file| {
             let goes = left > kept;
             left = left.saturating_sub(file.bytes);

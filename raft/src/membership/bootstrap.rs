@@ -372,7 +372,7 @@ impl Bootstrapper {
         };
         timeout_at(until, heard).await.map_err(|_| {
             InitError::Unfinished(
-                "the other members have created it, but have not contacted this node yet".to_owned(),
+                "the other members created the cluster, but have not contacted this node yet".to_owned(),
             )
         })
     }

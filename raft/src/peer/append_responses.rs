@@ -43,9 +43,9 @@ pub(crate) fn to_entries(
             acknowledged.fetch_max(matched.index + 1, Ordering::AcqRel);
         }
         Err(StreamAppendError::Conflict(lacking)) if lacking.index < acknowledged.load(Ordering::Acquire) => {
-            // Order: do not record the data loss here, but only after a heartbeat. Recording it makes this leader
-            // transfer its leadership. The peer must notice the loss before that, and can notice it only from a
-            // heartbeat.
+            // Order: record the peer's data loss only after a heartbeat, not here. Recording the loss makes this leader
+            // transfer its leadership. The peer must detect its own loss before that transfer, and only a heartbeat
+            // lets it do so.
             return Err(unreachable(&lost_log()));
         }
         Ok(None) | Err(_) => {}

@@ -95,9 +95,9 @@ impl Service<Request<Body>> for PeerChannel {
     }
 }
 
-/// Whether a response may come from another node, another cluster or another service. Released versions report a wrong
-/// node or cluster only as `FAILED_PRECONDITION`. If the right node rejects a call with one of these codes, the only
-/// cost is one unnecessary reconnect.
+/// Whether a response may come from another node, another cluster or another service, judging by its gRPC status.
+/// Released versions report a wrong node or cluster only as `FAILED_PRECONDITION`. The right node can return the same
+/// status codes, but that only causes one unnecessary reconnect.
 fn is_misdirected<B>(response: &Response<B>) -> bool {
     let is_foreign = |status: Status| {
         let rejected = matches!(

@@ -114,8 +114,8 @@ impl Peers {
         self.start
     }
 
-    /// Whether this node takes part in elections. It does if it founded the cluster or has ever caught up with a
-    /// leader.
+    /// Whether this node takes part in elections, which is the case if it founded the cluster or has ever caught up
+    /// with a leader.
     pub(crate) fn votes(&self) -> bool {
         self.votes.load(Ordering::Acquire)
     }
@@ -125,8 +125,8 @@ impl Peers {
         self.votes.store(true, Ordering::Release);
     }
 
-    /// Whether this node may request votes. Until the node knows a cluster ID it always may, so that the founding
-    /// members can elect their first leader.
+    /// Whether this node may request votes. A node that does not know a cluster ID yet may always request them, so that
+    /// the founding members can elect their first leader.
     pub(crate) fn may_campaign(&self) -> bool {
         self.votes() || self.cluster().is_none()
     }
@@ -212,7 +212,7 @@ impl Peers {
     /// Sets the cluster ID. From now on, messages from other clusters are rejected.
     pub(crate) fn name_cluster(&self, cluster: u128) {
         let known = *self.cluster.get_or_init(|| cluster);
-        debug_assert_eq!(known, cluster, "a cluster is named once");
+        debug_assert_eq!(known, cluster, "the cluster ID must never change");
     }
 
     pub(crate) fn cluster(&self) -> Option<u128> {
@@ -233,7 +233,7 @@ impl Peers {
         purpose: Purpose,
     ) -> Result<PeerClient<PeerChannel>, Status> {
         if !self.reaches(to) {
-            return Err(Status::unavailable(format!("node {to} is cut off")));
+            return Err(Status::unavailable(format!("the peer filter blocks node {to}")));
         }
         let mut channels = self.channels.lock().unwrap_or_else(PoisonError::into_inner);
         let known = channels.get(&(to, purpose)).filter(|(known, _)| known == address);

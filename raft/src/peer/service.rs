@@ -88,7 +88,9 @@ impl Service {
         let request = calls::append_from(request).map_err(malformed)?;
         let previous = request.prev_log_id;
         if !self.history.admits(&request, previous_sum) {
-            return Err(Status::failed_precondition("the histories of two logs differ"));
+            return Err(Status::failed_precondition(
+                "this node's log has diverged from the leader's",
+            ));
         }
         let _passed = self.receiver.gate().read().await;
         let response = self.raft.append_entries(request).await.map_err(stopped)?;

@@ -22,7 +22,7 @@ use crate::types::{
     clippy::unwrap_used,
     clippy::wildcard_enum_match_arm,
     clippy::allow_attributes_without_reason,
-    reason = "generated; the .proto file holds the words"
+    reason = "generated code, which is documented in the .proto file"
 )]
 pub mod proto {
     tonic::include_proto!("pushrail.peer.v1");

@@ -26,8 +26,9 @@ const READ_BYTES_PER_SECOND_MIN: usize = 64 * 1024;
 const BYTES_MAX: usize = 256 * 1024 * 1024;
 /// The memory that an open call is assumed to use.
 const CALL_BYTES: usize = 16 * 1024;
-/// When a port exceeds a limit, it closes unidentified clients' connections first, unless together they use at most the
-/// limit divided by this number. That share is left for new connections, which always start unidentified.
+/// A port that exceeds a limit closes the connections of unidentified clients first. It stops doing so once they
+/// together use at most `limit / STRANGERS_DIVISOR`. This leaves room for new connections, because every connection
+/// starts unidentified.
 const STRANGERS_DIVISOR: usize = 8;
 
 /// The connections of a port.

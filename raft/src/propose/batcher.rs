@@ -25,7 +25,7 @@ use crate::propose::{Arrivals, Waiter, not_accepted};
 
 mod open;
 
-/// The maximum number of batches in flight. With fewer batches, more commands share the cost of each.
+/// The maximum number of batches in flight. A low limit makes batches larger, which lowers the cost per command.
 pub(crate) const BATCHES_IN_FLIGHT: usize = 2;
 /// The maximum number of batches in flight while enough commands are waiting to fill a large batch. A higher limit
 /// would only add latency.
@@ -39,7 +39,10 @@ const LOOK: Duration = Duration::from_millis(50);
 const PAUSE_MIN: Duration = Duration::from_millis(25);
 const PAUSE_MAX: Duration = Duration::from_millis(500);
 
-const _: () = assert!(BATCHES_IN_FLIGHT > 1, "an announcement keeps one place");
+const _: () = assert!(
+    BATCHES_IN_FLIGHT > 1,
+    "one batch in flight is reserved for announced commands"
+);
 const _: () =
     assert!((LARGE_BATCHES_IN_FLIGHT + BATCHES_HELD_BACK) as u64 <= limits::SESSION_BATCHES_OPEN_MAX);
 
@@ -183,8 +186,8 @@ impl Batcher {
         let places = if self.waiting_bytes >= limits::ENTRY_BYTES_WANTED / 4 {
             LARGE_BATCHES_IN_FLIGHT
         } else if self.announcements.any() {
-            // Reserve one batch for the commands that were announced. If a small batch reached the limit now, those
-            // commands would wait for a whole round trip.
+            // Keep room for one batch, for the commands that callers have announced they are about to propose. If a
+            // small batch reached the limit now, those commands would wait for a whole round trip.
             BATCHES_IN_FLIGHT - 1
         } else {
             BATCHES_IN_FLIGHT
@@ -250,7 +253,7 @@ impl Batcher {
             return false;
         };
         if open.pinned.is_some() && (to.leader.node != self.node || open.sent_before) {
-            let why = "this node is no longer the leader of that term".to_owned();
+            let why = "this node is no longer the leader of the command's term".to_owned();
             self.give_up(number, why);
             return true;
         }

@@ -249,7 +249,8 @@ impl Proposer {
         let payload = codec::encode_entry_payload(stamp.time, &batches);
         record_size(batches.len(), payload.len());
         let (responder, answer) = ProgressResponder::complete_only();
-        // Propose only in the timestamp's term, because another leader may have announced a later time since.
+        // Propose the entry only in the term in which it was timestamped, because the leader of a later term may have
+        // announced a later time.
         let leader = LeaderId {
             term: stamp.term,
             node_id: *self.raft.node_id(),

@@ -34,7 +34,7 @@ impl Parts {
         let closing = tokio::task::spawn_blocking(move || {
             if let Err(error) = state.flush() {
                 // A failed flush is harmless, because unflushed entries are applied again from the log.
-                tracing::warn!(%error, "the state was not flushed");
+                tracing::warn!(%error, "failed to flush the state during shutdown");
             }
             state.cancel_rewrites();
             drop((state, log));

@@ -99,9 +99,9 @@ impl Eraser {
         }
     }
 
-    /// Returns the position of the state's last erasure, and the current time. The position gets the earlier of the
-    /// state's clock and the wall clock, and the current time is the later of the two. If the clocks differ, the next
-    /// erasure pass therefore starts early rather than late.
+    /// Returns the position of the state's last erasure, and the current time. If the state's clock and the wall clock
+    /// differ, the position uses the earlier reading and the current time uses the later one. The next erasure pass
+    /// then starts early rather than late.
     fn position(&self) -> Result<(Position, Timestamp), StoreError> {
         let view = self.state.view()?;
         let (state_time, wall) = (query::clock(&view)?, self.clock.wall());

@@ -1,7 +1,7 @@
 //! Computes this node's state digest at a `VerifyState` entry, and exchanges it with the other members.
 //!
 //! Invariant: each node decides only whether its own state has diverged, so a diverged leader cannot stop other nodes.
-//! A request includes the sender's digest, so the other members receive it before that node stops.
+//! A request includes the sender's digest, so the other members learn a diverged node's digest before it stops.
 
 use std::cell::Cell;
 use std::ops::ControlFlow;

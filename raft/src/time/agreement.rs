@@ -26,7 +26,7 @@ pub(crate) struct Clocks {
 pub(crate) enum Agreement {
     /// The result is not known yet, because fewer than a majority have reported their clocks.
     Unheard { heard: usize, needed: usize },
-    /// The leader's own clock and those of a majority agree.
+    /// The leader's clock agrees with the clocks of a majority.
     Agreed { median: Offset },
     /// The leader's clock does not agree with a majority, so the leader must not propose. `transfer_candidates` are the
     /// members whose clocks do agree with a majority.

@@ -113,10 +113,7 @@ fn offset(node: NodeId, micros: i64) {
     ::metrics::gauge!(metrics::CLOCK_OFFSET_SECONDS, "node" => node.to_string()).set(seconds(micros));
 }
 
-#[allow(
-    clippy::cast_precision_loss,
-    reason = "a figure on a dashboard may be rounded"
-)]
+#[allow(clippy::cast_precision_loss, reason = "metric values may be rounded")]
 fn seconds(micros: i64) -> f64 {
     micros as f64 / 1e6
 }

@@ -20,7 +20,8 @@ use crate::time::state_clock::{self, StateClock};
 /// computed from such a reading is as accurate as that from a newer reading.
 const HEARD_LATELY: Duration = Duration::from_secs(3);
 
-/// The leader's source of time. Every node has one, which provides no time while the node is not the leader.
+/// The leader's source of time. Every node has a `Timekeeper`, but it provides the time only while the node is the
+/// leader.
 pub(crate) struct Timekeeper {
     me: NodeId,
     clock: Arc<dyn Clock>,

@@ -237,7 +237,8 @@ fn base(options: &RocksOptions, shared: &Shared, block_bytes: usize) -> Options 
     // Most rows that `apply` looks up are not in a memtable. A Bloom filter lets those lookups skip the memtable.
     family.set_memtable_prefix_bloom_ratio(0.01);
     family.set_memtable_whole_key_filtering(true);
-    // Compaction is most of a busy node's work, so let more level 0 files accumulate than by default before compacting.
+    // Compaction is most of a busy node's work. To compact less often, let more level 0 files accumulate than RocksDB
+    // does by default.
     family.set_level_zero_file_num_compaction_trigger(8);
     family.set_level_zero_slowdown_writes_trigger(24);
     family.set_level_zero_stop_writes_trigger(40);

@@ -22,8 +22,8 @@ const MIB: u64 = 1024 * 1024;
 /// smaller limit that applies while space is reclaimed.
 const PIECE_BYTES_DEFAULT: u64 = 25 * 64 * MIB;
 const PIECE_BYTES: u64 = 256 * MIB;
-/// The most that one compaction is expected to write. RocksDB can exceed `PIECE_BYTES`, because a compaction must
-/// include a file and the ten files that it overlaps, or all of level 0 and the next level.
+/// The maximum number of bytes that one compaction is expected to write. RocksDB can exceed `PIECE_BYTES`, because a
+/// compaction must include a file and the ten files that it overlaps, or all of level 0 and the next level.
 const PIECE_OUTPUT_BYTES: u64 = 768 * MIB;
 /// The size of the reference that a table file stores in place of a value that is in a blob file.
 const BLOB_REFERENCE_BYTES: usize = 32;

@@ -188,7 +188,7 @@ fn scan(
     while let Some((key, value)) = rows.item() {
         let (_, key) = key
             .split_first()
-            .expect("the bounds let only keys through that begin with the table's byte");
+            .expect("every key within the scan's bounds begins with the table's prefix");
         if visit(key, value)?.is_break() {
             return Ok(());
         }

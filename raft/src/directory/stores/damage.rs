@@ -269,7 +269,7 @@ fn damage_each(node: &Path, other: &Path, names: &[PathBuf], whole: &Rows) -> BT
                 Found::WhenRead(told) => assert!(state && told.contains(&file), "not named: {case}"),
                 Found::Behind => assert!(file.starts_with("MANIFEST"), "{case}"),
                 Found::Whole => assert!(state, "not found: {case}"),
-                Found::Wrong => panic!("read as if it were whole: {case}"),
+                Found::Wrong => panic!("corrupt data was read as valid: {case}"),
             }
             let sort = format!("{found:?}");
             let sort = sort.split('(').next().unwrap_or_default().to_owned();

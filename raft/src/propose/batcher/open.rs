@@ -1,7 +1,7 @@
 //! Tracks a pending batch: the callers waiting for it, and the copies of it that were sent to leaders.
 //!
 //! Invariant: each caller gets exactly one result, no later than its own deadline. The result is *not accepted* only if
-//! no copy is in flight or was lost, and no further copy will be sent.
+//! no copy is in flight, no copy had an unknown outcome, and no further copy will be sent.
 
 use std::collections::VecDeque;
 

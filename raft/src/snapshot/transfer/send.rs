@@ -33,8 +33,8 @@ pub(crate) async fn send(
     vote: &Vote,
     snapshot: Snapshot,
 ) -> Result<Vote, Status> {
-    // Keep the log after the snapshot that the Raft core knows, because replication resumes from there. The state that
-    // is actually sent is newer.
+    // Keep the log entries after the Raft core's snapshot, because replication resumes from there, even though the
+    // state that is actually sent is newer.
     let after = LogIndex(snapshot.meta.last_log_id.map_or(0, |id| id.index));
     let SnapshotFiles::Own(snapshots) = snapshot.snapshot else {
         return Err(Status::internal("a received snapshot cannot be forwarded"));

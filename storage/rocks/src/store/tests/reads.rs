@@ -24,8 +24,8 @@ fn a_key_costs_a_few_kilobytes_of_index_and_filter_however_many_there_are() {
         store.commit(&Changes(rows.collect()), &[]).unwrap();
     }
     store.flush().unwrap();
-    // Compact the files out of level 0. There, indexes and filters are pinned in the cache, which would hide the cost
-    // of reading them.
+    // Compact the files out of level 0. The indexes and filters of level 0 files are pinned in the cache, which would
+    // hide the cost of reading them.
     let queue = family(store.db(), Family::Queue);
     store.db().compact_range_cf(queue, None::<&[u8]>, None::<&[u8]>);
 
