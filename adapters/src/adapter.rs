@@ -55,8 +55,8 @@ pub trait Adapter: Send + Sync {
         &[]
     }
 
-    /// Returns the name of a field whose value in this destination older nodes would reject or misread. Those nodes
-    /// support only data format 2: they know the field, but not all of its values.
+    /// Returns the name of a field whose value in this destination would be rejected or misread by older nodes. Those
+    /// nodes support only data format 2: they know the field, but not all of its values.
     fn format_3_value(&self, _given: &Given) -> Option<&'static str> {
         None
     }
@@ -112,7 +112,7 @@ pub struct Dispatch<'a> {
     pub overrides: Option<&'a Overrides>,
     /// The event's other metadata from the publisher, such as its attributes and ordering key.
     pub details: &'a Details,
-    /// When the event was accepted, by the clock of the replicated state.
+    /// When the event was accepted, according to the shard's replicated clock.
     pub created: Timestamp,
     /// When this attempt starts, in wall-clock time. Receivers compare it with their own clocks.
     pub now: Timestamp,

@@ -16,7 +16,8 @@ pub mod mongodb;
 pub mod mysql;
 pub mod postgres;
 
-/// Converts a statement's result to a reply. A server's error message can quote the event, so it becomes the excerpt.
+/// Converts a statement's result to a reply. A server's error message can quote the event, so the message is stored as
+/// the response excerpt.
 fn reply(began: Instant, remote: String, outcome: Result<(), Failed>) -> Reply {
     let reply = match outcome {
         Ok(()) => Reply::default(),

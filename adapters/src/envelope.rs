@@ -51,8 +51,8 @@ impl<'a> Payload<'a> {
         let Ok(text) = std::str::from_utf8(body) else {
             return Self::Bytes(STANDARD.encode(body));
         };
-        // Order: validate the JSON before replacing its line breaks with spaces. Only in valid JSON are all line breaks
-        // outside strings.
+        // Order: validate the JSON before replacing its line breaks with spaces. Valid JSON has no raw line breaks
+        // inside strings, so the replacement cannot change a value. In invalid JSON, it could alter a string's content.
         let json = serde_json::from_str::<&RawValue>(text)
             .and_then(|json| RawValue::from_string(json.get().replace(['\n', '\r'], " ")));
         json.map_or(Self::Text(text), Self::Json)
@@ -89,7 +89,7 @@ fn is_json(content_type: &str) -> bool {
     subtype.eq_ignore_ascii_case("json")
 }
 
-/// Converts a timestamp of the state to calendar time.
+/// Converts a Pushrail timestamp to a calendar date and time.
 pub(crate) fn moment(at: time::Timestamp) -> Result<Timestamp, Fault> {
     let micros = i64::try_from(at.0).map_err(|_| Fault::Unsendable)?;
     Timestamp::from_microsecond(micros).map_err(|_| Fault::Unsendable)

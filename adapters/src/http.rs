@@ -1,5 +1,5 @@
-//! Shared code for HTTP destination types. Each type provides pure functions that build a request from events and
-//! interpret the response. This module performs the exchange for all of them.
+//! Shared code for HTTP destination types. Each destination type provides pure functions that build a request from
+//! events and interpret the response. This module sends the request and reads the response for all of them.
 
 pub(crate) mod body;
 pub(crate) mod echo;
@@ -107,8 +107,8 @@ impl<K: HttpKind> Link for HttpLink<K> {
 }
 
 impl<K: HttpKind> HttpLink<K> {
-    /// Sends a request and returns the reply. `began` is the attempt's start time, which is preferred because this
-    /// machine's clock may be wrong. It is `None` if the caller has no such time, as for a probe.
+    /// Sends a request and returns the reply. `began` is the attempt's start time, which is used instead of this
+    /// machine's clock because that clock may be wrong. `began` is `None` if there is no attempt, as for a probe.
     pub(crate) async fn exchange(&self, request: Request, began: Option<Timestamp>, events: usize) -> Reply {
         self.fetch(request, began, events).await.0
     }

@@ -10,7 +10,7 @@
         feature = "storage",
         feature = "warehouses"
     )),
-    allow(dead_code, reason = "families share code that a single one may not use")
+    allow(dead_code, reason = "some shared code is unused if a feature is off")
 )]
 
 pub mod adapter;

@@ -168,7 +168,8 @@ pub fn separate(kind: &str, settings: &str, credential: &str) -> Option<(String,
     let (scheme, rest) = url.split_once("://")?;
     let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
     let (hosts, path) = place.split_at(place.find('/').unwrap_or(place.len()));
-    // An unescaped `/` in the password would leave part of it in the URL. Leave the URL for validation to reject.
+    // An `@` in the path means that the password probably has an unescaped `/`, so moving the password would leave part
+    // of it in the URL. Leave the URL unchanged, so that validation rejects it.
     if path.contains('@') {
         return None;
     }
@@ -195,7 +196,8 @@ pub fn separate(kind: &str, settings: &str, credential: &str) -> Option<(String,
             _ if text.is_empty() => {}
             None | Some(Value::Null) => credential = credential.with(name, text),
             Some(given) if *given == text => {}
-            // The URL and the credential disagree. Leave the URL for validation to reject.
+            // The URL and the credential give different values for this field. Leave the URL unchanged, so that
+            // validation rejects it.
             Some(_) => return None,
         }
     }

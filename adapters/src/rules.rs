@@ -1,5 +1,6 @@
-//! Classifies replies. Each destination type has one table of rules: its own, followed by the base rules. That table
-//! decides every outcome. The API and the type's page show the same table, so they always match the behaviour.
+//! Classifies each reply as delivered, a transient failure or a permanent failure. Each destination type has one table
+//! of rules: its own, followed by the base rules that all types share. The API and the destination type's documentation
+//! page show the same table, so they always match the behaviour.
 
 use std::fmt;
 
@@ -231,7 +232,8 @@ pub const BASE: &[Rule] = &[
         Class::Permanent(Cause::Expired),
         "the event expired before it could be sent",
     ),
-    // The settings were validated when they were saved, so this node is older or faulty. Another node may succeed.
+    // The settings were validated when they were saved, so a node that rejects them runs an older version or has a bug.
+    // The failure is transient, because another node may accept the settings.
     rule(
         On::Unopened,
         Class::Transient(Cause::Unknown),
@@ -259,7 +261,7 @@ pub const fn rule(on: On, class: Class, why: &'static str) -> Rule {
     }
 }
 
-/// Creates a rule that makes a code permanent.
+/// Creates a rule that classifies an error code as a permanent failure.
 pub const fn permanent(code: &'static str, cause: Cause, why: &'static str) -> Rule {
     rule(On::Code(code), Class::Permanent(cause), why)
 }
@@ -274,10 +276,10 @@ pub const fn throttled(code: &'static str, why: &'static str) -> Rule {
     }
 }
 
-/// Classifies `reply` with the first of the type's rules that matches it.
+/// Classifies `reply` with the first of the destination type's rules that matches it.
 pub fn classify(spec: &Spec, reply: &Reply) -> Outcome {
     let rule = spec.rules().find(|rule| rule.on.fits(reply));
-    let rule = rule.expect("the base ends with a rule that fits everything");
+    let rule = rule.expect("the last base rule matches every reply");
     let (class, cause) = match rule.class {
         Class::Delivered => return Outcome::Delivered,
         Class::Transient(cause) => (FailureClass::Transient, cause),
@@ -299,7 +301,7 @@ impl On {
             Self::Code(code) => code_of(fault).is_some_and(|seen| seen == code),
             Self::Codes(first) => code_of(fault).is_some_and(|seen| seen.starts_with(first)),
             Self::OtherCode => code_of(fault).is_some(),
-            // If no rule matched the error code, the status decides.
+            // A status rule also matches a reply that has an error code, because no earlier rule matched that code.
             Self::Status(from, to) => {
                 let bare = matches!(fault, None | Some(Fault::Code(_)));
                 bare && reply
@@ -378,7 +380,7 @@ impl Class {
 }
 
 impl Effects {
-    /// Returns the description for a table of rules. It is empty if there is no effect.
+    /// Describes this effect for the rule table in the documentation. Returns an empty string if there is no effect.
     pub fn words(self) -> &'static str {
         match self {
             Self::None => "",

@@ -34,7 +34,7 @@ pub(crate) fn dispatch(event_id: &str, body: &'static [u8]) -> Dispatch<'static>
     }
 }
 
-/// Compares requests with a type's golden file, or writes them there.
+/// Compares requests with a destination type's golden file. With `UPDATE` set, it writes the file first.
 pub(crate) fn golden_requests(kind: &str, requests: &[Request]) {
     let mut made = String::new();
     for Request {
@@ -62,7 +62,7 @@ pub(crate) fn golden_requests(kind: &str, requests: &[Request]) {
     golden(kind, &made);
 }
 
-/// Compares a text with a type's golden file, or writes it there.
+/// Compares a string with a destination type's golden file. With `UPDATE` set, it writes the file first.
 pub(crate) fn golden(kind: &str, made: &str) {
     let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("golden")

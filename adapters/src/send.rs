@@ -9,7 +9,8 @@ use tracing::error;
 
 use crate::adapter::{Dispatch, Fault, Link, Reply};
 
-/// How long a request may exceed the adapter's own time limits before it is cancelled. Only a bug can use this time.
+/// How long a request may exceed the adapter's own time limits before it is cancelled. An adapter exceeds its limits
+/// only if it has a bug.
 pub const GRACE: Duration = Duration::from_secs(1);
 
 /// Sends these events in one request. A panic of the adapter affects only this request.

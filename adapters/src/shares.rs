@@ -58,8 +58,8 @@ impl Share {
             return false;
         };
         let held = state.held.get(&self.holder).copied().unwrap_or(0);
-        // A holder may not hold more than remains free. A holder without a share is exempt, so it may take all that is
-        // left.
+        // Refuse if the holder would then hold more of the resource than remains free. A holder that has no share yet
+        // is exempt, so it may take all that is left.
         if held > 0 && amount > 0 && held + amount > left {
             return false;
         }

@@ -114,7 +114,8 @@ pub struct Batch {
     pub bytes_max: usize,
     /// How long events that are due wait for the batch to fill.
     pub wait: Duration,
-    /// Whether all events in a batch must have the same type, because the name of their table or object includes it.
+    /// Whether all events in a batch must have the same event type, because the name of their table or object includes
+    /// the event type.
     pub by_type: bool,
     /// Whether the destination stores a batch's events in order, and stores no event after the first one that fails.
     /// Only then may consecutive events with the same ordering key share a batch.

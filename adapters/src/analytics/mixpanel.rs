@@ -106,8 +106,8 @@ static SPEC: Spec = Spec {
     own_rules: &[RULES],
 };
 
-/// The rules that classify Mixpanel's responses, checked against its reference for `/import`. All other responses are
-/// classified by the base rules that every destination type shares.
+/// The rules that classify Mixpanel's responses, checked against Mixpanel's API reference for `/import`. Responses that
+/// match none of these rules are classified by the base rules that every destination type shares.
 const RULES: &[Rule] = &[
     rule(
         On::Code(IMPORTED),
@@ -218,7 +218,8 @@ impl Configured {
             ("time", Some(Value::from(dispatch.time().0 / 1_000))),
             ("$insert_id", Some(Value::String(id))),
             ("distinct_id", Some(distinct_id.into())),
-            // Projects that merge users with their devices use these two properties.
+            // Mixpanel uses `$user_id` and `$device_id` to link a user to their devices, if the project merges
+            // identities.
             ("$user_id", user.filter(|_| device.is_some()).map(Value::from)),
             ("$device_id", device.map(Value::from)),
         ];

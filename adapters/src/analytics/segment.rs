@@ -126,7 +126,7 @@ impl Adapter for Segment {
     }
 }
 
-/// A configured source.
+/// A destination that is configured to send to one Segment source.
 struct Configured {
     url: Url,
     authorization: HeaderValue,

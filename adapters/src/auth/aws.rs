@@ -123,12 +123,12 @@ pub(crate) fn is_amazons(url: &Url) -> bool {
     url.host_str().and_then(hosts::service_labels).is_some()
 }
 
-/// Returns the name of a field whose value older nodes, which support only data format 2, would reject or misread. This
-/// is for destination types that have the settings `endpoint` and `region`.
+/// Returns the name of a field whose value would be rejected or misread by older nodes, which support only data format
+/// 2. This is for destination types that have the settings `endpoint` and `region`.
 pub(crate) fn format_3_value(given: &Given) -> Option<&'static str> {
     let settings = &given.settings;
     let setting = match settings.url("endpoint") {
-        // Nodes of data format 2 would send `AssumeRole` to this endpoint instead of to STS.
+        // Older nodes, which support only data format 2, would send `AssumeRole` to this endpoint instead of to STS.
         Some(endpoint) => {
             (is_amazons(endpoint) && !settings.text("role").is_empty()).then_some("settings.role")
         }
@@ -140,7 +140,7 @@ pub(crate) fn format_3_value(given: &Given) -> Option<&'static str> {
     format_3_credential(given).or(setting)
 }
 
-/// Returns a field of the credential that nodes of data format 2 reject.
+/// Returns the name of a credential field that is rejected by older nodes, which support only data format 2.
 pub(crate) fn format_3_credential(given: &Given) -> Option<&'static str> {
     let token = given.credential.text(SESSION_TOKEN.name);
     (token.len() > FORMAT_2_SESSION_TOKEN_BYTES_MAX).then_some("credential.session_token")
@@ -293,7 +293,8 @@ fn refused(answer: &Answer) -> Failed {
     }
 }
 
-/// Returns the lifetime of keys with this expiry time, or the requested lifetime if there is none.
+/// Returns the lifetime of temporary keys that expire at `ends`. Without an expiry time, returns the lifetime that was
+/// requested from STS.
 fn life(ends: Option<&str>, now: Timestamp) -> Duration {
     let ends = ends.and_then(|ends| ends.parse::<jiff::Timestamp>().ok());
     let micros = ends.and_then(|ends| u64::try_from(ends.as_microsecond()).ok());

@@ -216,8 +216,9 @@ impl Client {
                 Ok(token)
             }
             Err(failed) if tokens::is_refusal(&failed) => Err(refused),
-            // The second login method failed for another reason, such as a timeout. It may be the only method that the
-            // provider accepts, so report this failure instead of rejecting the credential.
+            // The second way of sending the client's id and secret (HTTP Basic or the form body) failed without being
+            // rejected, for example with a timeout. The provider may accept only that way, so report this failure
+            // instead of calling the credential invalid.
             Err(failed) => Err(failed),
         }
     }

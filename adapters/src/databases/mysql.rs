@@ -36,7 +36,8 @@ const BATCH: Batch = Batch {
     by_type: false,
     keeps_order: true,
 };
-/// MySQL's largest integer. Adding to it fails in every `sql_mode`, so an insert uses it to raise an error on purpose.
+/// MySQL's largest integer. Adding to it fails in every `sql_mode`, so an insert can raise an error on purpose by
+/// adding to this number.
 const OVERFLOW: &str = "18446744073709551615";
 /// The number of the error that MySQL returns for an addition to `OVERFLOW`.
 const OUT_OF_RANGE: u16 = 1690;

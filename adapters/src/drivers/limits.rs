@@ -16,7 +16,7 @@ pub(super) const SPARE_MEMORY_DIVISOR: u64 = 2;
 /// How much writable address space the kernel allows a driver process beyond its memory limit. The allocator and thread
 /// stacks reserve far more address space than they use.
 pub(super) const RESERVED_BYTES_MAX: u64 = 2048 * MIB;
-/// The stack size of the thread that runs the drivers. It is the same as for any other thread.
+/// The stack size of the thread that runs the drivers. It equals Rust's default for new threads.
 pub(super) const STACK_BYTES: usize = 2 * 1024 * 1024;
 /// The maximum size of a message from a driver process. A message holds at most one error for each event of a batch.
 pub(super) const REPLY_BYTES_MAX: usize = 16 * 1024 * 1024;

@@ -64,7 +64,7 @@ pub(super) struct Spare {
     _slots: (Share, Option<OwnedSemaphorePermit>),
 }
 
-/// Where a request runs.
+/// The driver process in which a request runs.
 pub(super) enum Place {
     Shared(Arc<Child>),
     Spare(Arc<Spare>),
@@ -173,7 +173,7 @@ impl Drivers {
         let drivers = Arc::downgrade(self);
         let child = Child::start(&self.program, self.memory_bytes_max, move |exit, connected| {
             if let (Exit::Crashed(reason), Some(drivers)) = (exit, drivers.upgrade()) {
-                warn!(%reason, destinations = connected.len(), "the driver process crashed; its destinations are tried one by one");
+                warn!(%reason, destinations = connected.len(), "the driver process crashed; each of its destinations is retried in a separate process");
                 drivers.mark(connected, Standing::Suspected);
             }
         })?;

@@ -180,7 +180,7 @@ impl Parent {
     }
 }
 
-/// Passes one destination's calls to its relay in the node.
+/// Forwards one destination's connection requests from the driver process to the relay in the node.
 struct RelayPipe {
     parent: Arc<Parent>,
     session: u64,

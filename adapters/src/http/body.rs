@@ -18,7 +18,8 @@ pub(crate) struct Body {
 }
 
 impl Body {
-    /// Creates a body. The caller must hold `exchange` until the exchange ends.
+    /// Creates a request body that is sent only while `exchange` is alive. The caller must keep `exchange` until the
+    /// response has arrived or the request is abandoned.
     pub(crate) fn of(exchange: &Arc<()>, bytes: Option<Bytes>) -> Self {
         Self {
             bytes,

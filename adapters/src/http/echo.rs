@@ -137,7 +137,7 @@ fn in_base64(secret: &[u8]) -> impl Iterator<Item = Vec<u8>> {
     })
 }
 
-/// A decoded text, with the position of each of its bytes in the original.
+/// A text whose escapes have been decoded, with the position of each of its bytes in the original text.
 struct Text<'a> {
     bytes: Cow<'a, [u8]>,
     /// The position of each decoded byte in the original text, with an extra entry for the end. The list is empty if
@@ -179,7 +179,7 @@ impl<'a> Text<'a> {
         })
     }
 
-    /// Returns the position of a byte in the original.
+    /// Returns the position in the original text of the decoded byte at index `at`.
     fn start(&self, at: usize) -> usize {
         self.starts.get(at).copied().unwrap_or(at)
     }

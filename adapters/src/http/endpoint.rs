@@ -5,7 +5,7 @@ use http::Uri;
 use rustls::pki_types::ServerName;
 use url::{Host, ParseError, Url};
 
-/// The maximum length of a URL, which servers commonly accept.
+/// The maximum length of a URL. Most servers accept URLs of this length.
 const URL_BYTES_MAX: usize = 2048;
 /// The maximum number of servers in one setting.
 const SERVERS_MAX: usize = 20;

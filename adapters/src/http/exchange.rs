@@ -93,7 +93,7 @@ impl Asking {
             Flaw::Http2 => {
                 let over_http1 = pooling(self.connector.for_one_over_http1(), 0);
                 let answer = ask_once(&over_http1, request).await;
-                // Switch the link to HTTP/1.1 only if the receiver responded over it.
+                // Switch the link to HTTP/1.1 only if the retry over HTTP/1.1 got a response.
                 if answer.is_ok() {
                     self.connector.speak_http1();
                     leave(&error);

@@ -1,6 +1,6 @@
 //! Creates a link's HTTP connections. All links share the TLS configuration, resolver, address guard and timeout, but
-//! each link tracks what it has learned about its receiver. This module also limits the number of pooled connections
-//! across all links.
+//! each link tracks its own receiver's HTTP version and TLS session. This module also limits the number of pooled
+//! connections across all links.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -156,7 +156,7 @@ impl Shared {
     }
 
     fn has_room(&self) -> bool {
-        // The count includes the reference in `self`.
+        // The reference count is one more than the number of open connections, because `self` holds a reference too.
         Arc::strong_count(&self.open) <= self.kept_max
     }
 }

@@ -1,8 +1,8 @@
 //! Looks up host names with the system resolver, which can block a thread for ten seconds or more if the name servers
 //! do not respond.
 //!
-//! Invariant: each name has at most one lookup in progress, the total number of lookups is limited, and neither the
-//! names in one zone nor slow names delay other lookups.
+//! Invariant: each name has at most one lookup in progress, and the total number of lookups is limited. Many names in
+//! one DNS zone, or names that are slow to resolve, cannot delay the lookups of other names.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, ToSocketAddrs};
@@ -13,7 +13,7 @@ use tokio::sync::{AcquireError, OwnedSemaphorePermit, Semaphore, watch};
 
 /// The limits for concurrent DNS lookups. Names whose last lookup was slow use the smaller limit, and all other names
 /// use the larger one. The total is only 64, because each lookup occupies one of the runtime's few hundred blocking
-/// threads, which reads of the state need too.
+/// threads, which the node also needs to read its stored state.
 const PROMPT_LOOKUPS_MAX: usize = 48;
 const SLOW_LOOKUPS_MAX: usize = 16;
 /// The maximum number of concurrent lookups in one zone, meaning the last two labels of a name. A zone's owner can

@@ -1,5 +1,5 @@
-//! Derives the limits of outbound connections from the process's limit of open files. Together they use less than half
-//! of it. The rest is for the store, the node's ports and attempts in flight.
+//! Derives the limits on outbound connections from the process's limit on open files. These connections together use
+//! less than half of the file descriptors. The rest are left for the store, the node's ports and attempts in flight.
 
 use rustix::process::{Resource, getrlimit};
 

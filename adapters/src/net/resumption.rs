@@ -13,7 +13,7 @@ use rustls::pki_types::ServerName;
 #[derive(Debug, Default)]
 pub(super) struct LatestSession(Mutex<Option<Box<Session>>>);
 
-/// What a handshake with one server leaves for the next handshake.
+/// The data from a TLS handshake that is kept to speed up the next handshake with the same server.
 #[derive(Debug)]
 struct Session {
     server: ServerName<'static>,

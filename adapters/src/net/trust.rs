@@ -74,7 +74,7 @@ pub(crate) fn unchecked(mut tls: ClientConfig) -> ClientConfig {
     tls
 }
 
-/// Which certificates must have the server's name.
+/// Selects the certificates for which the server's host name is checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Names {
     Checked,

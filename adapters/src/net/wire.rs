@@ -118,9 +118,9 @@ impl Turn {
     /// Returns whether the connection was reused and delivered no part of this exchange's response.
     pub(crate) fn was_on_a_used_connection_in_vain(&self) -> bool {
         if self.http2 {
-            // The byte count means nothing over HTTP/2, because it includes other streams and control frames. A failed
-            // exchange has not received its response headers. The connection counts as reused once any other request
-            // has received a response on it.
+            // Over HTTP/2, ignore the byte count, because it includes other streams and control frames. This exchange
+            // failed, so it is known to have received no response headers. It only remains to check whether the
+            // connection was reused, that is, whether another request has received a response on it.
             return self.wire.0.answered.load(Ordering::Relaxed);
         }
         self.reused && self.bytes_read() == 0

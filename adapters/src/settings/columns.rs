@@ -16,7 +16,7 @@ use crate::settings::form::{Form, Members};
 use crate::spec::{Field, Presence};
 
 const COLUMNS_MAX: usize = 32;
-/// The default columns, which match the example tables on the types' pages.
+/// The default columns, which match the example tables in the documentation of the destination types.
 pub(crate) const USUAL: &str =
     r#"{"event_id":"id","event_type":"type","accepted_at":"accepted","payload":"payload"}"#;
 /// The prefix of an attribute's name.

@@ -84,7 +84,7 @@ impl Values {
     }
 
     /// Whether a flag is set.
-    #[allow(dead_code, reason = "the first type with a flag is on its way")]
+    #[allow(dead_code, reason = "only some destination types have a flag")]
     pub(crate) fn flag(&self, name: &str) -> bool {
         matches!(self.0.get(name), Some(Value::Flag(true)))
     }

@@ -1,6 +1,6 @@
 //! Builds object names from a template. The name of a batch's object includes a digest of its content, because a retry
-//! may contain different events, and a replay different content. If an object with that name already exists, it
-//! therefore has exactly the same content.
+//! may contain different events, and a replay may have different content. If an object with that name already exists,
+//! it therefore has exactly the same content.
 
 use sha2::{Digest as _, Sha256};
 
@@ -12,7 +12,7 @@ const BYTES_MAX: usize = 512;
 /// The length of a digest, which is long enough to rule out accidental collisions.
 const DIGEST_BYTES: usize = 16;
 
-/// What one object contains.
+/// Whether each object contains a batch of events or a single event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Of {
     /// A batch.
@@ -67,7 +67,7 @@ impl Names {
     }
 }
 
-/// Returns the start of the SHA-256 hash of what was written, in hexadecimal.
+/// Returns the first bytes of the SHA-256 hash of an object's content, in hexadecimal.
 pub(super) fn digest(hash: Sha256) -> String {
     let hash = hash.finalize();
     hash.iter()

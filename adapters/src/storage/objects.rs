@@ -1,4 +1,4 @@
-//! Turns events into objects, and declares the settings for this that all object stores share.
+//! Turns events into objects, and declares the settings for object names and batching that all object stores share.
 
 use std::io::Write as _;
 use std::time::Duration;

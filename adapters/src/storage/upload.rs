@@ -178,8 +178,9 @@ impl<S: Store> Uploader<S> {
                 self.unconditional.store(true, Ordering::Relaxed);
                 second
             }
-            // The object exists, but overwriting it failed permanently, so report the first response. Any permanent
-            // failure counts here, because a bucket policy that forbids overwrites has no error code of its own.
+            // The object exists, but overwriting it failed permanently, so report the response to the first,
+            // conditional upload. Do this for every permanent failure, because a bucket policy that forbids overwrites
+            // has no error code of its own.
             (Some(Rejection::Exists), Outcome::Failed(failure))
                 if failure.class == FailureClass::Permanent =>
             {

@@ -176,7 +176,7 @@ impl Adapter for Snowflake {
         };
         let key = Key::parse(given.credential.text("private_key"));
         let key = key.map_err(|why| vec![Invalid::new("credential.private_key", why)])?;
-        // Tokens name the account without its region.
+        // Snowflake's authentication tokens name the account without its region, so remove the region.
         let known = account.split('.').next().unwrap_or_default();
         let user = format!("{known}.{}", given.credential.text("user")).to_uppercase();
         let columns = columns::read(&settings.map("columns"))?;

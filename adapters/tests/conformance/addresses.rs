@@ -1,4 +1,5 @@
-//! A host name with several addresses: one that accepts connections and stays silent does not block the others.
+//! Tests a host name with several addresses. An address that accepts connections but never responds must not block the
+//! other addresses.
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! A secret that a server repeats is masked, however it is encoded and wherever the reply would show it.
+//! Tests that a secret in a server's response is masked, in every encoding and in every part of the reply.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

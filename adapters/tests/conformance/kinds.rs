@@ -168,7 +168,7 @@ async fn classes(adapter: &dyn Adapter) {
         (500, Some(FailureClass::Transient)),
         (503, Some(FailureClass::Transient)),
     ] {
-        // The body is JSON, because some types parse their provider's response.
+        // Respond with a JSON body, because some destination types parse their provider's response.
         let receiver = Receiver::start(move |_| Answer::Whole(response(status, "", b"{}"))).await;
         let reply = send(&*configured(adapter, &receiver, net())).await;
         assert_eq!(classify(&reply), class, "{status}");
@@ -199,12 +199,13 @@ async fn guarded(adapter: &dyn Adapter) {
     assert_eq!(receiver.seen().len(), 0);
 }
 
-/// Returns whether the type uses HTTP, as the test receiver does. The other types are tested against their own servers.
+/// Returns whether the destination type uses HTTP, and so can send to the test receiver. The other destination types
+/// are tested against their own servers.
 pub(crate) fn speaks_http(adapter: &dyn Adapter) -> bool {
     !["kafka", "rabbitmq", "nats", "postgres", "mysql", "mongodb"].contains(&adapter.spec().kind)
 }
 
-/// Opens a link of this type that sends to the test receiver.
+/// Opens a link of this destination type that sends to the test receiver.
 pub(crate) fn configured(
     adapter: &dyn Adapter,
     receiver: &Receiver,
@@ -274,7 +275,7 @@ pub(crate) fn object(fields: &[Field], value: &str) -> String {
     format!("{{{}}}", pairs.join(","))
 }
 
-/// Replaces the example of a key, which is only its first line, with a complete test key.
+/// Replaces a field's example private key, which shows only the key's first line, with a complete test key.
 fn whole(example: &'static str) -> &'static str {
     match example {
         "-----BEGIN PRIVATE KEY-----" => include_str!("../keys/rsa.pem"),

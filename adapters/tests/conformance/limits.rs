@@ -47,7 +47,8 @@ async fn an_endless_body_is_dropped_after_a_little() {
         assert!(reply.observed.excerpt_cut);
         assert!(reply.observed.excerpt.len() <= 16 * 1024);
         assert!(began.elapsed() < Duration::from_secs(4));
-        // The receiver can only have written what the client read plus what the two socket buffers hold.
+        // Check that the client stopped reading: the receiver can write only as many bytes as the client read, plus the
+        // size of the two socket buffers.
         assert!(receiver.flooded.load(Ordering::Relaxed) < 32 * 1024 * 1024);
     }
 }

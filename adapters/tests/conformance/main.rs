@@ -1,6 +1,6 @@
-//! Runs the same conformance checks for every destination type and prints them as a matrix. Also tests each type's
-//! network behaviour. `UPDATE=1` rewrites the golden files and the tables in the pages, so that their diff can be
-//! reviewed.
+//! Runs the same conformance checks for every destination type and prints them as a matrix. Also tests each destination
+//! type's network behaviour. `UPDATE=1` rewrites the golden files and the tables in the documentation, so that their
+//! diff can be reviewed.
 
 #![allow(clippy::unwrap_used, reason = "a test may fail loudly")]
 

@@ -1,5 +1,6 @@
-//! Generates the tables of each type's page and of the shared response rules from the data that the code runs on. A
-//! golden file for each type records how every status and fault is classified.
+//! Generates the tables in the documentation of each destination type, and the table of shared response rules, from the
+//! adapters' field and rule definitions. A golden file for each destination type records how every HTTP status and
+//! fault is classified.
 
 use std::fmt::Write;
 

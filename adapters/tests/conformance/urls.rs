@@ -1,4 +1,4 @@
-//! A value that becomes part of a request's URL cannot change the rest of that URL.
+//! Tests that a setting or credential value that becomes part of a request's URL cannot change the rest of that URL.
 
 use pushrail_adapters::registry;
 use pushrail_adapters::settings::form::Form;

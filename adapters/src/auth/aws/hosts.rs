@@ -37,7 +37,7 @@ pub(crate) fn service_labels(host: &str) -> Option<&str> {
     (labels.split('.').any(is_service) && !is_load_balancer).then_some(labels)
 }
 
-/// Returns whether nodes of data format 2 know this name's domain.
+/// Returns whether older nodes, which support only data format 2, recognize the AWS domain of this name.
 pub(crate) fn is_in_format_2(name: &str) -> bool {
     let domains = ["amazonaws.com", "amazonaws.com.cn", "api.aws"];
     domains.iter().any(|domain| name.ends_with(domain))

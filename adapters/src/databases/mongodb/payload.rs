@@ -88,8 +88,8 @@ fn double(literal: &str) -> Option<f64> {
     let significant = mantissa.trim_matches(['-', '0', '.']);
     let digits = significant.bytes().filter(u8::is_ascii_digit).count();
     let double: f64 = literal.parse().ok()?;
-    // Use a double only if it prints as the literal's digits, either in its shortest form or rounded to as many digits
-    // as the literal has.
+    // Store the number as a double only if no digits are lost: printing the double must give the digits of the JSON
+    // literal, either in its shortest form or rounded to as many digits as the literal has.
     let same_digits = |printed: String| {
         let printed = printed.split('e').next().unwrap_or_default();
         let printed = printed.trim_matches(['-', '0', '.']).replace('.', "");

@@ -46,7 +46,7 @@ pub(super) fn failed(error: &Error) -> Failed {
 
 #[allow(
     clippy::wildcard_enum_match_arm,
-    reason = "the driver has many other errors, which all mean the same here"
+    reason = "the driver's many other errors all map to the same fault"
 )]
 fn fault_of(kind: &ErrorKind) -> Fault {
     match kind {

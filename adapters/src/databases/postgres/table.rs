@@ -89,7 +89,7 @@ impl<'a> Insert<'a> {
         })
     }
 
-    /// Returns the `INSERT` statement for the usual table, whose unique key is the event's id.
+    /// Returns the `INSERT` statement for the common case, in which the table's unique key is the event's id.
     pub(super) fn usual_statement(&self) -> String {
         self.statement(self.rows.len(), &self.shape(HashMap::new(), Vec::new()))
     }
@@ -146,8 +146,8 @@ impl<'a> Insert<'a> {
         let id = columns::id_column(self.columns);
         keys.retain(|(key, _)| key.iter().any(|column| Some(column.as_str()) == id));
         let has_keys = !keys.is_empty();
-        // A key detects duplicates only if all of its columns store stable parts of the event. A transform can change
-        // the remaining parts, or they can be null, and nulls never conflict.
+        // A unique key detects duplicates only if each of its columns stores a part of the event that is always set and
+        // never changes. Other parts can be changed by a transform or can be null, and nulls never conflict.
         let is_stable = |column: &String| {
             let part = self.columns.get(column);
             matches!(

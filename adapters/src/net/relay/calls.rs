@@ -1,5 +1,5 @@
-//! What a driver can request from the relay. The requests are protobuf messages, because they cross from the driver's
-//! process to the node.
+//! The requests that a driver can make to the node's relay, which opens connections on the driver's behalf. The
+//! requests are protobuf messages, because they are sent from the driver's process to the node.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;

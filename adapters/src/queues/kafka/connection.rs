@@ -234,7 +234,7 @@ impl Connection {
                         ) =>
                 {
                     return Err(io::Error::other(
-                        "the broker closed the connection at the first request; it may require TLS or a user",
+                        "the broker closed the connection at the first request; it may require TLS or a user login",
                     ));
                 }
                 Err(error) => return Err(error),
@@ -248,7 +248,8 @@ impl Connection {
             if number != self.count {
                 return Err(io::Error::other("the response has the wrong correlation id"));
             }
-            // The buffer grows as data arrives, so a false length costs no memory.
+            // Grow the buffer as data arrives, so that a broker cannot cause a large allocation just by announcing a
+            // large length.
             let mut response = Vec::new();
             let left = length as u64 - 4;
             (&mut self.io).take(left).read_to_end(&mut response).await?;

@@ -108,7 +108,8 @@ impl Metadata {
 
     async fn current(&self, pool: &Pool, topics: &[&str], until: Instant) -> Result<Arc<Snapshot>, Failed> {
         let began = Instant::now();
-        // A topic's error is trusted only if the response arrived during this call. An older error causes a new fetch.
+        // Use a cached error for a topic only if the metadata response arrived during this call. If the error is older,
+        // fetch the metadata again.
         let is_usable = |snapshot: &Arc<Snapshot>| {
             let is_current = |topic: &Topic| topic.error == 0 || snapshot.received > began;
             let has = |topic: &&str| snapshot.topics.get(*topic).is_some_and(is_current);

@@ -1,4 +1,5 @@
-//! Tests the record of an event, the setting `brokers`, and the limits on what a broker can cause.
+//! Tests the record of an event, the setting `brokers`, and the limits on the resources that a broker can make the
+//! client use.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 

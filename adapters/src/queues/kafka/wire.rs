@@ -1,5 +1,5 @@
-//! Encodes and decodes the primitive types of <https://kafka.apache.org/protocol>. A length in a response never
-//! allocates more memory than the bytes that arrived.
+//! Encodes and decodes the primitive types of <https://kafka.apache.org/protocol>. The decoder allocates memory only
+//! for bytes that have arrived, even if a length field in the response claims more.
 
 use std::io;
 

@@ -51,8 +51,8 @@ pub(super) fn acknowledgement(status: u16, body: &[u8]) -> Response {
     }
 }
 
-/// Explains why nothing responded to a message. `body` is the server's list of the streams that capture the message's
-/// subject, such as `{"total":0,"streams":null}`.
+/// Explains why a published message got no response. `body` is the server's list of the streams that capture the
+/// message's subject, such as `{"total":0,"streams":null}`.
 pub(super) fn stream_names(status: u16, body: &[u8]) -> Response {
     let names = json::parse(body).unwrap_or_default();
     let streams = names["streams"].as_array().map_or(0, Vec::len);

@@ -38,7 +38,7 @@ const BYTES_PER_MESSAGE: usize = 4 * 1024;
 /// long to handle.
 const LINE_BYTES_COUNTED_MIN: usize = 256;
 
-/// The part of a server's `INFO` that matters here.
+/// The fields of a NATS server's `INFO` message that this client uses.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Info {

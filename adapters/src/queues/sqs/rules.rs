@@ -1,5 +1,6 @@
 //! Classifies the errors of SQS. The codes are those of `SendMessageBatch` in botocore's service model, and the
-//! transient ones follow botocore's standard retry mode. For any other code of a request, the HTTP status decides.
+//! transient ones follow botocore's standard retry mode. If a request fails with a code that is not listed, it is
+//! classified by its HTTP status.
 
 use pushrail_model::outcome::Cause;
 

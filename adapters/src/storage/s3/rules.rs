@@ -122,8 +122,9 @@ pub(super) fn rejection(status: u16, code: &str, body: &str) -> Option<Rejection
                 .and_then(|(_, rest)| rest.split('<').next());
             text.is_some_and(|text| text.to_ascii_lowercase().contains("if-none-match"))
         });
-    // A 412 without a message also means that the upload's condition failed, because Ceph sends no message. A 412 with
-    // `Details` does not: Google's XML API uses the same code for policy violations, and explains them there.
+    // Ceph sends no message when an upload's `If-None-Match` condition fails, so treat a 412 without a message as a
+    // failed condition too. The exception is a 412 with a `Details` element, which Google's XML API sends for policy
+    // violations.
     let is_unexplained = !body.contains("<Message>") || body.contains("<Message></Message>");
     let means_condition = (body.contains(CONDITION_FAILED) || is_unexplained) && !body.contains("<Details>");
     match (status, code) {

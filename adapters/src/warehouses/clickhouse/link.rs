@@ -19,7 +19,7 @@ use crate::settings::template;
 use crate::spec::Batch;
 use crate::warehouses::{code_of, within};
 
-/// How long column types are cached. A change that makes an insert fail is noticed at once.
+/// How long a table's column types are cached. They are read again sooner if an insert fails permanently.
 const LAYOUT_AGE_MAX: Duration = Duration::from_secs(60);
 /// The maximum number of tables whose column types are cached. If the table's name contains `{type}`, publishers can
 /// create any number of table names.

@@ -20,7 +20,7 @@ pub(super) const RULES: &[Rule] = &[
     transient("000604", Cause::Timeout, "the statement was cancelled"),
     throttled("000625", "too many statements are waiting for the table's lock"),
     transient("000630", Cause::Timeout, "the statement timed out"),
-    // This error's `sqlState` is 22000, although no value is at fault.
+    // Snowflake reports this error with `sqlState` 22000 (data exception), although the cause is not an invalid value.
     throttled(
         "090073",
         "the warehouse's resource monitor has exceeded its quota",

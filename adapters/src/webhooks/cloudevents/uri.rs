@@ -1,6 +1,6 @@
 //! Turns any string into a URI reference of RFC 3986, which CloudEvents requires for `source` and `dataschema`.
 //!
-//! Invariant: a valid reference is not changed, because receivers recognize a repeat by `source` and `id`.
+//! Invariant: a valid reference is not changed, because receivers detect a duplicate event by its `source` and `id`.
 
 use std::net::Ipv6Addr;
 
