@@ -25,7 +25,7 @@ pub struct Method {
 static METHODS: LazyLock<HashMap<String, Method>> = LazyLock::new(|| {
     let pool = pool();
     let option = pool.get_extension_by_name("pushrail.v1.access");
-    let option = option.expect("access.proto is part of the contract");
+    let option = option.expect("the descriptor set includes access.proto");
     let method = |method: MethodDescriptor| {
         let options = method.options();
         let access = options.get_extension(&option).as_enum_number();
@@ -74,8 +74,8 @@ pub fn method(path: &str) -> Option<&'static Method> {
 }
 
 impl Method {
-    /// Returns the distinct tenants of an encoded request, or `None` if it is malformed. A missing tenant is returned
-    /// as an empty string.
+    /// Returns the distinct tenants that an encoded request names, or `None` if the request is malformed. A missing
+    /// tenant is returned as an empty string.
     ///
     /// Invariant: the result includes every tenant that a service could decode, even if a field occurs several times.
     pub fn tenants(&self, request: &[u8]) -> Option<Vec<String>> {

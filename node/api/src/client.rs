@@ -61,8 +61,8 @@ impl Default for ClientOptions {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Patience {
     /// Tries all nodes in up to three rounds, or in only one round if no node is listening. No new round starts once a
-    /// third of the deadline has passed. This avoids calling a node again that has just waited almost 5 s for a
-    /// majority.
+    /// third of the deadline has passed. As a result, a node that has just waited almost 5 s for a majority is not
+    /// called a second time.
     Brief,
     /// Keeps trying until the deadline, for example while nodes are starting.
     Whole,
@@ -77,8 +77,8 @@ pub struct Client {
     options: ClientOptions,
     actor: Option<Actor>,
     authorization: Option<AsciiMetadataValue>,
-    // If true, a try may use all the remaining time instead of leaving some for the other nodes. This is for calls in
-    // which the node itself waits for other nodes. Keepalive pings still detect a node that has failed.
+    // If true, a request to one node may use all the time until the deadline, leaving none for trying other nodes. This
+    // is for calls in which the node itself waits for other nodes. Keepalive pings still detect a node that has failed.
     full_answer_time: bool,
 }
 
@@ -138,8 +138,9 @@ impl Client {
         })
     }
 
-    /// Returns a client for slow calls, in which the called node waits for other nodes. Each node gets at least
-    /// `answer` to respond. With [`Patience::Brief`], the deadline of the whole call is at least twice `answer`.
+    /// Returns a client for slow calls, in which the called node waits for other nodes. The time limit for each node's
+    /// response is at least `answer`. With [`Patience::Brief`], the deadline of the whole call is at least twice
+    /// `answer`.
     #[must_use]
     pub fn waiting(&self, answer: Duration) -> Self {
         let mut options = self.options;
@@ -167,7 +168,7 @@ impl Client {
         self
     }
 
-    /// Sends this API key with every call. Returns `None` if it is not a valid header value.
+    /// Sends this API key with every call. Returns `None` if the key is not a valid header value.
     #[must_use]
     pub fn with_api_key(mut self, key: &str) -> Option<Self> {
         let mut value = AsciiMetadataValue::try_from(format!("Bearer {key}")).ok()?;

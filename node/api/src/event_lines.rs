@@ -144,7 +144,8 @@ pub fn read(text: &str, defaults: Defaults<'_>) -> Result<Batch, Fault> {
     Ok(Batch { unit, events })
 }
 
-/// Rejects a payload that exceeds the highest configurable limit, so that it is never sent.
+/// Rejects a payload that exceeds the highest configurable limit, so that the client does not send an event that no
+/// node would accept.
 pub fn fits(payload_bytes: usize) -> Result<(), String> {
     let (most, usual) = (limits::PAYLOAD_BYTES_HARD_MAX, limits::PAYLOAD_BYTES_DEFAULT);
     if payload_bytes <= most {

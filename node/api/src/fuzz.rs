@@ -250,9 +250,14 @@ fn every_tenant_that_a_service_would_decode_is_found() {
             if let Ok(decoded) = DynamicMessage::decode(binding.input(), request)
                 && !has_misframed_map(&binding.input(), request)
             {
-                let found = found.as_ref().expect("a request that decodes is accepted");
+                let found = found
+                    .as_ref()
+                    .expect("the tenant scan must accept every request that decodes");
                 for tenant in decoded_tenants(&decoded) {
-                    assert!(found.contains(&tenant), "{tenant:?} is not in {found:?}");
+                    assert!(
+                        found.contains(&tenant),
+                        "the tenant scan found {found:?}, but missed {tenant:?}"
+                    );
                 }
             }
         });

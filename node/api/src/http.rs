@@ -52,7 +52,7 @@ pub enum Found<'a> {
 static BINDINGS: LazyLock<Vec<Binding>> = LazyLock::new(|| {
     let pool = pool();
     let option = pool.get_extension_by_name("google.api.http");
-    let option = option.expect("annotations.proto is part of the contract");
+    let option = option.expect("the descriptor set includes annotations.proto");
     let methods = pool
         .services()
         .flat_map(|service| service.methods().collect::<Vec<_>>());
@@ -165,7 +165,7 @@ impl Binding {
         for (name, text) in fields {
             let place = place(&mut all, name)?;
             // A field from the path or a header may also be in the body or the query. If both values are equal, keep
-            // only one.
+            // only one copy of the value.
             if *place != text {
                 add(place, text);
             }

@@ -18,10 +18,11 @@ use crate::{failure, v1};
 pub mod read;
 
 static CONTRACT: LazyLock<Contract> = LazyLock::new(|| {
-    let pool = DescriptorPool::decode(crate::FILE_DESCRIPTOR_SET).expect("the build has written it");
+    let pool =
+        DescriptorPool::decode(crate::FILE_DESCRIPTOR_SET).expect("build.rs writes a valid descriptor set");
     let option = pool.get_extension_by_name("pushrail.v1.json");
     Contract {
-        option: option.expect("json.proto is part of it"),
+        option: option.expect("the descriptor set includes json.proto"),
         pool,
     }
 });
@@ -44,7 +45,7 @@ pub fn descriptor(name: &str) -> Option<MessageDescriptor> {
 /// Converts an API message to JSON.
 pub fn of<M: Message + Name>(message: &M) -> Json {
     let descriptor = CONTRACT.pool.get_message_by_name(&M::full_name());
-    let descriptor = descriptor.expect("every message is in the contract");
+    let descriptor = descriptor.expect("the descriptor set includes every API message");
     match DynamicMessage::decode(descriptor, message.encode_to_vec().as_slice()) {
         Ok(message) => of_message(&message),
         Err(_) => Json::Null,

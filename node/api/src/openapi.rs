@@ -52,7 +52,8 @@ fn document() -> Json {
         },
         "servers": [{ "url": "/" }],
         "paths": paths,
-        // The empty entry makes the API key optional, because a node can be configured not to require a key.
+        // The empty object in `security` makes the API key optional, because a node can be configured not to require a
+        // key.
         "security": [{}, { "api_key": [] }],
         "components": {
             "schemas": schemas.all(),

@@ -97,8 +97,8 @@ impl EventKey {
         seal(recipients, self, plain)
     }
 
-    /// Encrypts or decrypts a file key by XORing it with a pad derived from the event's key and `salt`. No integrity
-    /// check is needed here, because age verifies the result with the MAC in the file's header.
+    /// Encrypts or decrypts a file key by XORing it with a keystream derived from the event's key and `salt`. No
+    /// integrity check is needed here, because age verifies the result with the MAC in the file's header.
     fn mask(&self, salt: &[u8], key: &[u8; FILE_KEY_BYTES]) -> [u8; FILE_KEY_BYTES] {
         let pad = hkdf(salt, STANZA.as_bytes(), &self.0);
         std::array::from_fn(|at| key[at] ^ pad[at])

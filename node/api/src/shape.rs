@@ -10,7 +10,7 @@ use pushrail_model::limits::{PUBLISH_BATCH_EVENTS_MAX, TEXTS_MAX};
 /// checks after decoding.
 pub const ENTRIES_MAX: usize = 1000;
 /// The maximum number of fields in a protobuf request, including nested fields. A full batch of events with all
-/// attributes has 57,000.
+/// attributes has 57,000 fields.
 pub const FIELDS_MAX: usize = 100_000;
 
 /// The error for a request that has too many fields or list entries.
@@ -104,7 +104,7 @@ fn too_many_entries(field: &str) -> TooMany {
     let limit = match field {
         "attributes" | "labels" => format!("; at most {TEXTS_MAX} are allowed"),
         "events" => format!("; at most {PUBLISH_BATCH_EVENTS_MAX} are allowed"),
-        _ => ", which exceeds the limit for all lists".to_owned(),
+        _ => "; no single list or map may have that many".to_owned(),
     };
     TooMany {
         field: field.to_owned(),

@@ -11,7 +11,7 @@ use crate::free_text::FreeText;
 use crate::{input, times};
 
 // The headings that group the flags in `--help`. Each flag sets its own heading, because clap's `next_help_heading`
-// would also apply to the flags that a command declares after these.
+// would also apply to the flags that a command declares after the connection and output flags.
 const CONNECTION: &str = "Connection options";
 const OUTPUT: &str = "Output options";
 

@@ -1,5 +1,5 @@
-//! Counts the deliveries that a replay would send, and prints one histogram per delivery state. The time axis is when
-//! the events were accepted or, for dead letters, when the deliveries became dead letters.
+//! Counts the deliveries that a replay would send, and prints one histogram per delivery state. The time axis shows
+//! when the events were accepted. In a count of dead letters, it shows when the deliveries failed.
 
 use std::time::Duration;
 

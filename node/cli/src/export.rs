@@ -152,8 +152,8 @@ pub(crate) async fn run<R: Exported>(
         position.page_token.clone_from(&page.next_page_token);
         target.save(&position)?;
         asked.page_token = page.next_page_token;
-        // The next request may go to a node that is further behind, so require a state at least as recent as the one
-        // that this page came from.
+        // The next request may go to a node whose state is older. Require a state that is at least as recent as the
+        // state that produced this page.
         asked.consistency = Some(Consistency {
             level: Some(consistency::Level::AtLeast(page.applied)),
         });

@@ -24,7 +24,7 @@ pub(crate) fn print(line: &str) -> Result<Reader, CliError> {
     stdout::write(format!("{line}\n").as_bytes())
 }
 
-/// Runs the work until it finishes or the process receives SIGINT or SIGTERM.
+/// Runs the command's future until it finishes or the process receives SIGINT or SIGTERM.
 pub(crate) async fn until_asked_to_end(
     work: impl Future<Output = Result<(), CliError>>,
 ) -> Result<(), CliError> {

@@ -1,8 +1,8 @@
 //! `pushrail listen`: prints a tenant's events as they arrive and forwards them to a local program. It changes nothing
 //! on the cluster.
 //!
-//! Invariant: the position advances past an event only after that event has been handled, so a run that resumes from
-//! the position misses no event.
+//! Invariant: the position in the event stream advances past an event only after that event has been handled, so a run
+//! that resumes from the position misses no event.
 
 use std::path::PathBuf;
 use std::time::SystemTime;
@@ -203,8 +203,8 @@ impl Listener<'_> {
             }
         }
         self.request.page_token = answer.next_page_token;
-        // The next request may go to a node that is further behind, so require a state at least as recent as the one
-        // that this response came from.
+        // The next request may go to a node whose state is older. Require a state that is at least as recent as the
+        // state that produced this response.
         self.request.consistency = Some(Consistency {
             level: Some(consistency::Level::AtLeast(answer.applied)),
         });

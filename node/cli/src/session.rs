@@ -130,7 +130,7 @@ impl Session {
         }
     }
 
-    /// Writes bytes to stdout. Only on a terminal are control characters escaped.
+    /// Writes bytes to stdout. Control characters are escaped only if stdout is a terminal.
     pub fn write(&self, bytes: &[u8]) -> Result<(), CliError> {
         write(bytes).map_err(|error| self.with_pending(error))
     }

@@ -43,8 +43,8 @@ pub(crate) fn quoted(payload: &str) -> String {
     }
 }
 
-/// Replaces control characters with `\uXXXX`. This is JSON's escape syntax, so JSON output stays valid and keeps its
-/// value.
+/// Replaces control characters with `\uXXXX`. This is JSON's escape syntax, so JSON output stays valid and parses to
+/// the same value.
 fn escaped(bytes: &[u8]) -> String {
     let mut safe = String::with_capacity(bytes.len());
     for character in String::from_utf8_lossy(bytes).replace("\r\n", "\n").chars() {

@@ -52,7 +52,7 @@ impl Times {
         shown.strftime(form).to_string()
     }
 
-    /// Prints a time for a narrow table: without its offset.
+    /// Formats a time without its UTC offset, for a narrow table.
     pub(crate) fn brief(&self, moment: Option<prost_types::Timestamp>) -> String {
         let full = self.moment(moment);
         full.rsplit_once(' ')

@@ -27,7 +27,7 @@ pub struct Session {
 pub enum Visitor<'a> {
     /// A visitor who is signing in or out.
     Unknown,
-    /// A visitor with a session, or without one on a node that requires no keys.
+    /// A visitor who may use the console. The session is `None` if the node does not require API keys.
     Admitted(Option<&'a Session>),
 }
 

@@ -80,8 +80,8 @@ impl Child {
                 Err(ScriptError::Unavailable("the script process was killed".into()))
             }
             Ok(_) => Err(Failure::new("the script crashed the JavaScript engine").into()),
-            // A timeout is not blamed on the script. If a script had run too long, the child's watchdog would have
-            // replied with an error.
+            // Report a missing reply as a problem of the node, not of the script. If a script had run too long, the
+            // child's watchdog would have replied with an error.
             Err(_) => Err(ScriptError::Unavailable(
                 "the script process did not respond".into(),
             )),

@@ -88,8 +88,8 @@ async fn dispatch(program: PathBuf, mut calls: mpsc::UnboundedReceiver<Queue>) {
     loop {
         if turns.is_empty() {
             let Some(call) = calls.recv().await else { return };
-            // Do not wait for more calls to fill the batch. The wait would delay publishers by more than a larger batch
-            // saves.
+            // Do not wait for more calls to fill the batch. Waiting would cost publishers more time than a larger batch
+            // would save.
             turns.push_back(call);
         }
         while let Ok(mut call) = calls.try_recv() {
@@ -98,8 +98,8 @@ async fn dispatch(program: PathBuf, mut calls: mpsc::UnboundedReceiver<Queue>) {
                 None => turns.push_back(call),
             }
         }
-        // Order: a tenant that has just had its turn moves to the back only now, after new calls have been queued.
-        // Tenants that arrived during its turn therefore run first.
+        // Order: the tenant whose batch has just run moves to the back of the queue only after new calls have been
+        // queued. Tenants whose calls arrived during that batch therefore run before this tenant's next batch.
         let mut queue = turns.pop_front().expect("a call has arrived");
         if std::mem::take(&mut queue.had_turn) {
             turns.push_back(queue);

@@ -22,7 +22,7 @@ pub(crate) const STACK_BYTES_MAX: usize = MIB;
 /// The maximum number of tenants whose runtimes a child process keeps. Rebuilding an evicted runtime takes only
 /// milliseconds.
 pub(crate) const RUNTIMES_MAX: usize = 256;
-/// A runtime that uses more memory than this between batches is dropped, so that idle tenants stay small.
+/// A runtime that uses more memory than this between batches is dropped, so that idle tenants use little memory.
 pub(crate) const IDLE_BYTES_MAX: i64 = 2 << 20;
 /// A runtime is dropped when its cached scripts exceed this total size. Otherwise old versions of scripts, which never
 /// run again, would accumulate.
@@ -30,8 +30,8 @@ pub(crate) const CACHED_SOURCE_BYTES_MAX: usize = 256 * KIB;
 /// The memory limit that the kernel enforces on a child process, in case the JavaScript engine's own limit fails.
 pub(crate) const PROCESS_BYTES_MAX: u64 = 2 << 30;
 
-/// The maximum number of script runs in one batch. With this many, the cost of the round trip to the child process is
-/// negligible.
+/// The maximum number of script runs in one batch. At this batch size, the cost of the round trip to the child process
+/// is negligible.
 pub(crate) const BATCH_RUNS_MAX: usize = 128;
 /// Nothing more is added to a request or a reply once it reaches this size. Requests are kept small because the child
 /// may process only a part of a request, and the rest must be sent again.

@@ -146,8 +146,9 @@ pub(crate) struct Run {
     pub target: Target,
 }
 
-/// The child's reply to a request. It has the results of the first one or more runs, and the node sends the remaining
-/// runs again. A new child also sends an empty reply, to signal that it has confined itself.
+/// The child's reply to a request. It has the results of the runs that the child completed, in order, and at least one
+/// result. The node sends any remaining runs again. A new child also sends an empty reply, to signal that it has
+/// confined itself.
 #[derive(Message)]
 pub(crate) struct Reply {
     #[prost(message, repeated, tag = "1")]

@@ -43,8 +43,8 @@ pub(crate) fn classify(kind: ScriptKind, source: &str) -> Result<Form<'_>, Failu
         let Err(error) = parse(&ctx, "throw 0;", source, "") else {
             return Ok(Form::Program);
         };
-        // The script is neither a valid expression nor a valid program. Report the error that occurs later in the
-        // source, because the author probably intended that form.
+        // The script is neither a valid expression nor a valid program. Of the two syntax errors, report the one that
+        // occurs later in the source. The form that parsed further is probably what the author intended.
         let further = expression_error.filter(|other| position(other, source) > position(&error, source));
         Err(describe(&further.unwrap_or(error), source))
     })
@@ -60,7 +60,7 @@ fn find_expression<'a, 'js>(ctx: &Ctx<'js>, source: &'a str) -> Result<&'a str, 
     // If the whole source is not an expression, try cutting it at each semicolon that may be the trailing one. Each cut
     // must be parsed, because a semicolon may be inside a string or a comment.
     let splits = source.match_indices(';').map(|(index, _)| source.split_at(index));
-    // Check the time limit before each semicolon. Each one costs a pass over the source, during which the engine does
+    // Check the time limit before trying each semicolon. Each try parses the source again, during which the engine does
     // not check the limit.
     let splits = splits.take_while(|_| !watchdog::is_expired());
     let mut candidates = splits.filter(|(_, rest)| skip_filler(rest).is_empty());

@@ -60,7 +60,7 @@ pub(crate) fn watch(report: impl FnOnce(Failure)) -> ! {
     }
 }
 
-/// Returns the CPU time that this process had used at most [`PRECISION`] ago.
+/// Returns the CPU time that this process has used. The value is cached, and is at most [`PRECISION`] old.
 pub(crate) fn cpu_time() -> Duration {
     thread_local!(static LAST: Cell<Option<(Instant, Duration)>> = const { Cell::new(None) });
     let now = Instant::now();

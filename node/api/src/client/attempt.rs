@@ -110,8 +110,8 @@ impl Client {
 }
 
 /// Returns the timeout of one try, given the time `left` until the deadline. If more nodes remain to be tried, the try
-/// gets three fifths of that time. With the default deadline of 10 s, this is enough for a node that waits 5 s for a
-/// majority.
+/// gets three fifths of that time. With the default deadline of 10 s, the first try gets 6 s, which is enough for a
+/// node that waits 5 s for a majority.
 fn share(left: Duration, nodes_after: usize) -> Duration {
     if nodes_after == 0 { left } else { left * 3 / 5 }
 }
@@ -182,7 +182,8 @@ impl FailedTries {
     }
 
     /// Returns the error for the whole call. An error from a node is preferred over a later timeout, because it is more
-    /// informative. The error still reports that a write may have been accepted if any try could have delivered it.
+    /// informative. The error still reports that a write may have been accepted if any try could have delivered the
+    /// write to a node.
     fn over(mut self) -> ClientError {
         let accepted = match (self.repeat, self.perhaps) {
             (Repeat::Read, _) => None,

@@ -15,9 +15,9 @@ use crate::v1::{PublishResult, publish_result};
 pub(super) enum Repeat {
     /// The call changes nothing, so it is always safe to repeat.
     Read,
-    /// A write that takes effect once, even if repeated.
+    /// A write that takes effect only once, even if it is repeated.
     Harmless,
-    /// A write that could take effect twice.
+    /// A write that could take effect twice if it is repeated.
     Harmful,
 }
 
@@ -83,8 +83,8 @@ pub(super) fn accepted(status: &Status) -> Accepted {
         Outcome::Lost(_) => Accepted::Unknown,
         Outcome::Answered => match failure::accepted(status) {
             Some(accepted) => accepted,
-            // An error with a Pushrail reason comes from a node and not from a proxy. If its code is final, the node
-            // has rejected the write.
+            // An error with a Pushrail reason comes from a node and not from a proxy. If its gRPC code is not
+            // retryable, the node has rejected the write.
             None if failure::reason(status).is_some() && !open(status.code()) => Accepted::No,
             None => Accepted::Unknown,
         },

@@ -73,8 +73,8 @@ async fn show(session: &Session, mut request: ListAttemptsRequest) -> Result<(),
         }
         request.page_token = answer.next_page_token;
         request.wait = Some(times::duration(follow::WAIT));
-        // The next request may go to a node that is further behind, so require a state at least as recent as the one
-        // that this response came from.
+        // The next request may go to a node whose state is older. Require a state that is at least as recent as the
+        // state that produced this response.
         request.consistency = Some(Consistency {
             level: Some(consistency::Level::AtLeast(answer.applied)),
         });

@@ -13,7 +13,7 @@ use crate::bench::tenants::Tenants;
 use crate::error::CliError;
 use crate::session::Trying as _;
 
-/// The smallest payload that has room for the fixed fields.
+/// The minimum payload size, which leaves room for the JSON fields that every generated event has.
 pub(super) const PAYLOAD_BYTES_MIN: usize = 128;
 /// The size of the generated text from which payloads are cut at random offsets. It is large so that consecutive
 /// payloads rarely overlap, which would make them compress unrealistically well.
@@ -122,7 +122,7 @@ impl<'a> Load<'a> {
     fn event(&self) -> v1::NewEvent {
         let number = self.made.replace(self.made.get() + 1);
         let webhooks = &self.tenants.webhooks;
-        // With many tenants, the first events go to each webhook once, and later events go to random webhooks. With one
+        // With many tenants, each webhook first gets one event, and later events go to random webhooks. With one
         // tenant, events go to the webhooks in turn.
         let webhook = match self.options.many_tenants && number >= webhooks.len() {
             true => &webhooks[rand::random_range(0..webhooks.len())],

@@ -79,15 +79,16 @@ impl Run<'_> {
             published_per_second: rate(published),
             delivered_per_second: rate(delivered),
             acknowledged_ms: Percentiles::of(load.take_latencies()),
-            // Report the latency to the receiver only in the `latency` mode. Under full load, it would only reflect the
-            // length of the backlog.
+            // Report the latency to the receiver only in the `latency` mode. Under full load, that latency would only
+            // reflect the length of the backlog.
             received_ms: Percentiles::of(self.receiver.latencies(arrived)).filter(|_| mode == Mode::Latency),
             cpu_ms_per_event: cpu.map(|cpu| per_event(cpu.nodes + cpu.benchmark)),
             node_cpu_ms_per_event: cpu.map(|cpu| per_event(cpu.nodes)),
             node_memory_bytes: self.nodes.and_then(Nodes::peak_memory_bytes),
         };
         if self.nodes.is_none() {
-            // The cluster is reused, so deliver this mode's backlog now. Otherwise it would slow down the next mode.
+            // The next benchmark mode uses the same cluster. Deliver this mode's backlog now, so that the backlog does
+            // not slow down the next mode.
             self.drain().await?;
         }
         Ok(measured)

@@ -196,7 +196,8 @@ fn spawn(
             &member.http,
         ])
         .args(settings.iter().flat_map(|setting| ["--set", setting]))
-        // These nodes must not inherit the settings of a real node on this machine.
+        // Clear the environment, so that the benchmark's nodes do not inherit the settings of a real node on this
+        // machine.
         .env_clear()
         .envs(std::env::vars_os().filter(|(name, _)| !name.as_encoded_bytes().starts_with(b"PUSHRAIL_")))
         .stdin(Stdio::null())

@@ -51,7 +51,8 @@ pub(super) enum Behavior {
 impl Behavior {
     const ALL: [Self; 4] = [Self::Instant, Self::Slow, Self::Failing, Self::Hanging];
 
-    /// Returns the behavior of one of many tenants. Of 100 tenants, 94 are slow, 5 fail and 1 hangs.
+    /// Returns the behavior of a tenant's webhook with `--many-tenants`. Of 100 webhooks, 94 are slow, 5 fail and 1
+    /// hangs.
     pub(super) fn of_tenant(number: u32) -> Self {
         match (number % 100, number % 20) {
             (3, _) => Self::Hanging,
@@ -150,7 +151,7 @@ impl Receiver {
                 (arrived, since) = (self.arrived(), Instant::now());
             } else if since.elapsed() > SILENCE_MAX {
                 let wrong = format!(
-                    "{arrived} of {all} arrived at {}, then none for {SILENCE_MAX:?}",
+                    "{arrived} of {all} arrived at {}, and no further event arrived for {SILENCE_MAX:?}",
                     self.address
                 );
                 return Err(CliError::failed("receive the events", wrong)

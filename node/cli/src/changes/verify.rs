@@ -110,7 +110,7 @@ fn follow(chain: &mut Chain, line: &Line, text: &[u8]) -> Result<(), String> {
         ));
     }
     if line.number == 0 {
-        return Err("has a hash but no number".to_owned());
+        return Err("has a hash but no sequence number".to_owned());
     }
     let next = chain.last + 1;
     match chain.last {

@@ -14,8 +14,8 @@ use crate::times;
 
 /// How often the result is polled.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
-/// If the polled node still does not know the comparison after this long, it must have restarted, so the command stops
-/// waiting.
+/// The command stops waiting if the polled node still has no record of the state comparison after this long. The node
+/// has then probably restarted.
 const UNKNOWN_MAX: Duration = Duration::from_secs(15);
 const TRIED: &str = "verify the nodes' states";
 
@@ -68,7 +68,7 @@ pub(super) async fn run(session: &Session, args: Verify) -> Result<(), CliError>
             Exit::Failed,
         ),
         VerificationOutcome::Incomplete | VerificationOutcome::Running | VerificationOutcome::Unspecified => {
-            ("some nodes did not report a digest", Exit::Partly)
+            ("some nodes did not report a digest of their state", Exit::Partly)
         }
     };
     Err(CliError::failed(TRIED, wrong)

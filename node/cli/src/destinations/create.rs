@@ -83,7 +83,7 @@ pub(super) fn set(settings: &mut Map<String, Value>, kind: &str, name: &str, val
     };
     let mut members = match settings.remove(object) {
         Some(Value::Object(members)) => members,
-        // The setting holds its object as a string of JSON, so parse the string.
+        // The setting's current value is a string, so parse it as a JSON object.
         Some(Value::String(text)) => pushrail_model::json::parse_object(&text).unwrap_or_default(),
         None | Some(_) => registry::default_members(kind, object),
     };

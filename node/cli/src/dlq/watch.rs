@@ -17,7 +17,8 @@ use crate::session::{Session, Trying as _};
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// If a job makes no progress for this many polls, the command checks whether the job or its destination is paused.
 const LOOKS_STILL: u32 = 4;
-/// The number of consecutive polls that may fail. This many polls take longer than a leader election.
+/// The number of consecutive polls that may fail. The limit is high enough for the command to keep polling during a
+/// leader election.
 const LOOKS_FAILED_MAX: u32 = 20;
 
 /// Waits for a job to finish. Errors explain how to check the job later.
@@ -30,7 +31,8 @@ pub(super) async fn watch(
         tenant: job.tenant.clone(),
         job: job.job.clone(),
     }));
-    // Read with the token from the job's start, because a node that is behind would report the job as not found.
+    // Read with the consistency token that was returned when the job started. Otherwise a node with an older state
+    // would report the job as not found.
     let level = consistency::Level::AtLeast(token.to_owned());
     let consistency = Consistency { level: Some(level) };
     let request = GetDeadLetterJobRequest {

@@ -17,8 +17,8 @@ use crate::format::disk_bytes;
 use crate::session::Trying as _;
 use crate::times;
 
-/// A node that is more than this many log entries behind causes a warning. Even at full load, fewer entries than this
-/// are in flight.
+/// `pushrail doctor` warns if a node is more than this many log entries behind. Even at full load, fewer entries than
+/// this are in flight.
 const LAG_ENTRIES_MAX: u64 = 5000;
 /// A delivery that is overdue for longer than this indicates a backlog.
 const DUE_AGE_MAX: Duration = Duration::from_secs(300);
@@ -221,7 +221,7 @@ fn verification(report: &mut Report, latest: &GetVerificationResponse) {
                 "the state of node {} differed from the majority at index {}",
                 member.node, latest.index
             ),
-            "move its data directory aside, start it on an empty one, and run `pushrail cluster verify`",
+            "move its data directory aside, start the node on an empty one, and run `pushrail cluster verify`",
         );
     }
     if latest.outcome() == VerificationOutcome::NoMajority {

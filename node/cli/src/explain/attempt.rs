@@ -50,7 +50,8 @@ pub(super) fn one_attempt(text: &mut String, tenant: &str, attempt: &Attempt, ti
     }
     lines.extend(attempt.refusals.iter().map(|one| refusal(one, &attempt.delivery)));
     if let Some(failure) = &attempt.failure {
-        // Omit the detail if it contains the response's status code, because the status is already printed above.
+        // Omit the failure's detail message if it contains the response's status code, because the status is already
+        // printed above.
         let said = attempt
             .status
             .is_some_and(|status| attempt.detail.contains(&status.to_string()));
@@ -79,8 +80,8 @@ pub(super) fn one_attempt(text: &mut String, tenant: &str, attempt: &Attempt, ti
         .as_ref()
         .and_then(|verdict| verdict.verdict.as_ref())
     {
-        // Print the retry only if it was really scheduled, which `next_due` shows. If the delay would have passed the
-        // retry window, the delivery became a dead letter despite the retry verdict.
+        // Print the retry only if it was really scheduled, which `next_due` shows. A failure can be retryable and still
+        // produce a dead letter, if the retry would have been due after the end of the retry window.
         if attempt.next_due.is_some() {
             let after = times::length_of(retry.after)
                 .map(times::length)

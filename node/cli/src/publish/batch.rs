@@ -16,7 +16,7 @@ use crate::error::CliError;
 use crate::session::Session;
 use crate::{format, json as to_json};
 
-/// The maximum number of events and bytes per call. Both are below a node's limits.
+/// The maximum number of events and bytes per call. Neither exceeds a node's limit.
 const BATCH_EVENTS_MAX: usize = 500;
 const BATCH_BYTES_MAX: usize = 3 * 1024 * 1024;
 

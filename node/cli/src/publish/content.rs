@@ -1,5 +1,5 @@
-//! Checks that a payload with a JSON content type is valid JSON. Nodes accept any bytes, so the mistake would otherwise
-//! appear only later, at the receiver.
+//! Checks that a payload with a JSON content type is valid JSON. Nodes accept any bytes, so without this check, invalid
+//! JSON would be noticed only by the receiver.
 
 use pushrail_api::v1::NewEvent;
 use serde::de::IgnoredAny;

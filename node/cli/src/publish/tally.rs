@@ -18,7 +18,8 @@ pub(super) struct Refused {
     pub(super) why: Refusal,
     /// The advice to print with the error.
     help: Option<Help>,
-    /// The command's exit code if no event is accepted and all errors have this code.
+    /// The exit code for this error. The command exits with it if no event was accepted and all errors have the same
+    /// code.
     exit: Exit,
 }
 

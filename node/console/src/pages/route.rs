@@ -88,8 +88,9 @@ async fn answer(visit: &Visit, form: Form, route: &Route) -> Outcome {
         values.set("filter", &route.filter);
         values.set("version", route.version);
     }
-    let filter = Field::new("filter", "Filter", Control::Lines)
-        .hint("A JavaScript condition, such as `data.total > 100`. An event is sent only if it is true.");
+    let filter = Field::new("filter", "Filter", Control::Lines).hint(
+        "A JavaScript condition, such as `data.total > 100`. An event is sent only if the condition is true.",
+    );
     let mut form = form
         .section("", vec![pattern().required(), filter])
         .hidden("version", values.get("version"));

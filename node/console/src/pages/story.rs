@@ -232,7 +232,10 @@ fn next(explained: &ExplainedDelivery) -> Option<Stop> {
             }
         }
         Step::Waiting(first) => {
-            let line = format!("Event {} has the same ordering key and comes first.", first.event);
+            let line = format!(
+                "Event {} has the same ordering key and must be delivered first.",
+                first.event
+            );
             Stop::new(None, says(Shape::Waiting, "waiting for an earlier event"), line).ahead()
         }
         Step::Held(held) => Stop::new(

@@ -95,8 +95,8 @@ impl Form {
                 .unwrap_or_default();
             wrong.extend(own.map(|_| field.label.clone()));
         }
-        // Check whether every invalid field is on the form. If so, the API's error message is not shown, because it may
-        // name a secret header.
+        // Check whether every invalid field is on the form. If so, each error is shown next to its field. The API's
+        // overall error message is then omitted, because it may name a secret header.
         let fields = || self.sections.iter().flat_map(|section| &section.fields);
         let are_all_shown = violations
             .iter()

@@ -52,7 +52,7 @@ impl BackupDir {
         Ok((dir, manifest))
     }
 
-    /// Opens and locks a directory for a new backup of `cluster`. The directory must not exist, be empty, or contain an
+    /// Opens and locks a directory for a new backup of `cluster`. The directory must be new, be empty, or contain an
     /// earlier backup of the same cluster.
     pub(crate) fn create(root: &Path, cluster: &str) -> Result<Self, BackupError> {
         let refused = |holds: String| {

@@ -69,8 +69,8 @@ fn stopped_node(report: &mut Report, node: &StoppedNode) {
     }
     match node.check_log() {
         Ok((term, index)) => {
-            // Report the later of the two positions, because the state is ahead of the log after the node has installed
-            // a snapshot.
+            // Report the later of the state's position and the log's last position, because the state is ahead of the
+            // log after the node has installed a snapshot.
             let (term, index) = applied.max((term, index.0));
             report.fact("log_term", term);
             report.fact("log_index", index);
@@ -109,14 +109,14 @@ fn unusable(report: &mut Report, error: &StartError) {
     let remedy = match error {
         StartError::Damaged { .. } => {
             "move this directory aside and start the node on an empty one; it will copy the data from the other \
-             nodes. If they are lost, run `pushrail cluster restore` on a backup, or with --without-log on this \
+             nodes. If those nodes are lost, run `pushrail cluster restore` on a backup, or with --without-log on this \
              directory if only its log is damaged"
         }
         StartError::Refused { .. } => {
             "set --data-dir to a backup or a stopped node's directory; to check a running node, use --server"
         }
         StartError::Removed { .. } => "delete this directory",
-        StartError::Version { .. } => "use the version of pushrail that wrote it",
+        StartError::Version { .. } => "use the version of pushrail that wrote this data",
         StartError::Directory { .. }
         | StartError::State(_)
         | StartError::Log(_)

@@ -165,8 +165,8 @@ impl RestoreArgs {
     }
 
     fn failed(&self, error: StartError) -> CliError {
-        // Replace the error's usual advice, which is to recover from the other nodes. During a restore, those nodes are
-        // lost.
+        // Replace the error's usual advice, which is to recover from the other nodes. That advice does not apply,
+        // because a restore is needed only if the other nodes are lost.
         let wrong = chain(&error).replace(
             RECOVERY,
             "restore from another node or a backup, or use --without-log if only the log is damaged",
