@@ -43,7 +43,8 @@ fn wish(args: &[String]) -> Option<Wish> {
         [] => Some(Wish::Show(After::Clean)),
         ["--keep"] => Some(Wish::Show(After::Keep)),
         ["--help" | "-h"] => Some(Wish::Help),
-        // Users can run this command, and `--keep` runs it to start the receivers that outlive the demo.
+        // Users can run the `receive` command themselves. `--keep` also runs it, to start the receivers that outlive
+        // the demo.
         ["receive", port] => port.parse().ok().filter(|port| *port > 0).map(Wish::Receive),
         _ => None,
     }

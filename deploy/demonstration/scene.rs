@@ -26,7 +26,7 @@ struct Part {
     pattern: &'static str,
     host: Host,
     behaviour: Behaviour,
-    /// The description of the behaviour that the demo prints.
+    /// A description of the endpoint's behaviour, which the demo prints.
     manner: &'static str,
 }
 

@@ -337,7 +337,7 @@ fn is_level(member: &v1::Member) -> bool {
     near && !member.joining && !member.removing && member.shards_owned > 0
 }
 
-/// Checks that a node has applied at least the state that the token `state` identifies.
+/// Checks that a node has applied at least the state that the consistency token `state` identifies.
 async fn has_applied(client: &Client, state: &str) -> Result<(), ClientError> {
     let request = v1::ListTenantsRequest {
         consistency: Some(v1::Consistency {

@@ -1,6 +1,6 @@
 //! Creates and restores a backup with the command line, as an operator would. The restored node has the same
-//! configuration as the live nodes, so it could reach the receivers. If it does, they record its requests under the
-//! node ID [`RESTORED_NODE`].
+//! configuration as the live nodes, so it could reach the receivers. If it contacts a receiver, the requests are
+//! recorded under the node ID [`RESTORED_NODE`].
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -32,8 +32,8 @@ const STOPS_WITHIN: Duration = Duration::from_secs(40);
 /// The reason that no more faults can be injected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Broken {
-    /// The cluster did not finish an operation in time. The checks at the end of the run decide whether a promise was
-    /// broken.
+    /// The cluster did not finish an operation in time. The checks at the end of the run decide whether the delay broke
+    /// one of Pushrail's promises.
     Late(String),
     /// The test machine failed, which says nothing about the cluster.
     Machine(String),
@@ -48,8 +48,8 @@ pub trait Fault: Send + Sync {
     /// Returns a one-line description.
     fn about(&self) -> &'static str;
 
-    /// Whether no other fault may be active at the same time as this one. That is the case if this fault needs a
-    /// working majority, or if Pushrail's guarantees do not cover a second fault on top of it.
+    /// Whether this fault must be the only active fault. That is the case if it needs a working majority, or if
+    /// Pushrail's guarantees do not cover a second fault on top of it.
     fn is_alone(&self) -> bool {
         false
     }

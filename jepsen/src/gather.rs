@@ -14,13 +14,13 @@ use crate::plan::TENANTS;
 use crate::progress::{Look, Unmet, while_it_moves};
 use crate::world::World;
 
-/// The extra time allowed for clearing the backlog, as a multiple of the run's length.
+/// The extra time that the cluster gets to deliver its backlog after the last fault, as a multiple of the run's length.
 const TIMES_LONGER: u32 = 2;
 /// The maximum number of times that the nodes' data is read. The read is repeated if the receivers got requests during
 /// it, or if the nodes returned different data.
 const READINGS: u32 = 3;
-/// Progress lines report a lack of progress once it has lasted this long. The value is longer than any retry delay, so
-/// normal waits are not reported.
+/// The progress output mentions that the cluster is making no progress only after this long. The value is longer than
+/// any retry delay, so normal waits are not reported.
 const SAID_AFTER: Duration = Duration::from_secs(10);
 /// The page size for list requests.
 const PAGE: u32 = 1_000;
@@ -44,7 +44,7 @@ async fn settle(world: &World, time: Duration, rest: &mut Rest) -> Result<(), Un
         world.begins("waiting for all nodes to catch up");
         let level = world.cluster.is_level().await;
         level.map_err(|unmet| match unmet {
-            // An unfinished membership change may leave an extra node, which is not a violation.
+            // An unfinished membership change may leave an extra node that never catches up, which breaks no promise.
             Unmet::Still(why) if rest.broke_off.is_some() && !world.has_failed() => Unmet::Unknown(why),
             unmet @ (Unmet::Still(_) | Unmet::Unknown(_)) => unmet,
         })?;
@@ -175,7 +175,8 @@ async fn read(world: &World) -> Result<(Vec<Record>, Vec<Replica>), String> {
 struct Reading<'a> {
     client: Client,
     state: &'a str,
-    /// The records to write to the history. They are collected from only one node, and this is `None` for the others.
+    /// The deliveries and attempts to write to the history. Only one node's records are written, so this field is
+    /// `None` for the other nodes.
     records: Option<Vec<Record>>,
     rows: u64,
     hash: Xxh3Default,

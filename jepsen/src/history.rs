@@ -437,9 +437,9 @@ pub struct Attempt {
     pub destination: String,
     /// The event's ID.
     pub event: String,
-    /// The delivery's run, which increases with each replay.
+    /// The number of the delivery's run (its series of attempts). Each replay starts a new run.
     pub run: u32,
-    /// The attempt's number within that run.
+    /// The attempt's number within the delivery's run.
     pub number: u32,
     /// The node that made the attempt.
     pub node: u64,

@@ -12,8 +12,8 @@ pub const IN_FLIGHT: Micros = 500_000;
 /// After a suspended process is resumed, the time that it may take to finish the requests that it began before the
 /// suspension.
 const WAKES: Micros = 1_000_000;
-/// How long after a process ends a receiver may still read a request from it. A restarted node needs longer than this
-/// to send anything, so such a request cannot come from the next process.
+/// How long after a node's process ends a receiver may still read a request from that process. A restarted node needs
+/// longer than this to send anything, so a request within this time cannot come from the new process.
 const READ_WITHIN: Micros = 1_000_000;
 /// The minimum number of events for a meaningful run.
 const EVENTS_MIN: usize = 10;
@@ -138,7 +138,8 @@ impl<'a> Evidence<'a> {
         })
     }
 
-    /// Whether the interval contains a fault-free period of at least `RECORDED_WITHIN`.
+    /// Whether the interval contains a fault-free period that is long enough for a node to record an attempt
+    /// (`RECORDED_WITHIN`).
     fn is_calm_between(&self, from: Micros, to: Micros) -> bool {
         let mut calm_since = from;
         for &(began, ended) in &self.faults {

@@ -204,7 +204,7 @@ impl Node {
         demanded.is_some()
     }
 
-    /// Checks whether the process has exited although no fault was waiting for that. If so, records the exit in the
+    /// Checks whether the process has exited even though no fault required it to. If so, records the exit in the
     /// history and returns how the process ended.
     pub fn end_unasked(&mut self) -> Option<End> {
         let (process, began) = self.process.as_mut()?;

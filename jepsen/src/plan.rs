@@ -74,8 +74,8 @@ pub const PLACES: [Place; 5] = [
         habit: Habit::Takes,
         waits: &[1],
     },
-    // The first retry waits 8 s, so it can become due during a partition. A node that is cut off then still knows of
-    // the retry, but must no longer send it.
+    // The first retry waits 8 s, so it can become due during a partition. This tests that a node that is cut off does
+    // not send a retry that it had already scheduled.
     Place {
         destination: "invoices",
         families: &["invoice"],
@@ -96,8 +96,8 @@ pub const PLACES: [Place; 5] = [
     },
 ];
 
-/// Returns the destinations to create for each tenant. A run with two versions gets only webhooks, because the older
-/// version may support nothing else.
+/// Returns the destinations to create for each tenant. A run with two versions of Pushrail gets only webhooks, because
+/// the older version may support no other destination type.
 pub fn places(two_versions: bool) -> Vec<Place> {
     let mut places = PLACES.to_vec();
     places.retain(|place| !two_versions || place.kind() == "webhook");

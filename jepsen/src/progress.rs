@@ -26,8 +26,8 @@ impl Patience {
         still: Duration::from_secs(60),
         most: Duration::from_secs(600),
     };
-    /// The shorter limits that apply after a node has exited unexpectedly. The exit has already broken a promise, so
-    /// waiting longer would only add detail.
+    /// The shorter limits that apply after a node has exited unexpectedly. That exit has already failed the run, so
+    /// waiting longer would not change the verdict.
     pub const FAILED: Self = Self {
         still: Duration::from_secs(10),
         most: Duration::from_secs(20),

@@ -83,7 +83,10 @@ impl Network {
     pub fn address(&self, node: Id) -> SocketAddr {
         let proxies = self.proxies();
         let proxy = proxies.iter().find(|proxy| proxy.node == node);
-        proxy.expect("a node of this network").port.address()
+        proxy
+            .expect("every node of the network has a proxy")
+            .port
+            .address()
     }
 
     /// Registers a node's process ID. Call this after every start.

@@ -35,8 +35,8 @@ const CALM: [Duration; 2] = [Duration::from_millis(500), Duration::from_millis(2
 /// How long to wait for the clients' calls that are still in flight after the last fault. It is longer than any client
 /// keeps retrying. Every call must finish and be recorded, or its events would appear never to have been published.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(300);
-/// How long to wait for the clients' calls in flight if a node has exited unexpectedly. The wait is short because the
-/// exit has already broken a promise.
+/// How long to wait for the clients' calls in flight if a node has exited unexpectedly. The wait is short because that
+/// exit has already failed the run.
 const FAILED_WITHIN: Duration = Duration::from_secs(20);
 
 /// The options of a run.

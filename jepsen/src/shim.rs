@@ -105,8 +105,8 @@ impl Shim {
         let mut cut = PowerCut::default();
         for path in files(data)? {
             let file = fs::metadata(&path)?;
-            // Skip a file that has no unsynced data. Also skip a file with no recorded length, because the node did not
-            // write it.
+            // Skip a file that has no unsynced data. Also skip a file whose length the preloaded library never
+            // recorded, because the node did not write that file.
             let Some(kept) = synced.get(&file.ino()).copied().filter(|kept| *kept < file.len()) else {
                 continue;
             };

@@ -6,8 +6,8 @@ use std::fs;
 use std::net::SocketAddr;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 
-/// The maximum number of scans of `/proc` for one lookup. The kernel's socket table can change while it is read, so a
-/// single scan may miss a connection.
+/// The maximum number of times that `/proc` is scanned to find the process behind one connection. The kernel's socket
+/// table can change while it is read, so a single scan may miss a connection.
 const LOOKS: usize = 20;
 
 /// The inode that the kernel's socket table shows for a socket that was closed or whose process has exited.

@@ -71,8 +71,8 @@ impl World {
         }
     }
 
-    /// Records that a node exited unexpectedly. No more faults are injected after that, because the exit already breaks
-    /// a promise and further faults would only obscure its cause.
+    /// Records that a node exited unexpectedly. No more faults are injected after that, because the exit already fails
+    /// the run and further faults would only obscure its cause.
     pub fn fail(&self) {
         self.failed.store(true, Ordering::Relaxed);
     }

@@ -29,7 +29,8 @@ const FEW: usize = 10_000;
 /// The number of destinations that receive each event. One destination is a webhook. The others accept batches, so that
 /// millions of attempts take only minutes.
 const DESTINATIONS: usize = 20;
-/// The number of event types. Each type has 19 destinations of its own, and all share the webhook: 210 in total.
+/// The number of event types. Each event type has 19 destinations of its own, and all event types share one webhook,
+/// which makes 210 destinations.
 const TYPES: usize = 11;
 /// The number of attempts generated per round, which limits the memory that the publishers and the receiver use.
 const PART: usize = 250_000;

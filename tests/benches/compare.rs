@@ -15,7 +15,7 @@ use std::process::Command;
 use harness::process::pushrail;
 use serde_json::Value;
 
-/// The arguments of each workload, and the results that matter for it.
+/// The `pushrail bench` arguments of each workload, and the results to compare for that workload.
 const WORKLOADS: [(&str, &[&str]); 8] = [
     (
         "deliver --many-tenants",

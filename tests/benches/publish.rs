@@ -72,8 +72,8 @@ async fn main() {
     }
 }
 
-/// Restarts a cluster with this build's binary, but keeps the cluster's older data format. Measuring such a cluster
-/// shows the cost of the rows that a later format adds.
+/// Restarts a cluster with this build's binary, but keeps the cluster's older data format. Comparing it with a cluster
+/// on the newest format shows the cost of the extra rows that the newest format stores.
 async fn upgraded(mut cluster: Cluster) -> Cluster {
     cluster.kill_all();
     for id in cluster.ids() {

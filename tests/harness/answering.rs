@@ -1,4 +1,4 @@
-//! Builds the HTTP response that a path's script has chosen. The test receiver calls this module for each request.
+//! Builds the test receiver's HTTP responses. Each URL path has a script (`Behaviour`) that chooses the response.
 
 use std::time::Duration;
 

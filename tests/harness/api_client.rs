@@ -49,7 +49,7 @@ pub struct Webhook {
 }
 
 impl Webhook {
-    /// Uses forty retries, a quarter of a second apart.
+    /// Creates the settings for a webhook with forty retries, a quarter of a second apart.
     pub fn new(tenant: &str, destination: &str, url: &str) -> Self {
         Self {
             tenant: tenant.to_owned(),
@@ -96,7 +96,7 @@ impl ApiClient {
         self.node
     }
 
-    /// The connection, for other services.
+    /// Returns the gRPC connection, for calling services that have no helper here.
     pub fn channel(&self) -> Channel {
         self.channel.clone()
     }
@@ -364,21 +364,21 @@ pub fn event(tenant: &str, event_type: &str, payload: impl Into<Vec<u8>>) -> v1:
     }
 }
 
-/// The consistency that reads the node's own state.
+/// Returns the consistency level that reads the node's own state.
 pub fn local() -> v1::Consistency {
     v1::Consistency {
         level: Some(v1::consistency::Level::Local(v1::consistency::Local {})),
     }
 }
 
-/// The consistency that reads a state at least as recent as the token.
+/// Returns the consistency level that reads a state at least as recent as the consistency token.
 pub fn at_least(token: &str) -> v1::Consistency {
     v1::Consistency {
         level: Some(v1::consistency::Level::AtLeast(token.to_owned())),
     }
 }
 
-/// The consistency that reads the latest state.
+/// Returns the consistency level that reads the latest state.
 pub fn linearizable() -> v1::Consistency {
     v1::Consistency {
         level: Some(v1::consistency::Level::Linearizable(

@@ -37,7 +37,7 @@ pub struct Audit {
     pub retried: usize,
     /// Dead letters by reason, such as `permanent, auth (401)`.
     pub dead: BTreeMap<String, usize>,
-    /// Accepted requests with an event that the receiver already had.
+    /// The number of accepted requests that repeated an event that the receiver already had.
     pub duplicates: usize,
     /// All mismatches, each as a sentence.
     pub faults: Vec<String>,

@@ -1,4 +1,5 @@
-//! Stops one thread of a real process while the others run, so that a node's log grows but its state does not advance.
+//! Stops one thread of a real process while the other threads run. Tests stop the thread that applies entries, so that
+//! a node's Raft log grows but its state does not advance.
 
 use std::cell::Cell;
 use std::fs;
@@ -23,11 +24,11 @@ pub struct Brake {
 }
 
 impl Brake {
-    /// Stops the thread with this name. The thread must be idle, so that it holds no lock when it stops at its next
-    /// task.
+    /// Stops the thread with this name. The thread stops when it next wakes up, so it must be idle now, or it could
+    /// stop while holding a lock.
     ///
     /// # Panics
-    /// If there is no such thread, or if `strace` is missing. `tests/run` installs it.
+    /// If there is no such thread, or if `strace` is missing. `tests/run` installs `strace`.
     pub async fn on(pid: u32, thread: &str) -> Self {
         let task = find(pid, thread).expect("a thread of this name");
         let id = task.file_name().expect("a thread's number").to_string_lossy();

@@ -74,7 +74,7 @@ impl Shape {
         self
     }
 
-    /// Lets processes outlive the harness.
+    /// Lets the nodes' processes keep running after the harness exits.
     pub fn outliving(mut self) -> Self {
         self.outlives = Outlives::Harness;
         self

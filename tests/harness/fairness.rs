@@ -19,7 +19,7 @@ const SOON: Duration = Duration::from_secs(120);
 const QUIET: &str = "quiet";
 const NOISY: &str = "noisy";
 const QUIET_PATH: &str = "/quiet";
-/// Pause between two events of the quiet tenant.
+/// The pause between two events of the tenant whose latency is measured.
 const PACE: Duration = Duration::from_millis(10);
 
 /// The parameters of a measurement.
@@ -33,11 +33,11 @@ pub struct Trial {
     pub attempt_timeout: Duration,
     /// The number of rounds.
     pub rounds: usize,
-    /// The quiet tenant's events per round.
+    /// The number of events per round for the tenant whose latency is measured.
     pub events: usize,
 }
 
-/// Latencies from call to receiver.
+/// The times from each publish call until its event reached the receiver.
 #[derive(Clone, Debug, Default)]
 pub struct Latencies(Vec<Duration>);
 
@@ -54,17 +54,17 @@ impl Latencies {
 /// The results.
 #[derive(Clone, Debug, Default)]
 pub struct Measured {
-    /// Latencies with the noisy destination paused.
+    /// The latencies while the other tenant's hanging destination is paused.
     pub alone: Latencies,
-    /// Latencies with the noisy destination hanging.
+    /// The latencies while attempts to the other tenant's destination are hanging.
     pub beside: Latencies,
-    /// Hanging requests during the measurement.
+    /// The number of requests that reached the hanging destination during the measurement.
     pub hung: usize,
-    /// The noisy tenant's remaining deliveries.
+    /// The number of deliveries that still wait at the hanging destination.
     pub left: u64,
 }
 
-/// Starts a new cluster, and measures the quiet tenant's latency with and without the noisy tenant's backlog.
+/// Starts a new cluster, and measures one tenant's latency with and without another tenant's hanging attempts.
 pub async fn measure(trial: Trial) -> Measured {
     let receiver = Receiver::start().await;
     let silent = Silent::start().await;
@@ -101,7 +101,8 @@ pub async fn measure(trial: Trial) -> Measured {
     measured
 }
 
-/// Creates a tenant and a webhook whose shard the node `owner` owns, with a route to it. Returns the webhook's name.
+/// Creates a tenant, a webhook and a route to the webhook. The webhook is in a shard that the node `owner` owns.
+/// Returns the webhook's name.
 async fn made(api: &ApiClient, owner: u64, tenant: &str, url: &str, concurrency: u32) -> String {
     api.create_tenant(tenant).await.expect("a tenant");
     for number in 0..64 {

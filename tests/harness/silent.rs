@@ -71,7 +71,7 @@ async fn take(listener: TcpListener, counts: Arc<Counts>) {
         let counts = Arc::clone(&counts);
         tokio::spawn(async move {
             let mut buffer = [0; 4096];
-            // Waits until the client disconnects.
+            // Read and discard data until the client disconnects.
             while stream.read(&mut buffer).await.is_ok_and(|count| count > 0) {}
             counts.open.fetch_sub(1, Ordering::SeqCst);
         });

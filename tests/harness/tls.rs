@@ -73,7 +73,7 @@ impl Certificates {
         self.directory.join(format!("node-{node}.key"))
     }
 
-    /// The trust settings for a client of this authority.
+    /// Returns the TLS settings for a client that trusts this certificate authority.
     pub fn trust(&self) -> Trust {
         trust(&self.authority())
     }
@@ -144,7 +144,7 @@ impl Certificates {
     }
 }
 
-/// Trusts the authorities of this file.
+/// Returns TLS settings that trust the certificate authorities in this file.
 pub fn trust(path: &Path) -> Trust {
     Trust::only(&fs::read(path).expect("a file of certificates")).expect("certificates")
 }

@@ -193,7 +193,7 @@ async fn a_revoked_key_opens_no_node_any_more_and_what_was_refused_is_on_record(
         (&json!("api_key_revoked"), &json!("reader"), &json!("bootstrap"))
     );
 
-    // Deleting its file revokes the bootstrap key. Health checks need no key, but metrics do.
+    // Deleting the bootstrap key's file revokes that key. Health checks need no key, but metrics do.
     drop(file);
     let (status, _) = read(addresses[0], BOOTSTRAP).await;
     let healthy = http::get(addresses[0], "/readyz").await.unwrap().0;

@@ -60,8 +60,9 @@ async fn recovers(shape: Shape) {
     cluster.ready().await;
     api.create_tenant("acme").await.unwrap();
 
-    // Misdirect two addresses. First, the leader's heartbeats, entries and snapshot for a follower reach the wrong
-    // node. Then that follower's lease requests and proposals for the leader do too.
+    // Point two addresses at the wrong node, one after the other. First, the heartbeats, entries and snapshot that the
+    // leader sends to a follower reach the wrong node. Then the lease requests and proposals that this follower sends
+    // to the leader reach the wrong node.
     let (leader, away) = (cluster.leader().await, cluster.follower().await);
     let third = 6 - leader - away;
     names[&away].point_at(real[&third]);

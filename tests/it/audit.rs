@@ -1,5 +1,6 @@
-//! Tests following and exporting the logs. `attempts tail` shows each attempt once even if its node dies, an
-//! interrupted export resumes where it stopped, and an export of the change log can be verified.
+//! Tests following and exporting the attempt log and the change log. `attempts tail` shows each attempt once even if
+//! the node that it reads from dies, an interrupted export resumes where it stopped, and an export of the change log
+//! can be verified.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;

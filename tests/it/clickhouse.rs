@@ -1,4 +1,5 @@
-//! Tests the type `clickhouse` against Debian's server, which shows that old versions keep working.
+//! Tests the destination type `clickhouse` against Debian's ClickHouse server. That server is an old version, so the
+//! test also shows that old versions are supported.
 
 use std::collections::BTreeSet;
 

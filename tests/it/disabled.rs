@@ -46,7 +46,7 @@ async fn a_destination_at_which_nothing_arrives_is_disabled_by_itself() {
     let changed = disables_after(&world.api(), 5).await;
     assert_eq!(changed.disable_after.unwrap().seconds, 5 * HOUR);
 
-    // A destination is disabled only if it has a failure in every hour of the period, so cause one each hour.
+    // A destination is disabled only if it fails in every hour of the observed period, so cause a failure each hour.
     for minutes in [0, 60, 120, 180, 240, 290] {
         seconds_later(&mut world, minutes * 60).await;
         let api = world.api();
@@ -70,8 +70,8 @@ async fn a_destination_at_which_nothing_arrives_is_disabled_by_itself() {
     let held = api.publish(event("acme", "gone.made", "y")).await.unwrap().event;
     assert_eq!(state_of(&api, &held).await, v1::DeliveryState::Scheduled);
 
-    // Advance the clocks past the 14 days for which dead letters are kept. The held delivery then becomes a dead
-    // letter.
+    // Advance the clocks past the 14 days for which dead letters are kept. The delivery that waits at the disabled
+    // destination then becomes a dead letter.
     seconds_later(&mut world, 15 * 24 * HOUR).await;
     becomes(&world.api(), &held, v1::DeliveryState::Dead).await;
     world.cluster.check();

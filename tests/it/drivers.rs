@@ -138,8 +138,8 @@ async fn a_crash_costs_only_its_own_destination_an_attempt_and_isolates_it_until
     assert_eq!(attempts(&api, "innocent", 1).await, [""]);
     let inserts = || hostile.counts().inserts.load(Relaxed);
     assert_eq!(inserts(), 2, "one in the shared process, and one alone");
-    // Each step gives the server's behaviour and the expected total of inserts. An insert is repeated only if it
-    // crashed the driver process that destinations share.
+    // Each step gives the server's behaviour and the expected total number of inserts. Destinations share one driver
+    // process, and an insert is repeated only if it crashed that shared process.
     let steps = [
         (Behavior::MongoNested, 3),
         (Behavior::MongoSound, 4),
@@ -172,7 +172,8 @@ async fn a_confined_driver_process_that_hangs_or_is_killed_is_replaced_without_a
         let child = driver_process(cluster.node(1).process().pid()).await;
         let file = |name: &str| fs::read_to_string(format!("/proc/{child}/{name}"));
         assert!(file("status").unwrap().contains("Seccomp:\t2"));
-        // The driver process's environment is empty or unreadable. Only root may read that of a confined process.
+        // The driver process's environment must be empty or unreadable. The process is sandboxed, so only root can read
+        // its environment.
         assert_eq!(file("environ").unwrap_or_default(), "");
 
         let sent = Command::new("sh")
@@ -198,8 +199,8 @@ async fn mongodb_reaches_neither_the_nodes_identity_nor_a_unix_socket_and_opens_
     let path = directory.path().join("private.sock");
     let socket = UnixListener::bind(&path).unwrap();
     socket.set_nonblocking(true).unwrap();
-    // Percent-encode the whole socket path, because the driver converts a member's name to lower case before decoding
-    // it.
+    // Percent-encode the whole socket path, because the MongoDB driver converts the name of a replica set member to
+    // lower case before decoding it.
     let path = path.to_str().unwrap().strip_suffix(".sock").unwrap();
     let member: String = path.bytes().map(|byte| format!("%{byte:02x}")).collect();
 

@@ -38,7 +38,8 @@ async fn a_destination_that_hangs_holds_up_no_other_of_the_same_owner() {
     world.arrived(&healthy, 300).await;
     let took = began.elapsed();
 
-    // An attempt may hang for 20 s, so finishing within 10 s shows that the healthy destination did not wait for one.
+    // An attempt to the hanging destination may take 20 s. Finishing within 10 s shows that the healthy destination did
+    // not wait for such an attempt.
     assert!(took < Duration::from_secs(10), "{took:?}");
     assert_eq!(world.receiver.most_at_once(&hanging.path), 16);
     assert!(world.receiver.most_at_once(&healthy.path) <= 16);

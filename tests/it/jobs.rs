@@ -116,8 +116,8 @@ async fn a_replay_of_five_thousand_goes_on_over_the_leader_s_death_and_takes_no_
     assert!(total >= 5000 && job.taken == total, "{job:?}");
     let counts = counts(&world.api()).await;
     assert_eq!(counts.delivered + counts.dead, 5300);
-    // A new event may be delivered without the job. If the leader died before recording the event's first attempt, the
-    // attempt is repeated and the receiver accepts it.
+    // More events may be delivered than the job replayed. If the leader died before recording a new event's first
+    // attempt, that attempt is repeated, and the receiver accepts the repeat.
     assert!(
         counts.delivered >= total && counts.dead > 0,
         "{counts:?} of {total}"
@@ -175,7 +175,7 @@ async fn a_replay_does_not_flood_a_queue_that_rests_and_can_be_cancelled() {
         .start_job("acme", "orders", DeadLetterJobKind::Replay, "")
         .await
         .unwrap();
-    // The job keeps only a few deliveries due, so that new events do not wait long.
+    // The job replays only a few dead letters at a time, so that new events do not wait behind a long queue.
     job_is(&world, &started.job, "the job has filled what it may", |job| {
         job.taken > 256
     })

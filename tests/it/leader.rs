@@ -43,7 +43,7 @@ async fn a_leader_killed_in_mid_stream_loses_nothing_acknowledged() {
     assert!((900..=1000).contains(&audit.retried), "{} retried", audit.retried);
     assert!(world.api().status().await.unwrap().term > term);
 
-    // The restarted node has all attempts in its own copy, too.
+    // The restarted node's own replica must also contain all attempts.
     world.cluster.level().await;
     let back = world.cluster.api(leader);
     for one in acknowledged.iter().step_by(50) {

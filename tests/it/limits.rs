@@ -277,7 +277,7 @@ async fn a_tenant_that_asks_for_ten_times_its_share_leaves_slots_to_others() {
     let node = Guarded::start().await;
     let before = cap_memory(&node);
     let (api, globex) = (node.world.api(), Browser::new(node.http, &node.globex));
-    // The admin key is valid for both tenants.
+    // Send the test requests with the admin key, which is valid for every tenant.
     let test = async |_| {
         let request = v1::TestDestinationRequest {
             tenant: "acme".to_owned(),

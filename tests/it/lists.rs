@@ -75,7 +75,8 @@ async fn attempts_and_deliveries_are_narrowed_by_every_filter() {
         settled(&api, &world.endpoints, SOON).await.unwrap();
     }
 
-    // There are five attempts: two for each order (503, then 200), and one for the bill (401).
+    // The log has five attempts: two for each of the two order events (503, then 200), and one for the bill event
+    // (401).
     let narrowed = async |change: fn(&mut v1::ListAttemptsRequest)| {
         let mut request = of_acme();
         change(&mut request);

@@ -1,4 +1,4 @@
-//! A node's log stays within its limits, and the node can start from the truncated log.
+//! A node's Raft log stays within its limits, and the node can start from the truncated log.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -33,7 +33,7 @@ async fn figure(http: SocketAddr, name: &str) -> Result<u64, String> {
 async fn fill(api: &ApiClient, index: u64) -> String {
     let mut last = String::new();
     while api.status().await.unwrap().committed_index < index {
-        // Publish only a few at a time, because the events of many concurrent callers would share an entry.
+        // Publish only a few events at a time, because the events of many concurrent callers would share one log entry.
         let each = (0..8).map(|_| async {
             let mut last = String::new();
             for _ in 0..25 {

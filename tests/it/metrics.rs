@@ -1,4 +1,4 @@
-//! Compares `/metrics` of running nodes with `node/docs/metrics.md` in both directions.
+//! Checks that running nodes export every metric in `node/docs/metrics.md`, and no undocumented metric.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

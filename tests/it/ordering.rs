@@ -1,4 +1,5 @@
-//! Events with an ordering key arrive in order, singly or in batches, despite retries and the death of their owner.
+//! Events with an ordering key arrive in order, singly or in batches, despite retries and the death of the node that
+//! delivers them.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -56,7 +57,7 @@ async fn events_of_one_key_keep_their_order_over_retries_and_the_death_of_their_
         .filter(|request| request.answered == Some(200))
         .map(|request| String::from_utf8_lossy(&request.body).parse().unwrap())
         .collect();
-    // An event that was in flight when the owner died may arrive again, before the next event.
+    // An event that was in flight when the shard's owner died may arrive twice in a row, so ignore such repeats.
     taken.dedup();
     assert_eq!(taken, (0..EVENTS).collect::<Vec<_>>());
     assert_eq!(world.receiver.most_at_once(&hook.path), 1);
@@ -96,7 +97,7 @@ fn requests(world: &World, status: u16) -> Vec<Vec<u64>> {
 #[tokio::test(flavor = "multi_thread")]
 async fn batches_of_one_key_first_arrive_in_order_over_failures_and_the_death_of_their_owner() {
     let mut world = World::three().await;
-    // The fourth request is in flight when its owner dies.
+    // The fourth request is in flight when the node that sent it dies.
     let unsteady = Behaviour::of(|seen| match seen.of_path {
         1 | 6 => Answer::status(500),
         3 => Answer::Hold(200),
@@ -170,8 +171,8 @@ async fn the_wait_of_a_batch_counts_from_acceptance() {
     });
     let key = r#"{"access_key_id":"id","secret_access_key":"secret"}"#;
     destination(&api, "s3", settings.to_string(), key).await;
-    // Alternating event types put each event in a separate object. If the batch wait of 8 s restarted for each object,
-    // delivery would take 160 s.
+    // Alternating event types put each event in a separate stored object. If the 8 s wait for a batch to fill restarted
+    // for each object, delivery would take 160 s.
     let mut events = numbered("a", 0..20);
     for event in events.iter_mut().step_by(2) {
         "order.sent".clone_into(&mut event.event_type);

@@ -1,4 +1,4 @@
-//! Kills a delivery's owner during an attempt: another node repeats it within five seconds.
+//! Kills the node that is making an attempt, and checks that another node repeats the attempt within five seconds.
 
 use std::time::{Duration, Instant};
 

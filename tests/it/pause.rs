@@ -126,8 +126,9 @@ async fn a_pause_waits_for_an_owner_that_stands_still_until_its_lease_is_over() 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_pause_while_an_attempt_is_under_way_stops_its_window_too() {
     let mut world = World::three().await;
-    // The first attempt fails five seconds into a retry window of six, so a retry three seconds later would be too
-    // late. However, the destination is paused for nearly all of that time.
+    // The first attempt fails five seconds into a retry window of six seconds, so a retry three seconds later would
+    // normally be too late. The retry is still made, because time during which the destination is paused does not
+    // count.
     let answers = Behaviour::of(|seen| Answer::Late {
         status: if seen.of_event == 0 { 500 } else { 200 },
         after: Duration::from_secs(if seen.of_event == 0 { 5 } else { 0 }),
@@ -162,8 +163,8 @@ async fn a_pause_while_an_attempt_is_under_way_stops_its_window_too() {
     assert_eq!(taken.get(&receipt.event), Some(&1));
 }
 
-/// Delivers twenty events to the destination `marker`. Their arrival shows that the marker's owner is running, and
-/// would have sent the events of its paused destination if it ignored the pause.
+/// Delivers twenty events to the destination `marker`. Their arrival shows that the node that owns `marker` is
+/// delivering. If that node ignored the pause, it would also have sent the paused destination's events by then.
 async fn marked(world: &World, marker: &Endpoint, round: usize) {
     let name = format!("marker-{round}");
     let load = Load::start(

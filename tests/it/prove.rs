@@ -27,7 +27,7 @@ fn run(binary: &Path, args: &[&str], environment: &[(&str, &str)]) -> (Output, t
 
 #[test]
 fn a_minute_of_faults_breaks_no_promise() {
-    // A rolling restart is omitted, because it takes as long as three other faults.
+    // Omit the `rolling` fault, because it takes as long as three other faults.
     let faults = "--fault=kill,stop,partition,delay,clock,disk,power,damage,members,receivers,restart";
     is_valid(&[faults, "--time=60s", RATE, "--seed=8526"]);
 }

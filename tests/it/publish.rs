@@ -196,8 +196,8 @@ async fn without_a_quorum_publishing_is_refused_in_time_and_what_is_said_of_it_i
         world.cluster.kill(*other);
     }
 
-    // Without idempotency keys, retries are not deduplicated, so the node's report of whether it accepted an event must
-    // be accurate.
+    // Without idempotency keys, retries are not deduplicated, so the node must report accurately whether it accepted an
+    // event.
     let api = world.cluster.api(alone);
     let asked = Instant::now();
     let calls = (0..40).map(|number| api.publish(event("acme", "orders.paid", format!("{number}"))));

@@ -227,7 +227,8 @@ async fn an_old_backup_keeps_its_retry_windows_and_its_dead_letters_until_it_is_
     restored.node(1).wall().set(40 * 24 * 3600);
     live.runs(&restore_line(&mut restored, "backup"));
     let terminal = start_restored(&mut restored).await;
-    // Wait for a state verification, by which time retention would have run.
+    // Wait until the node has verified its state once. By then, retention would have deleted any data that it was going
+    // to delete.
     metric_rises(&mut restored, 1, "pushrail_state_verified_timestamp_seconds").await;
     terminal.runs("pushrail destinations pause hook; pushrail destinations resume hook");
     let preview = terminal.json("pushrail cluster resume --yes");

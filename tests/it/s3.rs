@@ -1,4 +1,5 @@
-//! Tests the `s3` type against an independent server that checks signatures. Amazon's client reads the objects.
+//! Tests the destination type `s3` against an independent server that checks signatures. Amazon's client reads the
+//! objects.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

@@ -17,7 +17,7 @@ use crate::world::SOON;
 struct Sandbox {
     process: Process,
     about: Value,
-    /// The directory in which the sandbox creates its temporary directory.
+    /// The parent directory in which the sandbox creates its temporary directory.
     around: TempDir,
 }
 

@@ -13,7 +13,8 @@ use pushrail_api::v1;
 
 use crate::world::{SOON, World};
 
-/// Marker strings that must not appear in any log or metric. The test also searches for the secret's decoded bytes.
+/// Marker strings that the test puts in payloads, credentials and headers. None may appear in any log or metric, and
+/// neither may the decoded bytes of the signing secret.
 const PAYLOAD: &str = "marker-payload-7f3a";
 const REPLY: &str = "marker-reply-7f3a";
 const REPLY_HEADER: &str = "marker-header-7f3a";

@@ -126,7 +126,7 @@ async fn what_waits_for_hours_is_sent_at_once_when_somebody_asks() {
             ..v1::RetryDeliveriesRequest::default()
         };
         let answer = api.deliveries().retry(request).await.unwrap().into_inner();
-        // The first attempt may not be recorded yet.
+        // Keep polling while the event's first attempt has not been recorded yet.
         let outcome = answer.results[0].outcome();
         (outcome == Outcome::Started)
             .then_some(answer)

@@ -111,7 +111,7 @@ async fn an_update_that_is_acknowledged_holds_for_every_attempt_that_starts() {
         .iter()
         .filter(|request| request.at > acknowledged)
         .count();
-    // One request may have been in flight.
+    // Allow one late request to the old URL, which may have been in flight when the update was acknowledged.
     assert!(
         late <= 1,
         "{late} requests to the old place after the acknowledgement"

@@ -45,7 +45,7 @@ async fn every_attempt_is_signed_for_its_own_time_under_one_id() {
         assert!(now.abs_diff(stamp) <= 2, "signed for {stamp}, arrived at {now}");
         stamps.push(stamp);
     }
-    // The retry delays exceed one second, so each attempt has a different timestamp.
+    // The retry delays exceed one second, so each attempt's signature has a different timestamp.
     assert!(stamps.windows(2).all(|pair| pair[0] < pair[1]), "{stamps:?}");
 }
 

@@ -17,7 +17,7 @@ use crate::members;
 use crate::replicas::same_state_everywhere;
 use crate::world::{SOON, World};
 
-/// The shortest log that can be configured.
+/// The setting for the shortest Raft log that can be configured.
 pub(crate) const SHORT_LOG: &str = "raft.log_entries_max=100";
 /// The lowest snapshot rate that can be configured. At this rate, sending a test's snapshot takes a few seconds.
 const SLOW: &str = "raft.snapshot_bytes_per_second=1MiB";
@@ -48,7 +48,8 @@ pub(crate) async fn outlast_the_log(api: &ApiClient, nodes: &[SocketAddr]) {
         let new = now.committed_index - status.committed_index;
         for node in nodes {
             let held = figure(*node, "pushrail_raft_log_entries").await?;
-            // The margin allows for entries that are added between the two readings.
+            // The margin of 50 allows for entries that are appended between reading the commit index and reading the
+            // log's length.
             if held + 50 > new {
                 return Err(format!("{new} new entries, and {held} in the log"));
             }

@@ -1,5 +1,5 @@
-//! A node does not start with foreign or incomplete data, data that another process uses, an invalid configuration, or
-//! addresses other than loopback (unless `insecure_listen` is set).
+//! A node refuses to start if its data belongs to another node, is incomplete or is in use, if its configuration is
+//! invalid, or if it would listen on an address other than loopback without `insecure_listen`.
 
 use std::fs;
 use std::path::Path;

@@ -41,7 +41,7 @@ async fn a_test_shows_request_answer_time_and_class_through_any_node_and_leaves_
             hook.hidden_headers = r#"{"authorization":"Bearer hunter2"}"#.to_owned();
         })
         .await;
-    // A test is sent even if the destination is paused.
+    // A test request is sent even if the destination is paused.
     world.api().pause("acme", "orders").await.unwrap();
 
     let mut shown = Vec::new();

@@ -44,8 +44,8 @@ impl World {
         self.cluster.api(*running.first().unwrap())
     }
 
-    /// Creates a tenant with one destination and a route for all types `<destination>.*`. The receiver responds as
-    /// scripted, and verifies every signature.
+    /// Creates a tenant with one destination and a route for the event types `<destination>.*`. The receiver responds
+    /// as scripted, and verifies every signature.
     pub(crate) async fn webhook(
         &mut self,
         tenant: &str,

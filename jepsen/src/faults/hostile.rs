@@ -38,7 +38,7 @@ impl Fault for Hostile {
     }
 
     async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken> {
-        // Skip runs with two versions, because the older binary may be a release that does not survive this fault.
+        // Skip this fault if the nodes run two versions of Pushrail, because the older release may not survive it.
         if world.cluster.programs().len() > 1 {
             return Ok(());
         }
@@ -46,7 +46,7 @@ impl Fault for Hostile {
         let servers = join_all(Behavior::HOSTILE.map(Server::start)).await;
         let servers: io::Result<Vec<Server>> = servers.into_iter().collect();
         let servers = servers.map_err(|error| Broken::Machine(format!("start a hostile server: {error}")))?;
-        let _under_way = world.begin_fault(self.name(), "bad clients on all ports, four bad servers");
+        let _under_way = world.begin_fault(self.name(), "hostile clients on all ports, 4 hostile servers");
         // Ignore errors, which are expected because other faults run at the same time. The checks at the end of the run
         // detect any harm.
         timeout(STEP_TIMEOUT, deliver_to(&client, &servers)).await.ok();

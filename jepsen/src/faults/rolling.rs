@@ -34,7 +34,7 @@ impl Fault for Rolling {
         let cluster = &world.cluster;
         level(world).await?;
         let ids = chance.shuffled(cluster.ids());
-        // An older version may not support draining.
+        // Drain nodes only if they all run the same binary, because an older version may not support draining.
         let drains = cluster.programs().len() == 1 && chance.one_in(2);
         let how = if drains { ", each drained first" } else { "" };
         let _under_way = world.begin_fault(self.name(), format!("{} in turn{how}", names(&ids)));

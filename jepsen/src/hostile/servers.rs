@@ -14,25 +14,25 @@ use tokio::task::{JoinHandle, JoinSet};
 use crate::hostile::mongodb;
 use crate::ports::Port;
 
-/// The number of nesting levels in the deeply nested responses.
+/// The number of nesting levels in the responses that are meant to overflow a driver's stack.
 pub(super) const DEPTH: usize = 10_000;
 
 /// The protocol that a mock server speaks, and how it responds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Behavior {
-    /// MongoDB confirms every insert.
+    /// A MongoDB server that confirms every insert.
     MongoSound,
-    /// MongoDB withholds its responses to inserts until the test switches the server to another behaviour.
+    /// A MongoDB server that withholds its responses to inserts until the test switches it to another behaviour.
     MongoWaiting,
-    /// MongoDB responds to an insert with a deeply nested document.
+    /// A MongoDB server that responds to an insert with a deeply nested document.
     MongoNested,
-    /// MongoDB is the primary of a replica set with these other members.
+    /// A MongoDB server that claims to be the primary of a replica set with these other members.
     MongoMembers(Vec<String>),
-    /// PostgreSQL responds to the startup message with an endless error.
+    /// A PostgreSQL server that responds to the startup message with an endless error.
     PostgresEndless,
-    /// MySQL sends an endless packet as its greeting.
+    /// A MySQL server that sends an endless packet as its greeting.
     MySqlEndless,
-    /// RabbitMQ sends a deeply nested table in its greeting.
+    /// A RabbitMQ server that sends a deeply nested table in its greeting.
     RabbitNested,
 }
 

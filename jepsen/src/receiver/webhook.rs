@@ -8,7 +8,7 @@ use crate::plan::Habit;
 
 /// How many of the newest secrets a signature is checked against. Pushrail no longer signs with older secrets.
 const SECRETS_CHECKED: usize = 4;
-/// A receiver that fails or rejects some events does so for one in this many.
+/// A receiver that is set up to fail or reject some events picks one event in this many.
 const SPECIAL: u64 = 4;
 
 /// Returns the request's event ID.
@@ -26,8 +26,8 @@ pub(super) fn signed_by(secrets: &[String], headers: &HeaderMap, body: &[u8]) ->
     right.map(|(number, _)| number).collect()
 }
 
-/// Returns the response status for an event. `seen` says whether the receiver has got this event before, in which case
-/// the event is accepted.
+/// Returns the response status for an event. `seen` says whether the receiver has got this event before. An event that
+/// was seen before is always accepted.
 pub(super) fn answer(habit: Habit, event: &str, seen: bool) -> StatusCode {
     let special = xxhash_rust::xxh3::xxh3_64(event.as_bytes()).is_multiple_of(SPECIAL) && !seen;
     match habit {

@@ -8,7 +8,8 @@ use crate::report::{add, escape, length};
 
 /// A pause in acknowledgements that begins within this time after a fault ends is still attributed to that fault.
 const SETTLES: Micros = 5_000_000;
-/// A gap between acknowledgements is normal up to this multiple of the publishing interval.
+/// A gap between acknowledgements is considered normal if it is at most this many times the interval between two
+/// publish calls.
 const BETWEEN: Micros = 3;
 /// Two faults that begin within this time of each other count as simultaneous, and a pause in acknowledgements is
 /// attributed to both.
@@ -78,8 +79,8 @@ fn acknowledged(history: &History) -> Vec<Micros> {
 }
 
 /// Returns the longest gap between acknowledgements that began between `from` and `until`, or `None` if an earlier gap
-/// covered the whole interval. A gap also counts if it began up to `usual`, the normal time between acknowledgements,
-/// before `from`.
+/// covered the whole interval. `usual` is the normal time between acknowledgements. A gap that began at most that long
+/// before `from` also counts.
 fn longest(times: &[Micros], usual: Micros, from: Micros, until: Micros) -> Option<Micros> {
     let gaps = times.windows(2).filter_map(|pair| {
         let [begins, ends] = pair else { return None };

@@ -31,9 +31,10 @@ impl Rule for NotBeforeDue {
             let arrivals: Vec<_> = arrivals
                 .filter(|arrival| !arrival.is_refused_together())
                 .collect();
-            // The receiver's requests can be paired with the recorded attempts only if they correspond one to one, so
-            // compare their batch sizes in order. Equal counts are not enough: one attempt may have been sent twice
-            // over a broken connection, while another attempt never got the response that rejected its batch.
+            // Compare the batch sizes of the receiver's requests and of the recorded attempts in order, to check that
+            // the two lists correspond one to one. Lists of equal length may still differ: one attempt may have been
+            // sent twice over a broken connection, while another attempt never got the response that rejected its
+            // batch.
             let sizes = arrivals.iter().map(|arrival| arrival.together.max(1));
             let are_paired = sizes.eq(attempts.iter().map(|attempt| attempt.together.max(1)));
             for (place, pair) in attempts.windows(2).enumerate() {
@@ -61,8 +62,8 @@ impl Rule for NotBeforeDue {
 }
 
 /// Whether the run had a clock fault and the leader changed in or near this interval. The cluster's time may then have
-/// jumped: a new leader that has followed no other leader since it started takes the time from the wall clocks, which
-/// may be ahead.
+/// jumped ahead. A new leader that has not followed another leader since it started takes the time from the nodes' wall
+/// clocks, and the fault may have set those ahead.
 fn has_new_leader(evidence: &Evidence<'_>, from: Micros, to: Micros) -> bool {
     if !evidence.history.faults.iter().any(|fault| fault.fault == "clock") {
         return false;
@@ -78,7 +79,10 @@ fn early(before: &Attempt, after: &Attempt, seen: Option<(&Arrival, &Arrival)>) 
     let (first, next) = seen?;
     let wait = before.retry_after?;
     let waited = next.at.saturating_sub(first.at);
-    #[allow(clippy::cast_precision_loss, reason = "lengths of seconds, in microseconds")]
+    #[allow(
+        clippy::cast_precision_loss,
+        reason = "the delays are short enough to be exact"
+    )]
     let least = std::time::Duration::from_micros(wait).mul_f64(1.0 - TOLERANCE);
     let least = Micros::try_from(least.as_micros())
         .unwrap_or(Micros::MAX)

@@ -36,8 +36,9 @@ impl Rule for Repeats {
             let mut unexplained: Vec<_> = pairs
                 .filter(|(first, second)| !faults.iter().any(|fault| explains(fault, first, second)))
                 .collect();
-            // A recorded attempt that got no response may still have reached the receiver, so each such attempt excuses
-            // one duplicate. They are only counted, because attempts cannot be paired with requests one by one.
+            // A recorded attempt that got no response may still have reached the receiver, so each such attempt
+            // explains one duplicate. Compare only the counts, because attempts cannot be paired with requests one by
+            // one.
             let explained = unanswered(evidence, *way).min(unexplained.len());
             late += explained;
             for (first, second) in unexplained.split_off(explained) {

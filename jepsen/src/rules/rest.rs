@@ -127,8 +127,8 @@ mod tests {
         let slow = |history: &mut History| {
             let rest = history.rest.as_mut().unwrap();
             (rest.done, rest.untold) = (None, Some("still working after 600 s".to_owned()));
-            // Add inconsistencies that must not count as violations, because data from a busy cluster is read at
-            // different moments.
+            // Add inconsistencies that the rule must ignore. In a busy cluster, the nodes' data can differ simply
+            // because it was read at different moments.
             history.replicas[1].hash = "other".to_owned();
             history.attempts.pop();
             history.deliveries[0].state = "scheduled".to_owned();

@@ -33,7 +33,7 @@ impl Rule for Together {
             if refused > alone {
                 let (_, destination, event) = way;
                 let text = format!(
-                    "{event} used up {refused} attempts at {destination} on rejections, but was rejected on its own only {alone} times"
+                    "{event} used up {refused} attempts at {destination} on rejections, but only {alone} requests that contained this event alone were rejected"
                 );
                 finding.violations.push(Violation::of(event, None, text));
             }

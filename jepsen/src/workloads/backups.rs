@@ -36,7 +36,8 @@ impl Workload for Backups {
     }
 
     async fn run(&self, world: Arc<World>, mut chance: Chance, stop: CancellationToken) {
-        // Skip runs with two versions, because the older version may not support backups.
+        // Skip this workload if the nodes run two versions of Pushrail, because the older version may not support
+        // backups.
         let [program] = world.cluster.programs() else {
             return;
         };

@@ -23,7 +23,7 @@ const OPEN_MAX: usize = 2_000;
 const GIVES_UP: Duration = Duration::from_secs(120);
 /// The delay before a failed publish call is retried.
 const PAUSE: Duration = Duration::from_millis(200);
-/// One in this many events has the type that the table receivers reject. The share is small, so that most batches
+/// One in this many events has the event type that the table receivers reject. The share is small, so that most batches
 /// contain at most one such event.
 const UNFIT_IN: u32 = 50;
 

@@ -27,7 +27,7 @@ const TIME_BASE: Duration = Duration::from_millis(100);
 const TIME_PER_BYTE: Duration = Duration::from_micros(10);
 /// A case that is still running after this much CPU time is considered to be in an endless loop.
 const TIME_MAX: Duration = Duration::from_secs(30);
-/// A failure shows this many bytes of its input. The seed reproduces all of it.
+/// A failure report shows at most this many bytes of the input. The seed reproduces the whole input.
 const SHOWN_BYTES_MAX: usize = 600;
 
 /// A property test of one parser.
@@ -42,8 +42,8 @@ pub struct Fuzzer<'a> {
 type Generator<'a> = Box<dyn Fn(&mut Random) -> Vec<u8> + 'a>;
 
 impl<'a> Fuzzer<'a> {
-    /// Starts from valid inputs. The defaults are 1,000 cases of up to 64 KiB, and 64 KiB of memory plus 8 bytes for
-    /// each byte of input.
+    /// Creates a fuzzer that mutates these valid inputs. By default, it runs 1,000 cases of up to 64 KiB, and each case
+    /// may use 64 KiB of memory plus 8 bytes for each byte of input.
     pub fn new(samples: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Self {
         let samples = samples.into_iter().map(|sample| sample.as_ref().to_vec());
         Self {
@@ -105,8 +105,8 @@ impl<'a> Fuzzer<'a> {
 
     fn run_on<T: AsRef<[u8]> + Sync>(&self, convert: impl Fn(Vec<u8>) -> T, parse: impl Fn(&T) + Sync) {
         let first = std::env::var("FUZZ_SEED").map_or(0, |seed| seed.parse().expect("FUZZ_SEED is a number"));
-        // Print the seed in advance. A failed allocation aborts the process without printing the thread's name, which
-        // is how other failures report their seed.
+        // Print the first seed in advance. Other failures show their seed in the thread's name, but a failed allocation
+        // aborts the process without printing that name.
         eprintln!("the cases start at FUZZ_SEED={first}");
         let samples = self.mutator.samples.iter();
         let samples = samples.map(|sample| ("a sample".to_owned(), sample.clone()));
@@ -171,8 +171,8 @@ pub fn oracle(check: impl FnOnce()) {
     allocation_counter::opt_out(check);
 }
 
-/// Returns JSON that `serde_json::Value` reads as `100 * rounds` nested arrays. `Value` parses the string under a
-/// reserved key as a separate document, which restarts its depth limit.
+/// Returns JSON that `serde_json::Value` reads as `100 * rounds` nested arrays. `Value` parses a string under one of
+/// `serde_json`'s reserved keys as a separate document, and so bypasses its own depth limit.
 pub fn json_within_strings(rounds: usize) -> String {
     (0..rounds).fold("0".to_owned(), |inner, _| {
         let inner = inner.replace('\\', r"\u005c").replace('"', r"\u0022");
@@ -189,7 +189,9 @@ fn measure(name: &str, case: impl FnOnce() + Send) -> (Duration, u64) {
         let start = cpu_time(ClockId::ThreadCPUTime);
         let memory = allocation_counter::measure(case).bytes_max;
         let time = cpu_time(ClockId::ThreadCPUTime) - start;
-        sender.send((time, memory)).expect("the test waits for its case");
+        sender
+            .send((time, memory))
+            .expect("the test thread waits for the result");
     };
     let deadline = cpu_time(ClockId::ProcessCPUTime) + TIME_MAX;
     thread::scope(|scope| {
