@@ -81,7 +81,7 @@ pub fn text(id: ChangeId, change: &Change) -> String {
 pub fn hex(bytes: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len() * 2);
     for byte in bytes {
-        write!(text, "{byte:02x}").expect("a string takes all that is written to it");
+        write!(text, "{byte:02x}").expect("writing to a String cannot fail");
     }
     text
 }
@@ -378,8 +378,7 @@ fn quote(into: &mut String, text: &str) {
             '"' => into.push_str("\\\""),
             '\\' => into.push_str("\\\\"),
             '\0'..='\u{1f}' => {
-                write!(into, "\\u{:04x}", u32::from(letter))
-                    .expect("a string takes all that is written to it");
+                write!(into, "\\u{:04x}", u32::from(letter)).expect("writing to a String cannot fail");
             }
             _ => into.push(letter),
         }

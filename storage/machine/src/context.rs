@@ -90,7 +90,7 @@ pub(crate) struct Context<'t, 'b> {
     /// For each ordering group that this log entry has read, the position at which the next scan of the group can
     /// start. The group has no delivery before that position. The `ordering` module fills this map.
     pub(crate) group_starts: BTreeMap<OrderedKey, EventSeq>,
-    /// The cluster time before any command advanced it.
+    /// The cluster time at the start of this log entry, before any of its commands advanced the clock.
     began: Timestamp,
     events: u32,
     counting: Option<CauseCounting>,

@@ -76,7 +76,7 @@ impl Check {
             self.wrong.push(format!("{what}: missing {key:?}"));
         }
         for key in found.difference(wanted) {
-            self.wrong.push(format!("{what}: nothing asks for {key:?}"));
+            self.wrong.push(format!("{what}: unexpected {key:?}"));
         }
     }
 
@@ -105,7 +105,8 @@ impl Check {
         let mut shards: BTreeMap<ShardId, u64> = BTreeMap::new();
         for (key, delivery) in all::<DeliveryKey>(read)? {
             let Some(&shard) = targets.get(&(key.partition, key.tenant, key.destination)) else {
-                self.wrong.push(format!("{key:?} goes to no destination"));
+                self.wrong
+                    .push(format!("the destination of the delivery {key:?} does not exist"));
                 continue;
             };
             let queue = QueueKey {
@@ -142,7 +143,7 @@ impl Check {
         self.same("due rows", &due, &marks::<DueKey>(read)?);
         self.same("dead letters", &letters, &keys_of(&all::<DeadLetterKey>(read)?));
         self.same(
-            "dead letters' expiry",
+            "expiry index of dead letters",
             &expiries,
             &marks::<DeadLetterExpiryKey>(read)?,
         );
@@ -154,7 +155,9 @@ impl Check {
             .collect();
         counts.retain(|_, row| *row != DestinationCounts::default());
         self.expect(stored == counts, || {
-            format!("destination counters say {stored:?}, and there are {counts:?}")
+            format!(
+                "the stored destination counters are {stored:?}, but counting the deliveries gives {counts:?}"
+            )
         });
         let stored = all::<ShardCountKey>(read)?.into_iter();
         let stored: BTreeMap<_, _> = stored
@@ -162,7 +165,7 @@ impl Check {
             .filter(|(_, scheduled)| *scheduled > 0)
             .collect();
         self.expect(stored == shards, || {
-            format!("shard counters say {stored:?}, and there are {shards:?}")
+            format!("the stored shard counters are {stored:?}, but counting the deliveries gives {shards:?}")
         });
         Ok(())
     }
@@ -179,14 +182,16 @@ impl Check {
             event.new.destinations.get(usize::from(delivery.place)) == Some(&key.destination)
         });
         self.expect(there, || {
-            format!("{key:?} stands without its event, or at another place of it")
+            format!("the event of {key:?} is missing, or lists another destination at the delivery's index")
         });
         let whole = event.is_some_and(|event| event.stripped.is_none());
         let owed = matches!(
             delivery.state,
             DeliveryState::Scheduled { .. } | DeliveryState::Dead { .. }
         );
-        self.expect(whole || !owed, || format!("{key:?} is owed without its payload"));
+        self.expect(whole || !owed, || {
+            format!("{key:?} is scheduled or dead, but its event has no payload")
+        });
         Ok(())
     }
 
@@ -199,7 +204,9 @@ impl Check {
         for mark in &delivery.marks {
             numbers.entry(mark.run.0).or_default().insert(mark.number.0);
             let once = identities.insert((mark.run, mark.number, mark.epoch));
-            self.expect(once, || format!("{key:?} remembers {mark:?} twice"));
+            self.expect(once, || {
+                format!("the delivery {key:?} lists the attempt {mark:?} twice")
+            });
             let row = AttemptKey {
                 day: mark.start.day(),
                 partition: key.partition,
@@ -214,11 +221,13 @@ impl Check {
             let exists = tables::exists(read, &row)?;
             let may_be_gone = retention::attempt_may_be_gone(mark.start, now);
             self.expect(exists || may_be_gone, || {
-                format!("{key:?} remembers {mark:?}, the log does not")
+                format!(
+                    "the delivery {key:?} lists the attempt {mark:?}, which is missing from the attempt log"
+                )
             });
         }
         self.expect(delivery.marks.len() <= limits::ATTEMPT_MARKS_MAX, || {
-            format!("{key:?} remembers more attempts than it may")
+            format!("the delivery {key:?} lists more than ATTEMPT_MARKS_MAX attempts")
         });
         if delivery.marks.len() < limits::ATTEMPT_MARKS_MAX {
             for (run, numbers) in &numbers {
@@ -227,7 +236,7 @@ impl Check {
                         .iter()
                         .copied()
                         .eq(1..=u32::try_from(numbers.len()).unwrap_or(0)),
-                    || format!("{key:?} has a gap in run {run}: {numbers:?}"),
+                    || format!("the attempt numbers of {key:?} have a gap in run {run}: {numbers:?}"),
                 );
             }
         }
@@ -251,7 +260,9 @@ impl Check {
                 tenant: key.tenant,
                 seq: key.seq,
             };
-            self.expect(wanted.contains(&event), || format!("{key:?} carries no event"));
+            self.expect(wanted.contains(&event), || {
+                format!("{key:?} marks a missing event as retained")
+            });
         }
         for key in wanted {
             let (partition, tenant, seq) = (key.partition, key.tenant, key.seq);
@@ -263,7 +274,9 @@ impl Check {
                 seq,
             });
             self.expect(below == retained.is_some(), || {
-                format!("{key:?}: below the cursor {below}, retained {retained:?}")
+                format!(
+                    "wrong retention mark for {key:?}: before deletion cursor = {below}, mark = {retained:?}"
+                )
             });
             let id = EventId {
                 partition: key.partition,
@@ -276,12 +289,16 @@ impl Check {
                 let (named, chosen) = (&retained.destinations, &event.new.destinations);
                 let all = named.len() == chosen.len() && chosen.iter().all(|number| named.contains(number));
                 self.expect(all && (!retained.stripped || event.stripped.is_some()), || {
-                    format!("{key:?} is retained as {retained:?}, and is not so")
+                    format!(
+                        "the event {key:?} does not match the row that marks it as retained: {retained:?}"
+                    )
                 });
             }
             for delivery in crate::query::event::delivery_keys(&event) {
                 let exists = tables::exists(read, &delivery)?;
-                self.expect(exists, || format!("{id} has no delivery {delivery:?}"));
+                self.expect(exists, || {
+                    format!("the delivery {delivery:?} of the event {id} is missing")
+                });
             }
         }
         Ok(())
@@ -292,7 +309,7 @@ impl Check {
         let mut wanted = BTreeSet::new();
         for (key, record) in all::<AttemptKey>(read)? {
             self.expect(key == AttemptKey::of(&record.attempt), || {
-                format!("{key:?} holds another attempt")
+                format!("the attempt that is stored under {key:?} belongs under a different key")
             });
             wanted.insert(key.by_tenant());
         }
@@ -313,9 +330,15 @@ impl Check {
                     Some(record) => record.recorded <= row.at && row.day == row.at.day(),
                     None => retention::attempt_may_be_gone(key.start, now),
                 };
-                self.expect(fits, || format!("{row:?} lists {key:?}, which is {record:?}"));
+                self.expect(fits, || {
+                    format!(
+                        "{row:?} lists {key:?}, whose record is missing or has the wrong time: {record:?}"
+                    )
+                });
                 let once = listed.insert(key);
-                self.expect(once, || format!("{row:?} lists {attempt:?} once more"));
+                self.expect(once, || {
+                    format!("{row:?} lists the attempt {attempt:?}, which is already in the index")
+                });
             }
         }
         let begun = tables::get(read, &RecordOrderKey {})?;
@@ -325,7 +348,7 @@ impl Check {
             let may_be_gone = retention::attempt_may_be_gone(record.recorded, now);
             self.expect(listed.contains(&key) == wanted || may_be_gone, || {
                 format!(
-                    "{key:?} was recorded at {:?}, the order began at {begun:?}",
+                    "{key:?} was recorded at {:?}; the index must list just the attempts recorded since {begun:?}",
                     record.recorded
                 )
             });
@@ -338,7 +361,7 @@ impl Check {
         let kept = all::<KeptKeyKey>(read)?;
         let wanted = kept.iter().map(|(key, row)| key.expiry(row.accepted)).collect();
         self.same(
-            "idempotency keys' expiry",
+            "expiry index of idempotency keys",
             &wanted,
             &marks::<KeptKeyExpiryKey>(read)?,
         );
@@ -356,19 +379,27 @@ impl Check {
             let open = heads
                 .get(&key.node)
                 .is_some_and(|head| key.boot == head.boot && key.number >= head.lowest_open);
-            self.expect(open, || format!("{key:?} should be gone"));
+            self.expect(open, || {
+                format!(
+                    "the responses to the batch {key:?} are still stored, although its node cannot repeat it"
+                )
+            });
         }
         Ok(())
     }
 
     fn step(&mut self, before: &dyn Read, after: &dyn Read) -> Result<(), StoreError> {
         let (then, now): (Timestamp, Timestamp) = (clock(before)?, clock(after)?);
-        self.expect(now >= then, || format!("the clock fell from {then:?} to {now:?}"));
+        self.expect(now >= then, || {
+            format!("the cluster time went back from {then:?} to {now:?}")
+        });
         for (key, was) in all::<AssignmentKey>(before)? {
             let is = tables::get(after, &key)?;
             let holds =
                 is.is_some_and(|is| is.epoch > was.epoch || (is.epoch == was.epoch && is.owner == was.owner));
-            self.expect(holds, || format!("{key:?} went from {was:?} to {is:?}"));
+            self.expect(holds, || {
+                format!("the shard assignment {key:?} changed from {was:?} to {is:?} without a higher epoch")
+            });
         }
         settings::step(self, before, after)
     }

@@ -281,7 +281,7 @@ key!(
 );
 key!(
     /// The number and hash of a tenant's latest change log entry. Like the change log itself, this row is keyed by the
-    /// tenant's id and not by its number.
+    /// tenant's public id, not by the tenant's internal number.
     Meta, ChangeHeadKey { partition: Partition, tenant: TenantId } tag 31
 );
 

@@ -221,7 +221,8 @@ pub(crate) fn run_again(
     mut delivery: Delivery,
 ) -> Result<(), StoreError> {
     leave(context, target, key, &delivery)?;
-    // A delivery that has left its ordering group rejoins the group, and waits if the group has other deliveries.
+    // If the delivery had left its ordering group, it now rejoins the group. It must then wait if the group has other
+    // deliveries.
     let waits = match delivery.order_group {
         Some(group) if !ordering::is_in(context.txn, key, group)? => ordering::join(context, key, group)?,
         Some(_) | None => false,
@@ -296,7 +297,7 @@ fn uncount(context: &mut Context<'_, '_>, key: &DeadLetterKey) -> Result<(), Sto
         return Err(damaged(
             DeadLetterKey::TABLE,
             &bytes,
-            "a delivery is dead, but this row is missing",
+            "a delivery is dead, but its dead letter is missing",
         ));
     };
     context.tally.letter_leaves(CauseCountKey::of(key, letter.cause));

@@ -61,8 +61,8 @@ pub(crate) fn is_in(read: &dyn Read, key: &DeliveryKey, group: u64) -> Result<bo
     tables::exists(read, &OrderedKey::of(key, group))
 }
 
-/// Returns the event of the delivery that the rest of the ordering group is waiting for. Only the group's first 100
-/// deliveries are searched.
+/// Returns the event position of the delivery at the head of an ordering group, which the group's other deliveries are
+/// waiting for. Only the group's first 100 deliveries are searched.
 pub(crate) fn present(
     read: &dyn Read,
     key: &DeliveryKey,

@@ -1,4 +1,5 @@
-//! Queries over the state, with one module per topic. Each reads from a single view and is independent of the store.
+//! Read-only queries over the state, with one module per topic. Each query reads from one consistent view of the state,
+//! and works with any store implementation.
 
 pub mod api_keys;
 pub mod assignment;

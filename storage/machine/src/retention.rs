@@ -47,8 +47,8 @@ pub(crate) fn kept(rows: Bucketed, retention: &Retention) -> Span {
     match rows {
         Bucketed::Attempts => retention.attempts(),
         Bucketed::IdempotencyKeys => retention.idempotency_keys(),
-        // Tenants cannot configure how long request results are kept, so all callers can repeat a request for the same
-        // time.
+        // Tenants cannot configure how long request results are kept, so the period in which a request can be repeated
+        // is the same for all callers.
         Bucketed::Requests => limits::REQUEST_WINDOW,
         Bucketed::Minutes => limits::MINUTES_KEPT,
     }
@@ -81,8 +81,8 @@ pub(crate) enum Need {
     /// No delivery needs the event, so the event and its deliveries are deleted.
     #[default]
     Nothing,
-    /// Only the event's metadata is needed, so the payload is deleted. This applies while an expired, discarded or
-    /// cancelled delivery is kept, which is for as long as the tenant keeps attempts.
+    /// Only the event's metadata is needed, so the payload is deleted. This is the case for an expired, discarded or
+    /// cancelled delivery, until the tenant's retention period for attempts has passed.
     Record,
     /// The whole event is needed, because one of its deliveries is scheduled or is a dead letter.
     All,

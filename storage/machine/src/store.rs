@@ -90,7 +90,8 @@ pub enum Table {
     AttemptsByRecord,
     /// partition, tenant, seq, destination, run, number, epoch → the result of a transform.
     Transformed,
-    /// partition, tenant, seq → the key to a private event, while a delivery of it is open.
+    /// partition, tenant, seq → the key that decrypts a private event. The row exists while the event has an open
+    /// delivery.
     WorkingKeys,
 }
 

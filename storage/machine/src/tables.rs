@@ -208,7 +208,7 @@ pub(crate) fn damaged(table: Table, key: &[u8], what: &str) -> StoreError {
 fn hex(key: &[u8]) -> String {
     let mut hex = String::with_capacity(key.len() * 2);
     for byte in key {
-        write!(hex, "{byte:02x}").expect("a string takes all that is written to it");
+        write!(hex, "{byte:02x}").expect("writing to a String cannot fail");
     }
     hex
 }

@@ -81,7 +81,8 @@ impl Tally {
         };
         match &attempt.outcome {
             Outcome::Delivered => latest.succeed(now),
-            // An expired event was never sent, so it says nothing about the destination's health.
+            // If the attempt failed because the event had expired, nothing was sent. Such an attempt therefore does not
+            // affect the destination's health.
             Outcome::Failed(failure) if failure.cause == Cause::Expired => {}
             Outcome::Failed(failure) => {
                 counted.failed = 1;
@@ -144,7 +145,7 @@ impl Tally {
             DeliveryState::Discarded { .. } => deltas.discarded_dropped += 1,
             DeliveryState::Cancelled { .. } => {}
             DeliveryState::Scheduled { .. } | DeliveryState::Dead { .. } => {
-                unreachable!("an open delivery keeps its event, so it is never dropped")
+                unreachable!("retention never deletes a scheduled or dead delivery")
             }
         }
     }
@@ -158,8 +159,8 @@ impl Tally {
         self.destinations.entry(key).or_default()
     }
 
-    /// Applies the pending changes to the stored counters. Returns the destinations that started failing or recovered, or
-    /// that gained or lost dead letters.
+    /// Applies the pending changes to the stored counters. Returns the destinations that started failing or recovered,
+    /// or that gained or lost dead letters.
     pub(crate) fn write(self, txn: &mut Txn<'_>) -> Result<Vec<DestinationRef>, StoreError> {
         let mut changed = Vec::new();
         for (key, deltas) in self.destinations {

@@ -1,4 +1,4 @@
-//! Stores and reference-counts the cluster's keys to private events.
+//! Stores and reference-counts the keys with which the cluster decrypts private events.
 //! Invariant: a key is stored exactly as long as a delivery of its event is scheduled or dead.
 
 use pushrail_model::delivery::{Content, Delivery, DeliveryKey};
@@ -58,7 +58,7 @@ pub(crate) fn count(
         damaged(
             HeldKeyKey::TABLE,
             &place.encode(),
-            "a private delivery needs it, but it is missing",
+            "the decryption key of a private event is missing, although a delivery needs it",
         )
     };
     let mut held = tables::get(context.txn, &place)?.ok_or_else(missing)?;

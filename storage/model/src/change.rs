@@ -179,8 +179,7 @@ pub struct ChangeDetails {
     pub deliveries: Vec<DeliveryId>,
     /// For a credential rotation, the time at which the replaced credential expires.
     pub overlap_until: Option<Timestamp>,
-    /// For a credential rotation, the time at which the credential that the preceding rotation replaced was due to
-    /// expire.
+    /// For a credential rotation, the end of the previous rotation's overlap period, as it was before this change.
     pub overlap_before: Option<Timestamp>,
     /// The affected job, if any.
     pub job: Option<JobNo>,

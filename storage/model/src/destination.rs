@@ -144,8 +144,8 @@ pub struct Destination {
     pub version: u64,
     /// When the destination was created, in cluster time.
     pub created: Timestamp,
-    /// The version of the destination at which the current credential was set. The credential may be shown only in the
-    /// response to the request that created that version.
+    /// The version of the destination at which the current credential was set. Only the response to the request that
+    /// set the credential may show it, and this version identifies that request.
     pub credential_version: u64,
     /// Increases by one whenever the credential is replaced or re-encrypted.
     pub credential_revision: u64,

@@ -9,8 +9,8 @@ pub const FIRST: u32 = 1;
 /// The second format. It adds event ids that are never reused, longer ids of tenants, destinations and routes,
 /// membership changes, API keys, indexes of events and failed attempts, and destination types other than webhooks.
 pub const SECOND: u32 = 2;
-/// The third format. It adds destination settings, and values of settings, that nodes limited to the second format
-/// reject.
+/// The third format. It adds new destination settings, and new values for existing settings. Nodes that support only
+/// the second format would reject them.
 pub const THIRD: u32 = 3;
 /// The newest format that this version reads. It also reads all older ones.
 pub const NEWEST: u32 = THIRD;

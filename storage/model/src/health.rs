@@ -129,7 +129,7 @@ impl Latest {
     }
 }
 
-/// Health is computed from the attempts that were made within this period before now.
+/// Health is computed from recent attempts. This is how far back an attempt counts as recent.
 pub const LOOKS_BACK: Span = Span::from_secs(15 * 60);
 /// The number of consecutive failures at which a destination is degraded.
 const DEGRADED_FAILURES: u64 = 3;

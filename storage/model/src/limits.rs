@@ -141,9 +141,10 @@ pub const RETRY_WINDOW_MAX: Span = Span(7 * Span::DAY.0);
 pub const DESTINATION_CONCURRENCY_DEFAULT: u32 = 16;
 /// Maximum concurrent attempts per destination.
 pub const DESTINATION_CONCURRENCY_MAX: u32 = 256;
-/// The highest rate limit that a destination can have, in events per second. It exceeds what a cluster can send.
+/// The highest rate limit that a destination can have, in events per second. This is more than a cluster can send.
 pub const DESTINATION_RATE_MAX: u32 = 1_000_000;
-/// The default time that a destination may fail before it is disabled. It is longer than a holiday weekend.
+/// The default time that a destination may fail before it is disabled. The value is chosen so that an outage over a
+/// holiday weekend does not disable the destination.
 pub const DISABLE_AFTER: Span = Span(5 * Span::DAY.0);
 /// The lowest allowed setting for how long a destination may fail before it is disabled. Retries handle shorter
 /// outages.
@@ -197,7 +198,7 @@ pub const UPKEEP_ROWS_MAX: usize = 1024;
 pub const UPKEEP_LETTERS_MAX: usize = 256;
 /// Maximum events that one command may delete.
 pub const UPKEEP_EVENTS_MAX: usize = 512;
-/// Maximum destinations that the events deleted by one command may have between them. Each destination costs a seek.
+/// Maximum distinct destinations across all events that one command deletes. Each destination costs a seek.
 pub const UPKEEP_DESTINATIONS_MAX: usize = 256;
 /// Maximum expired events that one command may check again, after they were kept because a delivery still needed them.
 /// Each check involves a few rows.
@@ -229,8 +230,10 @@ pub const PREVIEW_EVENTS: usize = 100;
 /// Maximum bytes in a gRPC request: a full batch plus room for framing. The extra room lets a slightly oversized batch
 /// get an explanatory error instead of a broken stream.
 pub const REQUEST_BYTES_MAX: usize = PUBLISH_BATCH_BYTES_MAX + 1024 * 1024;
-/// The number of consecutive failed requests after which a destination is sent only single events, as probes.
+/// The number of consecutive failed requests after which the sender only probes a destination, by sending one event at
+/// a time.
 pub const FAILURES_MAX: u32 = 20;
-/// How long a destination's consecutive failures must last before it is sent only probes. A destination that rejects
-/// only some events is likely to accept another event within this time.
+/// How long a destination's consecutive failures must last before the sender only probes it with single events. The
+/// wait avoids probing a destination that rejects only some events, because such a destination is likely to accept
+/// another event within this time.
 pub const FAILING_FOR: Span = Span::from_secs(5);

@@ -69,8 +69,8 @@ pub enum Outcome {
     Failed(Failure),
 }
 
-/// The response or connection error of an attempt. It is only recorded, and never affects the state machine's
-/// decisions.
+/// The response or connection error of an attempt. The state machine only stores this data, and never bases a decision
+/// on it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Observed {
     /// The protocol's status code, if there was one.

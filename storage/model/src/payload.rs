@@ -39,7 +39,7 @@ impl Payload {
 pub struct WorkingKey {
     /// The key that decrypts this event's payload, itself encrypted with the cluster's key ring.
     pub sealed: Bytes,
-    /// The public keys that responses and transformed payloads are encrypted for.
+    /// The tenant's public keys, with which the receivers' responses and the transformed payloads are encrypted.
     pub recipients: Vec<String>,
 }
 

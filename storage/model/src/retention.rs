@@ -1,5 +1,5 @@
-//! How long a tenant's data is kept. Defaults are resolved on each use instead of being stored with the tenant, so no
-//! tenant has to be updated for a default to apply.
+//! How long a tenant's data is kept. A tenant's row stores only the periods that were set explicitly. Defaults are
+//! looked up on each use, so they apply without an update to any tenant's row.
 
 use std::fmt;
 

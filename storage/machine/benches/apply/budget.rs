@@ -40,8 +40,8 @@ pub(crate) fn check(events: usize, work: impl FnOnce()) {
             .unwrap();
         let used = total.parse::<usize>().unwrap() / events;
         println!("{what:<28} {used:>6} instructions of {budget:>6}");
-        // A count below half the budget fails too. It means that nothing was counted, or that the budget is too loose
-        // to catch regressions.
+        // An instruction count below half the budget also fails the check. It means that nothing was counted, or that
+        // the budget is too loose to catch regressions.
         if !(budget / 2..=budget).contains(&used) {
             missed.push(what);
         }

@@ -77,7 +77,8 @@ impl Filled {
         }
         filled.ids = ids;
         filled.store.flush().unwrap();
-        // The initial data is complete. Later entries are 50 ms apart in cluster time, which is a realistic rate.
+        // The initial data is complete. From here on, space the log entries 50 ms apart in cluster time, which is a
+        // realistic rate.
         filled.step = Span::from_millis(50);
         filled
     }

@@ -82,8 +82,8 @@ fn accept(
         return Ok(EventAnswer::RoutingMoved(revision));
     }
     let Some(targets) = targets(context, partition, event)? else {
-        // The event lists destinations that the routes at this revision cannot have selected. Whatever the cause,
-        // routing the event again fixes the list, so respond as if the routes had changed.
+        // The event's list of destinations is invalid for this routing revision. Respond as if the routes had changed,
+        // so that the node routes the event again, which corrects the list.
         return Ok(EventAnswer::RoutingMoved(revision));
     };
 

@@ -166,8 +166,8 @@ fn look(read: &dyn Read, key: &JobKey, job: &Job, bounds: Bounds) -> Result<Step
         seq: cursor.seq,
     };
     let range = KeyRange {
-        // Start after the cursor. Previous steps deleted the dead letters before it, and an earlier start would iterate
-        // over all of their tombstones.
+        // Start the scan after the job's cursor. Previous steps deleted the dead letters before the cursor, so an
+        // earlier start would iterate over all of their tombstones.
         start: just_after(&place(job.cursor.died, job.cursor).encode()),
         end: Some(prefix(&[
             &key.partition,

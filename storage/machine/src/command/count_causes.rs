@@ -15,8 +15,8 @@ use crate::store::{KeyRange, StoreError};
 use crate::tables;
 use crate::tables::counts::CauseCounting;
 
-/// Runs one step of counting existing dead letters by cause. The steps go through the dead letters in key order. Within
-/// the key range that they have covered, the counters are updated whenever a dead letter is added or removed.
+/// Runs one step of counting existing dead letters by cause. The steps go through the dead letters in key order. Once a
+/// step has covered a key range, adding or removing a dead letter in that range also updates the counters.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CountCauses {
     /// The key of the last dead letter that was counted, or empty for the first step. The command has no effect if the

@@ -17,7 +17,8 @@ use crate::reject;
 use crate::store::StoreError;
 use crate::tables::{self, names};
 
-/// Discards selected dead letters of one tenant. A repeated command reports them as discarded.
+/// Discards selected dead letters of one tenant. If the command is repeated, it again reports the same deliveries as
+/// discarded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiscardDeadLetters {
     /// The tenant.

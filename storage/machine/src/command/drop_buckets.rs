@@ -161,7 +161,8 @@ fn drop_attempts(
                 .txn
                 .delete_range(Table::FailedAttempts, start.clone(), end.clone());
         }
-        // `AttemptsByRecord` has rows only from data format 2 on, so the range is deleted only if it has any.
+        // The `AttemptsByRecord` table has rows only from data format 2 on. Delete the key range from that table only
+        // if the range contains rows.
         if any(context.txn, Table::AttemptsByRecord, &start, &end)? {
             context
                 .txn
@@ -177,7 +178,7 @@ fn drop_attempts(
 }
 
 /// Whether the attempt log or its recording-order index has a row in this key range. Both are checked, because an
-/// attempt that starts before midnight and is recorded after it has its index row in the next day.
+/// attempt that starts before midnight and is recorded after midnight has its index row under the next day.
 fn any_attempts(read: &dyn Read, start: &[u8], end: &[u8]) -> Result<bool, StoreError> {
     Ok(any(read, Table::Attempts, start, end)? || any(read, Table::AttemptsByRecord, start, end)?)
 }

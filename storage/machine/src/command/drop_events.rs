@@ -172,7 +172,8 @@ fn deliveries(context: &Context<'_, '_>, command: &DropEvents) -> Result<Deliver
     Ok(found)
 }
 
-/// Maps each expired event to how much of it its deliveries still need, and to the destinations of those deliveries.
+/// For each expired event: which parts of the event are still needed by its deliveries, and the destinations of those
+/// deliveries.
 type Needs = BTreeMap<EventSeq, (Need, Vec<DestinationNo>)>;
 
 fn needs(deliveries: &Deliveries, need: impl Fn(DeliveryState) -> Need) -> Needs {

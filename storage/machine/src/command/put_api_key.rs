@@ -1,4 +1,5 @@
-//! `PutApiKey` creates an API key. The receiving node generates the secret, and only its hash is replicated.
+//! `PutApiKey` creates an API key. The node that receives the API call generates the key's secret, and only the
+//! secret's hash is replicated.
 
 use pushrail_model::api_key::ApiKey;
 use pushrail_model::change::{Action, Actor, ChangeDetails};

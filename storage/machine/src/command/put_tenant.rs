@@ -29,7 +29,7 @@ pub struct PutTenant {
     pub description: String,
     /// The request id, which makes the command idempotent.
     pub request_id: String,
-    /// How long the tenant's data is kept. The receiving node has validated it.
+    /// How long the tenant's data is kept. The node that received the API call has already validated these settings.
     pub retention: Retention,
     /// The tenant's publishing limits.
     pub quota: Quota,

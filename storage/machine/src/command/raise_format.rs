@@ -30,8 +30,8 @@ impl Wire for RaiseFormat {
     }
 }
 
-/// Checks that this version supports `format`. A node that does not must stop, because it could not apply the following
-/// log entries correctly.
+/// Checks that this version of Pushrail supports the data format `format`. If not, the node must stop, because it could
+/// not apply the following log entries correctly.
 pub(super) fn readable(format: u32) -> Result<u32, DecodeError> {
     if format > NEWEST {
         return Err(DecodeError::Unknown {

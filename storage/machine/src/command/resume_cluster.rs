@@ -1,4 +1,5 @@
-//! `ResumeCluster` lets a restored cluster start delivering. Retry windows continue from where they were in the backup.
+//! `ResumeCluster` lets a cluster that was restored from a backup start delivering. Each delivery's retry window
+//! continues with the time that it had left when the backup was taken.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails};
 use pushrail_model::ids::TenantId;

@@ -33,7 +33,7 @@ pub struct Rewrap {
     pub tenant: TenantNo,
     /// The destination.
     pub destination: DestinationNo,
-    /// The expected credential revision. The item is skipped if the revision differs.
+    /// The destination's expected credential revision. If the stored revision differs, this destination is skipped.
     pub revision: u64,
     /// The current credential.
     pub credential: Bytes,

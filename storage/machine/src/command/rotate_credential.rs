@@ -28,7 +28,7 @@ pub struct RotateCredential {
     pub tenant: TenantId,
     /// The destination's id.
     pub id: DestinationId,
-    /// The new credential, encrypted by the receiving node.
+    /// The new credential, encrypted by the node that received the API call.
     pub credential: Bytes,
     /// How long the previous credential stays valid. With zero, all earlier credentials become invalid immediately.
     pub overlap: Span,

@@ -261,8 +261,8 @@ fn retry(
     if due <= context.now {
         return Ok(ReplayAnswer::Underway);
     }
-    // Start a new run, which resets the retry count. A user who retries before the receiver has recovered then does not
-    // use up the delivery's retries.
+    // Retrying starts a new run of the delivery, which resets its retry count. That way, a user who retries manually
+    // while the receiver is still down does not use up the automatic retries.
     lifecycle::run_again(context, target, key, delivery)?;
     Ok(ReplayAnswer::Started)
 }

@@ -38,9 +38,9 @@ pub struct UpdateDestination {
     pub actor: Option<Actor>,
 }
 
-/// The maximum number of dead letters that a destination may have when an update turns off `hold_behind_dead`. The
-/// update unblocks the deliveries that wait behind each dead letter, which at this limit takes a few hundred
-/// milliseconds.
+/// The maximum number of dead letters that a destination may have when an update turns off `hold_behind_dead`. Such an
+/// update unblocks the deliveries that wait behind each dead letter. With this many dead letters, that takes a few
+/// hundred milliseconds.
 const LETTERS_MAX: usize = 10_000;
 
 message!(

@@ -18,7 +18,8 @@ impl Command {
             Self::CountCauses(CountCauses { read_max, .. }) => size(*read_max),
             Self::IndexAttempts(IndexAttempts { read_max, .. }) => size(*read_max),
             Self::CancelDeliveries(_) => limits::COMMAND_CANCELS_MAX,
-            // These commands affect more rows than they list, so use the upper limit that their proposer observes.
+            // These commands affect more rows than they list, so their weight is the maximum amount of work that the
+            // proposing node puts into one command.
             Self::DropBuckets(_)
             | Self::DropEvents(_)
             | Self::DropRetained(_)
@@ -67,8 +68,8 @@ impl Batch {
 }
 
 fn deliveries(command: &AcceptEvents) -> usize {
-    // An event without destinations is stored too, so it counts as one delivery. Each attribute adds a small row to the
-    // search index, so eight attributes count as one delivery.
+    // Compute each event's weight in deliveries. An event without destinations must still be stored, so it counts as
+    // one delivery. Each attribute adds a small row to the search index, so eight attributes count as one delivery.
     let each = command
         .events
         .iter()

@@ -24,16 +24,22 @@ pub(super) fn chains(check: &mut Check, read: &dyn Read) -> Result<(), StoreErro
             tenant: key.tenant.0.clone(),
         };
         let Some(link) = &change.link else {
-            check.expect(!heads.contains_key(&of), || format!("{key:?} has no hash"));
+            check.expect(!heads.contains_key(&of), || {
+                format!("the change {key:?} has no hash, although an earlier change of its tenant has one")
+            });
             continue;
         };
         let before = heads.get(&of).cloned().unwrap_or_default();
         let follows = link.number == before.number + 1 && link.previous == before.hash;
         check.expect(follows, || {
-            format!("{key:?} has {link:?}, and follows {before:?}")
+            format!(
+                "the change {key:?} has the link {link:?}, which does not continue the chain from {before:?}"
+            )
         });
         let fits = link.hash == hash(ChangeId(key.seq), &change);
-        check.expect(fits, || format!("{key:?} has the hash of another change"));
+        check.expect(fits, || {
+            format!("the stored hash of the change {key:?} does not match its content")
+        });
         let head = ChangeHead {
             number: link.number,
             hash: link.hash.clone(),
@@ -43,7 +49,7 @@ pub(super) fn chains(check: &mut Check, read: &dyn Read) -> Result<(), StoreErro
     let stored = tables::rows::<ChangeHeadKey>(read, KeyRange::prefix(&[HEADS]), usize::MAX)?;
     let stored: BTreeMap<_, _> = stored.into_iter().collect();
     check.expect(stored == heads, || {
-        format!("the heads of the chains are {stored:?}, and should be {heads:?}")
+        format!("the stored heads of the change log's hash chains are {stored:?}, but should be {heads:?}")
     });
     Ok(())
 }

@@ -24,7 +24,7 @@ pub(super) fn causes(read: &dyn Read, wrong: &mut Vec<String>) -> Result<(), Sto
     let found: BTreeMap<_, _> = found.map(|(key, CauseCount(dead))| (key, dead)).collect();
     if found != wanted {
         wrong.push(format!(
-            "counters of causes say {found:?}, and there are {wanted:?}"
+            "the stored counters by cause are {found:?}, but counting the dead letters gives {wanted:?}"
         ));
     }
     Ok(())
@@ -45,7 +45,7 @@ pub(super) fn jobs(read: &dyn Read, wrong: &mut Vec<String>) -> Result<(), Store
             && (!over_dead_letters || job.cursor.died <= job.started)
             && (!over_dead_letters || job.total.is_none_or(|total| job.taken <= total));
         if !sound {
-            wrong.push(format!("{key:?} holds {job:?}"));
+            wrong.push(format!("the job at {key:?} has inconsistent fields: {job:?}"));
         }
     }
     let mut marked = BTreeSet::new();
@@ -54,7 +54,9 @@ pub(super) fn jobs(read: &dyn Read, wrong: &mut Vec<String>) -> Result<(), Store
         Ok(ControlFlow::Continue(()))
     })?;
     if marked != running {
-        wrong.push(format!("marked as running are {marked:?}, and {running:?} run"));
+        wrong.push(format!(
+            "the `RunningJobs` table lists {marked:?}, but the running jobs are {running:?}"
+        ));
     }
     Ok(())
 }

@@ -27,7 +27,9 @@ pub(super) fn events(check: &mut Check, read: &dyn Read) -> Result<(), StoreErro
     })?;
     let found = marks::<EventIndexKey>(read)?;
     for key in found.difference(&wanted) {
-        check.wrong.push(format!("{key:?} leads to no such event"));
+        check
+            .wrong
+            .push(format!("the search index row {key:?} matches no stored event"));
     }
     for key in wanted.difference(&found).filter(|key| key.seq.index >= from) {
         check.wrong.push(format!("the index of events lacks {key:?}"));
@@ -50,7 +52,9 @@ pub(super) fn attempts(check: &mut Check, read: &dyn Read) -> Result<(), StoreEr
         });
     }
     for key in found {
-        check.wrong.push(format!("{key:?} is of no such attempt"));
+        check
+            .wrong
+            .push(format!("the index row {key:?} matches no stored attempt"));
     }
     Ok(())
 }

@@ -26,7 +26,11 @@ pub(super) fn check(check: &mut Check, read: &dyn Read) -> Result<(), StoreError
             state,
             Some(DeliveryState::Scheduled { .. } | DeliveryState::Dead { .. })
         );
-        check.expect(open, || format!("{row:?} stands, and its delivery is {state:?}"));
+        check.expect(open, || {
+            format!(
+                "{row:?} is in an ordering group, but its delivery is neither scheduled nor dead: {state:?}"
+            )
+        });
         let group = turns.entry(OrderedKey {
             seq: EventSeq::ZERO,
             ..row
@@ -47,12 +51,14 @@ pub(super) fn check(check: &mut Check, read: &dyn Read) -> Result<(), StoreError
         // At a removed destination, a group may have no head, because all its deliveries are being cancelled.
         let removed = tables::get(read, &destination)?.is_some_and(|destination| destination.is_removed());
         check.expect(removed || turns == 1, || {
-            format!("it is the turn of {turns} of {group:?}")
+            format!(
+                "the ordering group {group:?} has {turns} deliveries at its head, but must have exactly one"
+            )
         });
     }
     let deliveries = all::<DeliveryKey>(read)?.into_iter();
     let never = deliveries.filter(|(_, delivery)| delivery.state == DeliveryState::Scheduled { due: NEVER });
     let never = never.map(|(key, _)| key).collect();
-    check.same("deliveries that wait for their turn", &never, &waiting);
+    check.same("waiting deliveries in ordering groups", &never, &waiting);
     Ok(())
 }

@@ -17,7 +17,9 @@ pub(super) fn check(check: &mut Check, read: &dyn Read) -> Result<(), StoreError
     for (key, delivery) in all::<DeliveryKey>(read)? {
         match (delivery.content, delivery.state.is_open()) {
             (Content::Sealed, true) => *needed.entry(working_keys::place(&key)).or_default() += 1,
-            (Content::Expunged, true) => check.wrong.push(format!("{key:?} is open without a payload")),
+            (Content::Expunged, true) => check.wrong.push(format!(
+                "{key:?} is scheduled or dead, but its payload was erased"
+            )),
             (Content::Plain, _) | (_, false) => {}
         }
     }
@@ -35,7 +37,7 @@ pub(super) fn check(check: &mut Check, read: &dyn Read) -> Result<(), StoreError
             },
         )?;
         check.expect(event.is_some_and(|event| event.stripped.is_none()), || {
-            format!("{key:?} outlives its payload")
+            format!("the transform result {key:?} is still stored, although its event's payload was deleted")
         });
     }
     Ok(())

@@ -26,20 +26,20 @@ pub(super) fn targets(check: &mut Check, read: &dyn Read) -> Result<Targets, Sto
                 || (restored && !destination.state.holds()),
             || {
                 format!(
-                    "destination {} is held without since, or the other way",
+                    "destination {} must have `held_since` set if and only if it is not active",
                     destination.id
                 )
             },
         );
         check.expect(
             destination.previous.len() <= limits::PREVIOUS_CREDENTIALS_MAX,
-            || format!("destination {} keeps too many credentials", destination.id),
+            || format!("destination {} has too many previous credentials", destination.id),
         );
         targets.insert((key.partition, key.tenant, key.destination), destination.shard);
         if destination.is_removed() {
             let bare = destination.spec.credential.is_empty() && destination.previous.is_empty();
             check.expect(bare, || {
-                format!("removed destination {} keeps a credential", destination.id)
+                format!("removed destination {} still has a credential", destination.id)
             });
             continue;
         }
@@ -55,7 +55,9 @@ pub(super) fn targets(check: &mut Check, read: &dyn Read) -> Result<Targets, Sto
         .into_iter()
         .map(|(name, DestinationPlace(number))| (name, number))
         .collect();
-    check.expect(found == wanted, || "destination names lead elsewhere".to_owned());
+    check.expect(found == wanted, || {
+        "the `DestinationNames` table does not match the stored destinations".to_owned()
+    });
     Ok(targets)
 }
 
@@ -80,13 +82,13 @@ fn tenants(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
             counted == (tenant.destinations as usize, tenant.routes as usize),
             || {
                 format!(
-                    "tenant {}: counts {counted:?} destinations and routes differ",
+                    "the counters of tenant {} differ from its actual numbers of destinations and routes, {counted:?}",
                     tenant.id
                 )
             },
         );
         check.expect(Partition::of(&tenant.id) == key.partition, || {
-            format!("tenant {} stands in a foreign partition", tenant.id)
+            format!("tenant {} is stored in the wrong partition", tenant.id)
         });
         match tenant.removed {
             None => {
@@ -95,7 +97,10 @@ fn tenants(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
                 });
             }
             Some(_) => check.expect(counted == (0, 0), || {
-                format!("tenant {} was removed and has something still", tenant.id)
+                format!(
+                    "tenant {} was removed, but still has destinations or routes",
+                    tenant.id
+                )
             }),
         }
     }
@@ -126,14 +131,14 @@ pub(super) fn rest(check: &mut Check, read: &dyn Read) -> Result<(), StoreError>
         let counts = crate::tables::get(read, &counts)?.unwrap_or_default();
         let through = (counts.scheduled, counts.dead) == (0, 0);
         check.expect(through || removals.contains(&removal), || {
-            format!("{key:?} was removed, something is open, and nobody ends it")
+            format!("{key:?} was removed and still has open deliveries, but no `Removal` row to get them cancelled")
         });
         removed.insert(removal);
     }
     for removal in removals.difference(&removed) {
         check
             .wrong
-            .push(format!("{removal:?} is of no removed destination"));
+            .push(format!("{removal:?} does not belong to a removed destination"));
     }
     ahead(check, read)?;
 
@@ -143,7 +148,7 @@ pub(super) fn rest(check: &mut Check, read: &dyn Read) -> Result<(), StoreError>
         .collect();
     for key in keys_of(&all::<FormerRouteKey>(read)?) {
         check.expect(!present.contains(&(key.partition, key.tenant, key.route)), || {
-            format!("{key:?} is a present route too")
+            format!("the former route {key:?} has the same number as a current route")
         });
     }
     versions(check, read)?;
@@ -169,12 +174,18 @@ fn ahead(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     for key in marks::<DueKey>(read)? {
         let removal = removal_of(key.shard.partition(), key.tenant, key.destination);
         let ahead = removal.is_none_or(|removal| (key.due, key.seq) >= removal.waiting);
-        check.expect(ahead, || format!("{key:?} waits where its removal has been"));
+        check.expect(ahead, || {
+            format!(
+                "the delivery {key:?} is still scheduled, because the removal of its destination skipped it"
+            )
+        });
     }
     for key in keys_of(&all::<DeadLetterKey>(read)?) {
         let removal = removal_of(key.partition, key.tenant, key.destination);
         let ahead = removal.is_none_or(|removal| (key.died, key.seq) >= removal.dead);
-        check.expect(ahead, || format!("{key:?} lies where its removal has been"));
+        check.expect(ahead, || {
+            format!("the dead letter {key:?} still exists, because the removal of its destination skipped it")
+        });
     }
     Ok(())
 }
@@ -186,11 +197,13 @@ fn versions(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     for (key, tenant) in all::<TenantKey>(read)? {
         let next = next_tenant(read, key.partition)?;
         check.expect(key.tenant < next.number, || {
-            format!("{key:?} has a number that is given again")
+            format!("the number of {key:?} would be assigned again to a new tenant")
         });
         let highest = tenant.version.max(tenant.spent_version);
         check.expect(tenant.removed.is_none() || highest <= next.spent_version, || {
-            format!("{key:?} went with versions up to {highest}, and {next:?}")
+            format!(
+                "the removed tenant {key:?} used versions up to {highest}, above `spent_version` in {next:?}"
+            )
         });
         spent.insert((key.partition, key.tenant), tenant.spent_version);
     }
@@ -200,7 +213,7 @@ fn versions(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
             && (!destination.is_removed() || destination.version <= spent_of((key.partition, key.tenant)));
         check.expect(fits, || {
             format!(
-                "{key:?} is at version {}, its credential at {}",
+                "{key:?} has version {}: below its credential's version {}, or above `spent_version` after removal",
                 destination.version, destination.credential_version
             )
         });
@@ -208,7 +221,7 @@ fn versions(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     for (key, route) in all::<RouteKey>(read)? {
         check.expect(route.first <= route.number, || {
             format!(
-                "{key:?} was {} before it was made as {}",
+                "the route {key:?} has the number {}, which is below the number {} that it was created with",
                 route.number, route.first
             )
         });
@@ -222,10 +235,16 @@ fn requests(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     let known = all::<RequestKey>(read)?;
     for (key, request) in &known {
         let fits = !key.id.is_empty() && request.at <= now && request.led.version > 0;
-        check.expect(fits, || format!("{key:?} cannot have led to {request:?}"));
+        check.expect(fits, || {
+            format!("the stored request {key:?} has an empty id, a future time or version 0: {request:?}")
+        });
     }
     let wanted = known.iter().map(|(key, row)| key.expiry(row.at)).collect();
-    check.same("requests' expiry", &wanted, &marks::<RequestExpiryKey>(read)?);
+    check.same(
+        "expiry index of requests",
+        &wanted,
+        &marks::<RequestExpiryKey>(read)?,
+    );
     Ok(())
 }
 
@@ -238,7 +257,7 @@ pub(super) fn step(check: &mut Check, before: &dyn Read, after: &dyn Read) -> Re
         };
         let rises = if was == *is { *new >= old } else { *new > old };
         check.expect(rises, || {
-            format!("{name:?} went from {was:?} at version {old} to {is:?} at version {new}")
+            format!("the version of {name:?} fell or was reused: {old} ({was:?}) became {new} ({is:?})")
         });
     }
     Ok(())

@@ -59,8 +59,8 @@ pub fn of_event(
             rows.extend(delivery.marks.iter().map(|mark| row(&key, mark)));
         }
     }
-    // Sort by the same keys as `list`. If the event is deleted between two pages, `list` can then continue from this
-    // function's cursor.
+    // Sort the attempts by the same keys that `list` uses. If the event is deleted between two pages, the caller can
+    // then pass this function's cursor to `list` and continue there.
     let place = |row: AttemptKey| (row.by_tenant().encode(), row);
     let mut rows: Vec<(Vec<u8>, AttemptKey)> = rows.into_iter().map(place).collect();
     rows.sort_by(|(one, _), (other, _)| match direction {
@@ -112,7 +112,7 @@ fn remembered(
 ) -> Result<Option<AttemptRecord>, StoreError> {
     let record = tables::get(read, row)?;
     if record.is_none() && !retention::attempt_may_be_gone(row.start, now) {
-        let what = "a delivery refers to it, but it is missing";
+        let what = "a delivery refers to this attempt record, but the record is missing";
         return Err(damaged(AttemptKey::TABLE, &row.encode(), what));
     }
     record.map(|record| whole(read, record)).transpose()

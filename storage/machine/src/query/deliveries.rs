@@ -255,7 +255,7 @@ fn of_tenant(
                 damaged(
                     DeliveryKey::TABLE,
                     &key.encode(),
-                    "its event exists, but it is missing",
+                    "an event lists this delivery, but the delivery's row is missing",
                 )
             })?;
             let found = match filter.takes(&delivery) {

@@ -155,7 +155,7 @@ pub fn dispatch(read: &dyn Read, queue: QueueKey, seq: EventSeq) -> Result<Optio
     };
     let (Some(event), Some(destination)) = (events::get(read, key.tenant, id)?, tables::get(read, &place)?)
     else {
-        let what = "it is scheduled, but its event or its destination is missing";
+        let what = "the delivery is scheduled, but its event or its destination is missing";
         return Err(damaged(DeliveryKey::TABLE, &key.encode(), what));
     };
     let transformed = match &delivery.transformed_by {

@@ -90,7 +90,7 @@ pub fn explain(
             return Err(damaged(
                 DeliveryKey::TABLE,
                 &key.encode(),
-                "its event exists, but it is missing",
+                "an event lists this delivery, but the delivery's row is missing",
             ));
         };
         let mut attempts = attempts::of_delivery(read, &key, &delivery, each)?;
@@ -106,8 +106,8 @@ pub fn explain(
     Ok(Some(Explained { event, deliveries }))
 }
 
-/// Attaches each transform result to the first attempt that sent it. `room` is the number of bytes that may still be
-/// attached, and decreases with each result.
+/// Attaches each transform result to the first attempt that sent that result. `room` is the number of bytes that may
+/// still be attached, and decreases with each result.
 fn add_transformed(
     read: &dyn Read,
     records: &mut [AttemptRecord],

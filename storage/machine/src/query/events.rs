@@ -218,9 +218,9 @@ impl End {
         })
     }
 
-    /// Returns a cursor that sorts after all events in the view. `applied` is the last log index that the view
-    /// includes. The cursor sorts before all future events, because the offset that ids add to the log index never
-    /// decreases.
+    /// Returns a cursor that sorts after all events in the view, and before all future events. `applied` is the last
+    /// log index that the view includes. Future events sort later because an event id is the log index plus an offset,
+    /// and neither ever decreases.
     pub fn place(self, applied: LogIndex) -> Vec<u8> {
         let last = EventSeq {
             index: applied.0.saturating_add(self.id_offset),

@@ -39,8 +39,8 @@ pub fn of_all(
     destinations: &[(Partition, TenantNo, &Destination)],
     now: Timestamp,
 ) -> Result<Vec<Health>, StoreError> {
-    // The per-minute counters affect health only if an attempt failed recently, so they are read only in that case. The
-    // period is extended by a minute, because its oldest minute is counted in full.
+    // The per-minute counters affect a destination's health only if an attempt failed recently, so they are read only
+    // in that case. "Recently" is `LOOKS_BACK` plus one minute, because the counters cover whole minutes.
     let since = now.minus(LOOKS_BACK.plus(MINUTE));
     let failed_lately = |latest: &Latest| latest.last_failed().is_some_and(|at| at >= since);
     let signs = signs_of_all(read, destinations, now, failed_lately)?;

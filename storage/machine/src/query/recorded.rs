@@ -25,8 +25,8 @@ const IN_ORDER: u8 = 1;
 /// The longest assumed delay between an attempt's start and its recording. Attempts that predate the recording-order
 /// index are searched by start time, so the search starts this much earlier.
 const LATEST: Span = Span::DAY;
-/// How far a node's clock is assumed to be ahead at most. An attempt's start time can then be later than its recording
-/// time, so a search by start time ends this much later.
+/// The assumed maximum by which a node's clock runs ahead of cluster time. A fast clock can make an attempt's start
+/// time later than its recording time, so a search by start time ends this much later.
 const AHEAD: Span = Span::from_secs(60);
 
 /// Lists attempts in recording order. `from` is the previous page's `next`, or an [`End::place`]. The filter's time

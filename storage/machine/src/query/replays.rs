@@ -200,9 +200,9 @@ impl Counter<'_> {
     }
 }
 
-/// Scans ahead of a replay job's cursor, and returns the consecutive deliveries that the job would not replay. Returns
-/// `None` if a normal step can skip that many. The leader uses this so that replaying a few failures among millions of
-/// deliveries takes only a few steps.
+/// Scans ahead of a replay job's cursor, and returns the consecutive deliveries that the job would skip. Returns `None`
+/// if they are so few that an ordinary step of the job can skip them. The leader uses this so that replaying a few
+/// failures among millions of deliveries takes only a few steps.
 pub fn passed_by(
     read: &dyn Read,
     (partition, tenant): (Partition, TenantNo),

@@ -1,5 +1,6 @@
-//! Looks up the stored results of requests that changed settings. For some changes, a node must read the object before
-//! it can propose the command. The node uses these queries to recognise a repeated request first.
+//! Looks up the stored results of requests that changed settings. For some changes, a node must read the tenant,
+//! destination or route before it can propose the command. It first uses these queries to check whether the request is
+//! a repeat.
 
 use bytes::Bytes;
 use pushrail_model::destination::DestinationSpec;

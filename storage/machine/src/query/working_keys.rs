@@ -1,4 +1,4 @@
-//! Lists the keys to private events that the cluster holds.
+//! Lists the decryption keys that the cluster stores for private events.
 
 use pushrail_model::ids::EventId;
 

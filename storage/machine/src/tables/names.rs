@@ -53,7 +53,7 @@ pub(crate) fn tenant(read: &dyn Read, id: &TenantId) -> Result<Option<Tenant>, S
         damaged(
             TenantKey::TABLE,
             &key.encode(),
-            "a name refers to it, but it is missing",
+            "a public id maps to this row, but the row is missing",
         )
     })
 }
@@ -132,7 +132,7 @@ fn named(
         damaged(
             DestinationKey::TABLE,
             &key.encode(),
-            "another row refers to it, but it is missing",
+            "this row is missing, although another row refers to it",
         )
     })
 }

@@ -59,7 +59,7 @@ fn no_id_is_given_twice_by_a_cluster_that_was_restored() {
     let copy = (world.store.clone(), world.entries.clone());
     let lost: Vec<EventId> = (0..50).map(|_| publish(&mut world)).collect();
 
-    // Restore the copy a little later, and elect a new leader.
+    // Simulate a cluster that restarts a little later from the saved copy of its state, with a new leader.
     (world.store, world.entries) = copy;
     world.time = world.time.plus(Span::from_secs(1));
     world.term += 1;

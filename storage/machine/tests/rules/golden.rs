@@ -328,8 +328,8 @@ fn every_answer_about_jobs_is_written_as_it_was() {
 
 #[test]
 fn every_table_is_written_as_it_was_and_read_as_it_was_meant() {
-    // The golden files of `full_world` must never change, so the rows of later features are created in separate test
-    // states.
+    // Check several test states. The golden files of `full_world` must never change, so features that were added later
+    // create their rows in separate states.
     let worlds = [
         ("", full_world()),
         ("kept-", kept_world()),

@@ -141,8 +141,8 @@ proptest! {
         let owed = scheduled(&world);
         world.received_by = NodeId(9);
 
-        // The first round expires the dead letters. Their delivery rows are then kept for as long as attempts are, so a
-        // second round is needed to delete them.
+        // Run maintenance twice. The first round expires the dead letters. Their delivery rows are then kept for the
+        // retention period of attempts, so only the second round deletes those rows.
         for _ in 0..2 {
             world.time = world.clock().plus(Span(100 * Span::DAY.0));
             run_upkeep(&mut world);

@@ -371,7 +371,8 @@ fn owed_events_are_carried_through_many_runs_and_gone_when_they_are_not() {
         .unwrap();
     assert!(matches!(delivery.state, DeliveryState::Expired { at, .. } if at == world.time));
 
-    // The metadata of events with expired dead letters is kept for as long as attempts are, which is one more day.
+    // The metadata of events with expired dead letters is kept for the retention period of attempts, so advance the
+    // clock by one more day.
     world.time = world.time.plus(days(1));
     run_upkeep(&mut world);
     assert_eq!(rows(&world, Table::Events), 0);

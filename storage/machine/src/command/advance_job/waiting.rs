@@ -56,7 +56,7 @@ pub(super) fn look(
             return Err(damaged(
                 DueKey::TABLE,
                 &row.encode(),
-                "it is due, but it is missing",
+                "the queue lists this delivery, but its row is missing",
             ));
         };
         if waits_since_before(&found, job.started) {
@@ -69,7 +69,7 @@ pub(super) fn look(
     Ok(step)
 }
 
-/// Whether a delivery is waiting for a retry, and its last attempt began before `started`.
+/// Whether a delivery is waiting for a retry, and its last attempt began before `started`, the job's start time.
 pub(crate) fn waits_since_before(delivery: &Delivery, started: Timestamp) -> bool {
     let last = delivery.marks.last();
     delivery.attempts_made > 0 && last.is_none_or(|last| last.start < started)

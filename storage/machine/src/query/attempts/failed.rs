@@ -9,8 +9,8 @@ use crate::query::page::{Look, behind, under};
 use crate::store::{Direction, KeyRange, Read, StoreError, prefix_end};
 use crate::tables;
 
-/// The maximum number of index keys that the first round of a search reads for each cause and status. Another round is
-/// needed only if too few keys matched the filter, so each further round reads twice as many.
+/// The maximum number of index keys that the first round of a search reads for each cause and status. If too few keys
+/// match the filter, the search runs further rounds, and each reads twice as many keys as the one before.
 const KEYS_MIN: usize = 64;
 /// The maximum number of index keys that any round of a search reads for each cause and status.
 const KEYS_MAX: usize = 4096;

@@ -14,8 +14,8 @@ use crate::query::stats::{self, Scope};
 use crate::store::{KeyRange, Read, StoreError};
 use crate::tables;
 
-/// The period for which a destination must have been failing is split into this many intervals. The destination is
-/// disabled only if each interval has a failure, so that two isolated failures are not mistaken for an outage.
+/// The number of intervals into which a destination's period of failures is split. The destination is disabled only if
+/// each interval has a failure, so that two isolated failures are not mistaken for an outage.
 const PARTS: u64 = 5;
 
 /// A destination to disable.

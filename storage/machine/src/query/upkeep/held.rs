@@ -1,4 +1,4 @@
-//! Finds deliveries that have waited at a disabled destination for as long as dead letters are kept.
+//! Finds deliveries that have waited at a disabled destination for the whole retention period of dead letters.
 
 use pushrail_model::attempt::Attempt;
 use pushrail_model::destination::{Destination, DestinationState};

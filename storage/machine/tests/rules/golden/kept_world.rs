@@ -50,8 +50,8 @@ pub(crate) fn kept_world() -> World {
     world
 }
 
-/// Deletes all expired rows except stored request results. The extra commands to delete those would shift the log
-/// indexes that the golden files contain.
+/// Deletes all expired rows except stored request results. Deleting the request results would take extra commands,
+/// which would shift the log indexes that the golden files contain.
 fn run_upkeep(world: &mut World) {
     run_upkeep_of(
         world,

@@ -271,7 +271,8 @@ impl Game {
         };
         let now = self.world.time;
         let mut attempt = samples::attempt(&self.world.store, key, now, outcome, verdict);
-        // Some attempts are late, with an earlier epoch, run or number, and some are impossible.
+        // Make some of the generated attempts late, with an earlier epoch, run or number. Give others values that no
+        // shard owner could have reported.
         match op.d % 16 {
             0 => attempt.epoch = Epoch(attempt.epoch.0.saturating_sub(1)),
             1 => attempt.run = Run(attempt.run.0.saturating_sub(1)),
