@@ -1,7 +1,7 @@
-//! Admits API requests from every port: checks the key and the role, reserves memory, reads the body within its
+//! Admits API requests from every port: checks the API key and its role, reserves memory, reads the body within its
 //! limits, and then checks the tenant and the number of fields.
 //!
-//! Order: nothing of a body is read before the caller is authorized, and nothing is decoded before it is counted.
+//! Order: the body is read only after the caller is authorized, and is decoded only after its fields are counted.
 
 pub(crate) mod body;
 
@@ -25,7 +25,8 @@ use crate::auth::{Caller, Guard, address_of};
 use crate::operations::error::ApiError;
 use crate::operations::status;
 
-/// The bytes of all requests in flight on a node. One tenant, or one key for all tenants, gets at most half.
+/// The maximum total size of the requests in flight on a node. One tenant may use at most half of it, and so may one
+/// API key that is valid for all tenants.
 const IN_FLIGHT_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// The bytes that each request reserves in addition to its body, so that the memory limit also limits the number of
 /// requests.
@@ -37,7 +38,7 @@ const SAMPLE_REQUEST_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// The largest request that needs no key: a health check, reflection, or the console's sign-in.
 pub(crate) const OPEN_REQUEST_BYTES_MAX: usize = 4 * 1024;
 /// A request's API key is checked again if this much time has passed since the last check. Revoking a key takes longer
-/// than this, so a shorter gap cannot hide a revocation.
+/// than this, so no revocation can start and finish within a shorter time.
 const RECHECK: Duration = Duration::from_millis(10);
 
 /// Admits requests. Cheap to clone.

@@ -108,8 +108,8 @@ impl Guard {
     }
 
     /// Checks the API key of a request to the metrics endpoint. Unlike other checks, this one works without a lease,
-    /// because monitoring must be able to read a node that has lost its majority. This is safe because the metrics name
-    /// no tenant.
+    /// because monitoring must be able to read a node that is cut off from the majority. This is safe because the
+    /// metrics contain no tenant ids.
     pub(crate) fn allows_metrics(&self, headers: &HeaderMap) -> Result<(), ApiError> {
         if !self.0.is_on {
             return Ok(());
@@ -200,9 +200,10 @@ impl Guard {
             .ok_or(ApiError::KeyInvalid)
     }
 
-    /// Returns the owner of the key with this id, if the key is still valid.
+    /// Returns the caller that the API key with this id identifies, if the key is still valid.
     fn stored(&self, id: &ApiKeyId) -> Result<Caller, ApiError> {
-        // Order: check the lease first. While it is held, this node's state includes every acknowledged revocation.
+        // Order: check the lease before reading the API key. While this node holds a lease, its state includes every
+        // acknowledged revocation.
         self.stored_at(id, self.confirmed_now()?)
     }
 
@@ -210,8 +211,8 @@ impl Guard {
     fn stored_at(&self, id: &ApiKeyId, now: Timestamp) -> Result<Caller, ApiError> {
         let view = self.0.replica.view();
         let key = api_keys::find(&view, id)?;
-        // Until a restored cluster is resumed, keys from before the restore are rejected. Unknown keys get the same
-        // error, so that it does not reveal which keys exist.
+        // Until a restored cluster is resumed, API keys from before the restore are rejected. Unknown keys get the same
+        // error, so that a caller cannot find out which keys exist.
         if self.0.replica.awaits_resume()
             && let Some(restored) = query::restored(&view)?
             && key.as_ref().is_none_or(|key| key.created <= restored.data_time)

@@ -90,7 +90,9 @@ pub enum CertificateError {
 impl CertificateError {
     /// Returns the error for the certificate, which is the first of `files`.
     fn untrusted(files: &[NamedFile<'_>], why: String) -> Self {
-        let file = files.first().expect("a set of files begins with its certificate");
+        let file = files
+            .first()
+            .expect("the first file in the list is the certificate");
         Self::Untrusted {
             key: file.key,
             path: file.path.to_owned(),
@@ -187,8 +189,8 @@ impl Certificates {
     fn look(&mut self, host: Option<&str>) {
         let trusted = |new: &PeerSide, _: &[Vec<u8>]| new.verify(host).map_err(|why| why.to_string());
         let peer = self.peer.as_mut().map(|files| files.look(trusted));
-        // If the new peer certificate is not in use, do not serve the same certificate to clients either. They most
-        // likely trust the same authority as the peers, and would reject it too.
+        // If the new peer certificate was not accepted, do not serve the same certificate to clients either. Clients
+        // most likely trust the same authority as the peers, and would reject the certificate too.
         let rejected = self.peer.as_ref().and_then(Watched::unused_certificate);
         let not_rejected = |_: &ClientSide, contents: &[Vec<u8>]| match contents.first() == rejected {
             true => Err("it is the same as the new peer certificate, which is not in use".to_owned()),

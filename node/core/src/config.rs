@@ -41,7 +41,7 @@ pub struct Config {
     pub peer_listen: SocketAddr,
     /// The address for the HTTP API, the console, health checks and metrics.
     pub http_listen: SocketAddr,
-    /// Whether addresses beyond loopback are allowed without TLS and API keys.
+    /// Whether the node may listen on non-loopback addresses without TLS and API keys.
     pub insecure_listen: bool,
     /// Authentication.
     pub auth: AuthConfig,
@@ -214,7 +214,7 @@ pub struct DiskConfig {
 /// Shutdown.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShutdownConfig {
-    /// The time for attempts in flight to finish and be recorded.
+    /// The time that a stopping node allows for attempts in flight to finish and be recorded.
     pub limit: Duration,
 }
 

@@ -25,9 +25,9 @@ use xxhash_rust::xxh3::xxh3_128;
 
 pub(crate) use crate::convert::attempt::attempt;
 
-/// Hashes a request, so that a repeat of it can be recognized. The caller first clears the fields that may differ in a
-/// repeat.
-/// Invariant: the request contains no credential, because the hash is stored.
+/// Hashes a request, so that a retry of the same request can be recognized. The caller first clears the fields that may
+/// differ in a retry.
+/// Invariant: the request must contain no credential, because the hash is stored.
 pub(crate) fn content_hash(request: &impl Message) -> u128 {
     xxh3_128(&request.encode_to_vec())
 }

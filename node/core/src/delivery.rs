@@ -53,14 +53,14 @@ mod unknown_code;
 mod unrecorded;
 mod verdict;
 
-/// The divisor for the part of the shutdown time that is reserved for recording the last attempts: one fifth.
+/// The shutdown time is divided by this number to get the time that is reserved for recording the last attempts.
 const RECORDING_SHARE: u32 = 5;
 /// How long a stopping node keeps delivering while other nodes take over its shards. This allows a few rounds of the
 /// balancer and of replication. It is capped at a quarter of the shutdown time.
 const HANDOVER: Duration = Duration::from_secs(2);
 const HANDOVER_SHARE: u32 = 4;
-/// During shutdown, no attempt starts in this final period before the unfinished attempts are abandoned. Most attempts
-/// take less time than this. The period is capped at a quarter of the time available for attempts.
+/// During shutdown, no new attempt starts once less than this time remains until unfinished attempts are abandoned.
+/// Most attempts finish within this time. It is capped at a quarter of the time available for attempts.
 const QUIET: Duration = Duration::from_secs(2);
 const QUIET_SHARE: u32 = 4;
 
@@ -133,7 +133,7 @@ impl Delivery {
         let delivering = async move {
             let outcome = delivery_loop.run().await.map_err(|error| chain(&error));
             let why = outcome.clone().err();
-            // Sending fails only if `stop` was never called or is no longer waiting.
+            // Sending fails only if `stop` was never called, or no longer waits for the delivery loop's result.
             tell_ended.send(outcome).ok();
             why.unwrap_or_else(|| "the replica has stopped".to_owned())
         };

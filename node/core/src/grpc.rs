@@ -75,10 +75,10 @@ pub(crate) async fn router(operations: &Operations, admission: Admission) -> (Ro
             .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
     };
     let reflection = described().build_v1();
-    let reflection = reflection.expect("both descriptor sets were made by our own build");
+    let reflection = reflection.expect("the descriptor sets are built in, so they are valid");
     // Older tools support only the `v1alpha` version of reflection.
     let reflection_before = described().build_v1alpha();
-    let reflection_before = reflection_before.expect("both descriptor sets were made by our own build");
+    let reflection_before = reflection_before.expect("the descriptor sets are built in, so they are valid");
     let routes = Routes::new(health)
         .add_service(reflection.max_decoding_message_size(OPEN_REQUEST_BYTES_MAX))
         .add_service(reflection_before.max_decoding_message_size(OPEN_REQUEST_BYTES_MAX))

@@ -39,7 +39,7 @@ pub(crate) async fn run(replica: Replica, keyring: Arc<Keyring>, handle: &'stati
         totals = match joined(updated.await) {
             Some(Ok(totals)) => totals,
             Some(Err(error)) => {
-                warn!(error = %chain(&error), "could not read the metrics of the state");
+                warn!(error = %chain(&error), "failed to read the state to update the metrics");
                 Totals::new(replica.changes())
             }
             None => Totals::new(replica.changes()),

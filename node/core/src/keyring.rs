@@ -136,8 +136,8 @@ impl SealState {
 #[derive(Default)]
 pub struct Keyring {
     keys: Vec<Key>,
-    // Set if stored credentials are encrypted with a different key that has the same id as this node's first key. Other
-    // nodes could then not decrypt the data that this node encrypts.
+    // Set if this node's first key has the same id as the key that encrypted some stored credentials, but is a
+    // different key. Other nodes would then be unable to decrypt the data that this node encrypts.
     conflict: AtomicBool,
     locked_destinations: AtomicU64,
 }
@@ -225,8 +225,9 @@ impl Keyring {
         self.conflict.store(conflict, Ordering::Release);
     }
 
-    /// Encrypts a credential for its destination. If the cluster uses no keys, the credential is returned unencrypted.
-    /// Fails if other nodes have keys and this node has none, or if this node has a different key with the same id.
+    /// Encrypts a credential for its destination. If the cluster uses no encryption keys, the credential is returned
+    /// unencrypted. Fails if other nodes have keys and this node has none, or if this node's key differs from the other
+    /// nodes' key with the same id.
     pub(crate) fn seal(
         &self,
         tenant: &TenantId,
@@ -256,7 +257,8 @@ impl Keyring {
             .cipher
             .encrypt(&XNonce::from(nonce), payload)
             .expect("a credential is far smaller than the cipher's limit");
-        let length = u8::try_from(key.name.len()).expect("ids are checked when they are read");
+        let length =
+            u8::try_from(key.name.len()).expect("the length of a key id is checked when it is parsed");
         let mut out = Vec::with_capacity(2 + key.name.len() + NONCE_BYTES + sealed.len());
         out.extend_from_slice(&[SEALED, length]);
         out.extend_from_slice(key.name.as_bytes());

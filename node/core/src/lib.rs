@@ -1,5 +1,6 @@
-//! A running node: configuration, API, delivery and background work. It decides *when* to act, never *what the state
-//! becomes*. `tests/it/tidy.rs` checks the order of its modules.
+//! A running node: configuration, API, delivery and background work. This crate decides when to propose commands, and
+//! only the state machine decides how they change the state. `tests/it/tidy.rs` checks the order of this crate's
+//! modules.
 
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test may fail loudly"))]
 

@@ -109,7 +109,7 @@ pub fn start() -> &'static PrometheusHandle {
             .and_then(|builder| {
                 builder.set_buckets_for_metric(Matcher::Full(raft::ENTRY_BYTES.to_owned()), BYTES)
             })
-            .expect("the buckets above are not empty");
+            .expect("the list of histogram buckets is not empty");
         let recorder = builder.build_recorder();
         let handle = recorder.handle();
         // If there is another recorder, as in tests, these metrics stay empty.
@@ -174,7 +174,7 @@ const KNOWN_LABELS: &[(&str, &str, &[&str])] = &[
     ),
 ];
 
-/// Starts counters at zero, so that a rate includes the first event.
+/// Registers the counters with a value of zero, so that rates computed from them include their first increment.
 fn begin_at_zero() {
     for metric in ALL {
         if metric.metric_type == MetricType::Counter && metric.labels.is_empty() {

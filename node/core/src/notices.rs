@@ -1,6 +1,6 @@
 //! Publishes notices, which are events that tell a tenant what happened to its destinations. The task runs on the
-//! leader, and notices go only to routes that subscribe to them. Each notice's idempotency key is derived from the
-//! occurrence, so a new leader, which starts slightly further back, publishes no duplicates.
+//! leader, and notices go only to routes that subscribe to them. A new leader rechecks the recent past, but publishes
+//! no duplicates, because each notice's idempotency key is derived from the occurrence that it reports.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -30,7 +30,8 @@ const INTERVAL: Duration = Duration::from_secs(3);
 const LOOKS_BACK: Span = Span::from_secs(10 * 60);
 /// How long after the end of a minute the attempt counters for that minute are considered complete.
 const SETTLES: Span = Span::from_secs(5);
-/// The maximum number of published notices to remember. Beyond that, idempotency keys still prevent duplicates.
+/// The maximum number of published notices to remember. If a forgotten notice is published again, its idempotency key
+/// prevents a duplicate.
 const TOLD_MAX: usize = 10_000;
 /// The maximum number of notices in one publish call.
 const TOGETHER_MAX: usize = 100;
@@ -102,8 +103,9 @@ async fn look(
     let (mut candidates, has_all, since) = (watch.candidates.clone(), watch.has_all_candidates, watch.since);
     let found = tokio::task::spawn_blocking(move || {
         if !has_all {
-            // Hints may have been missed, so find the candidates in the state. Start slightly before `since`, because a
-            // hint arrives after its entry is applied, so the hints of the last earlier entries may be missing too.
+            // Hints may have been missed, so read the changed destinations from the state. Start slightly before
+            // `since`: a hint arrives only after its entry is applied, so hints for entries just before `since` may be
+            // missing too.
             candidates.add_all(&view, since.minus(SETTLES))?;
         }
         let notices = find(&view, &candidates, since, minutes_until)?;
@@ -154,8 +156,8 @@ async fn look(
     Ok(())
 }
 
-/// Returns a notice's idempotency key. It is unique across tenants, because the operator's tenant receives the notices
-/// of all of them.
+/// Returns a notice's idempotency key. The key is unique across tenants, because the operator's tenant receives the
+/// notices of all tenants.
 fn key(notice: &Notice) -> String {
     let Notice {
         tenant,
@@ -220,7 +222,7 @@ fn event(tenant: &TenantId, key: &str, notice: &Notice) -> v1::NewEvent {
     }
 }
 
-/// Replaces a key with its hash if long ids make it exceed the limit for idempotency keys.
+/// Replaces a notice's idempotency key with its hash if the key exceeds the length limit, which long ids can cause.
 fn shortened(key: &str) -> String {
     match key.len() <= pushrail_model::limits::IDEMPOTENCY_KEY_BYTES_MAX {
         true => key.to_owned(),

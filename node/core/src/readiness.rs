@@ -49,8 +49,8 @@ impl Readiness {
         why_unavailable(stopping, &self.replica.status()).or_else(|| self.why_drained())
     }
 
-    /// Returns a reason if the node is drained. A drained node still serves calls, but load balancers should use other
-    /// nodes.
+    /// If the node is drained, returns a message that says so. A drained node still serves calls, but load balancers
+    /// should use other nodes.
     fn why_drained(&self) -> Option<String> {
         let drained = self.replica.is_drained();
         drained.then(|| "the node is drained; run `pushrail node resume` or restart it".to_owned())
@@ -100,7 +100,8 @@ fn why_no_quorum(stopping: bool, status: &Status, lease: &LeaseView) -> Option<S
     if lag > CAUGHT_UP_ENTRIES {
         return Some(format!("the node is {lag} log entries behind and is catching up"));
     }
-    // Only a leader with a majority grants a lease, and the lease is valid only once this node has caught up.
+    // A held lease shows that the node is ready: only a leader with a majority grants a lease, and the lease is valid
+    // only once this node has caught up.
     if lease.is_held() {
         return None;
     }

@@ -52,7 +52,7 @@ pub mod open_files;
 mod shutdown;
 mod systemd;
 
-/// How long to wait after another component fails, in case the replica reports the underlying cause.
+/// After a component other than the replica fails, how long to wait for the replica to report the underlying cause.
 const SHARED_FAILURE_TIME: Duration = Duration::from_millis(500);
 
 /// A node could not start.
@@ -134,7 +134,7 @@ pub struct Running {
 
 /// Starts a node, and returns once it is serving requests.
 pub fn start(config: Config, environment: Environment) -> BoxFuture<'static, Result<Running, ServeError>> {
-    // Boxed, so that the node is compiled in this crate only and not again by each caller.
+    // Box the future, so that the node's code is compiled only in this crate and not again in each calling crate.
     Box::pin(start_parts(config, environment))
 }
 
@@ -148,7 +148,8 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
     if !keyring.seals() {
         warn!(
             "no encryption key is configured (credentials.keys_file), so destination credentials are stored \
-             unencrypted; after you add a key, rotate them, because the Raft log keeps the unencrypted values"
+             unencrypted; after you add a key, rotate the credentials, because the Raft log keeps the \
+             unencrypted values"
         );
     }
     let net = Net::new(NetConfig {

@@ -39,7 +39,8 @@ pub fn start(config: &LogConfig) {
     let lines = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_writer(|| Line)
-        // Otherwise the subscriber would print its own errors directly to stderr, and panic if that write fails.
+        // Turn off the subscriber's own error reports. It would print them directly to stderr, and panic if that write
+        // fails.
         .log_internal_errors(false)
         .with_ansi(terminal && std::env::var_os("NO_COLOR").is_none());
     let started = if json {

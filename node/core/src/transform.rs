@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::convert;
 
-/// The only destination type whose requests a transform can change.
+/// The only destination type for which a transform can change the URL, method and headers.
 pub(crate) const WEBHOOK: &str = "webhook";
 
 /// The parts of a transform's result other than the body, stored as JSON. Empty fields keep the destination's values.

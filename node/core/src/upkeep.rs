@@ -78,7 +78,7 @@ async fn run_retention(replica: Replica) -> String {
         }
         match apply_retention(&replica, leadership.term, now, due.daily).await {
             Ok(()) => last_run = LastRun::at(leadership.term, now),
-            Err(Interrupted::Refused) => debug!("background work was rejected; retrying"),
+            Err(Interrupted::Refused) => debug!("a retention command was not accepted; retrying"),
             Err(Interrupted::Store(error)) => return chain(&error),
         }
         repeat_at = Instant::now() + (began.elapsed() * 4).max(AT_RESERVE_PAUSE_MIN);

@@ -46,7 +46,7 @@ pub(crate) enum Purpose {
 /// The key that signs a grant.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Signer {
-    /// No key signs the grant, because the node did not require API keys.
+    /// The grant is not tied to an API key, because the node did not require API keys when it created the grant.
     Nobody,
     Bootstrap,
     Key(String),

@@ -33,7 +33,7 @@ pub(crate) struct Portal {
 }
 
 impl Guard {
-    /// Exchanges a key for a session's token.
+    /// Exchanges an API key for a session token.
     pub(crate) fn sign_in(&self, key: &str) -> Result<String, ApiError> {
         let caller = self.owner_of(key)?;
         caller.may(Access::Read)?;
@@ -51,7 +51,8 @@ impl Guard {
         Ok(self.sign(&grant, caller.key_hash))
     }
 
-    /// Creates a link's token, and returns when its sessions expire. `caller` is `None` if no key is required.
+    /// Creates the token of a portal link, and returns it with the expiry time of the link's sessions. `caller` is
+    /// `None` if no API key is required.
     pub(crate) fn link(
         &self,
         caller: Option<&Caller>,
@@ -77,7 +78,7 @@ impl Guard {
         ))
     }
 
-    /// Exchanges a link's token for a session and its token.
+    /// Exchanges a portal link's token for a session and a session token.
     pub(crate) fn open_link(&self, token: &str) -> Result<(Grant, String), ApiError> {
         let (mut grant, maker) = self.verify(token)?;
         if grant.purpose != Purpose::Link

@@ -37,7 +37,8 @@ pub(super) struct PeerSide {
 }
 
 impl PeerSide {
-    /// Checks that peers with the same authorities accept this node's certificate when they connect to `host`.
+    /// Checks that a peer that trusts the same certificate authorities as this node would accept this node's
+    /// certificate when it connects to `host`.
     pub(super) fn verify(&self, host: Option<&str>) -> Result<(), Distrust> {
         trust::verify(&self.chain, &self.roots, host)
     }
@@ -140,7 +141,7 @@ impl<'a> Identity<'a> {
     /// Parses the certificate chain from the first file and the private key from the second.
     fn read(files: &[NamedFile<'a>], contents: &[Vec<u8>]) -> Result<Self, CertificateError> {
         let ([file, key_file, ..], [chain, key, ..]) = (files, contents) else {
-            unreachable!("a certificate comes with a key")
+            unreachable!("a certificate file is always configured with a key file")
         };
         let key = PrivateKeyDer::from_pem_slice(key);
         Ok(Self {

@@ -1,4 +1,5 @@
-//! Checks a node's own certificate as its peers will, so that a certificate that would cut the node off is never used.
+//! Checks a node's own certificate in the same way as its peers will, so that the node never uses a certificate that
+//! its peers would reject.
 
 use std::sync::Arc;
 

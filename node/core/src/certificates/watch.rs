@@ -14,7 +14,7 @@ pub(super) trait Side: Sized {
     /// Replaces this configuration with a newer one.
     fn replace(&mut self, newer: Self);
 
-    /// Returns when its certificates expire.
+    /// Returns when the certificates in this TLS configuration expire.
     fn ends(&self) -> &[End];
 }
 
@@ -33,7 +33,7 @@ pub(super) struct Watched<T> {
     files: Vec<(&'static str, PathBuf)>,
     current: T,
     in_use: Vec<Vec<u8>>,
-    // Whether the contents in `seen` were already reported as unusable.
+    // Whether the file contents from the last check (`seen`) were already reported as unusable.
     reported: bool,
     // The contents at the last check.
     seen: Option<Vec<Vec<u8>>>,

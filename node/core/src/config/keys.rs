@@ -16,7 +16,7 @@ use crate::config::units::Rule;
 pub enum Source {
     /// The default.
     Default,
-    /// The file, on this line.
+    /// The value comes from the configuration file at this path and line.
     File(PathBuf, usize),
     /// An environment variable.
     Environment(String),

@@ -42,7 +42,7 @@ pub struct Flags {
     pub set: Vec<String>,
 }
 
-/// Environment variables that start with `PUSHRAIL_` but are not configuration keys.
+/// Environment variables that start with `PUSHRAIL_` but do not set a configuration key.
 const OTHER_VARIABLES: [&str; 11] = [
     "PUSHRAIL_CONFIG",
     "PUSHRAIL_SERVER",

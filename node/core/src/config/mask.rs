@@ -6,8 +6,8 @@ pub const MASK: &str = "***";
 /// A configuration key or section holds a secret if its name ends in one of these words or its plural. A `…_file` key
 /// is the exception, because it holds only a path.
 const SECRETS: [&str; 5] = ["secret", "token", "password", "credential", "key"];
-/// A sequence of letters and digits of at least this length is treated as a random secret. This corresponds to 18 bytes
-/// in base64, or 12 in hex.
+/// A sequence of letters and digits of at least this length is treated as a random secret. That many characters encode
+/// 18 bytes in base64, or 12 bytes in hex.
 const DRAWN_MIN: usize = 24;
 
 /// Returns a configuration value with its secrets masked.
@@ -29,7 +29,8 @@ pub(super) fn refused(key: &str, value: &str) -> String {
     }
 }
 
-/// Whether a string looks like a configuration key. Any other string may be a base64 secret that ends in `=`.
+/// Whether a string looks like the name of a configuration key. Any other text before an `=` may be a base64 secret
+/// with its padding, and must not be shown.
 pub(super) fn is_key(text: &str) -> bool {
     let written = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || matches!(c, '_' | '-' | '.');
     !text.is_empty() && text.chars().all(written)

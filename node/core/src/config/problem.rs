@@ -85,7 +85,7 @@ pub enum Problem {
 }
 
 impl Problem {
-    /// Returns the key with the error, if there is one.
+    /// Returns the configuration key that this error is about, if there is one.
     pub(crate) fn key(&self) -> Option<&str> {
         match self {
             Self::Value { key, .. } | Self::Unknown { key, .. } | Self::Exposed { key } => Some(key),
@@ -140,7 +140,7 @@ impl fmt::Display for Problem {
     }
 }
 
-/// The environment variable of a key.
+/// Returns the name of the environment variable that sets a configuration key.
 fn variable(key: &str) -> String {
     format!("PUSHRAIL_{}", key.to_uppercase().replace('.', "__"))
 }

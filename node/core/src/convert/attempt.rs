@@ -12,7 +12,7 @@ use crate::convert::{death, failure, moment, payload, span};
 /// along with the excerpt.
 const SEAL_BYTES: usize = 2560;
 
-/// Converts an attempt, with at most `excerpt_bytes_max` of the response.
+/// Converts an attempt to its API message, which includes at most `excerpt_bytes_max` bytes of the receiver's response.
 pub(crate) fn attempt(
     record: &AttemptRecord,
     id: DeliveryId,

@@ -53,8 +53,8 @@ pub(crate) fn rate_limit(spec: &DestinationSpec) -> u32 {
     }
 }
 
-/// Returns a destination's limit on concurrent requests. A stored value equal to the general default is replaced by the
-/// default of the destination's type, because the state does not record whether a user chose that value.
+/// Returns a destination's limit on concurrent requests. If the stored limit equals the general default, the default of
+/// the destination type is used instead, because the state does not record whether a user chose the stored limit.
 pub(crate) fn concurrency(spec: &DestinationSpec) -> u32 {
     match registry::adapter(&spec.kind) {
         Some(adapter) if spec.concurrency == limits::DESTINATION_CONCURRENCY_DEFAULT => {

@@ -60,7 +60,8 @@ pub(crate) struct Job {
     pub(crate) epoch: Epoch,
     /// The time on the replicated state's clock at which the delivery loop decided to start these deliveries.
     pub(crate) decided: Timestamp,
-    /// Whether the deliveries exhausted their retry window while the destination was failing. If so, they are not sent.
+    /// Whether the retry window of these deliveries ended while the destination was failing. If so, they become dead
+    /// letters without being sent.
     pub(crate) window_over: bool,
 }
 
@@ -112,8 +113,8 @@ pub(crate) async fn make(
         return (Vec::new(), job.due.iter().map(requeued).collect());
     }
     let start = lease.state_now().max(job.decided);
-    // Order: the attempt counts as started from here on, so the fence may now advance beyond the state that the attempt
-    // is based on.
+    // Order: drop the guard only now that the attempt counts as started. The fence may then advance beyond the state
+    // that the attempt is based on.
     drop(fence_guard);
     let (mut sent, mut unsent, mut behind) = (Vec::new(), Vec::new(), Vec::new());
     let mut stopped = HashSet::new();
@@ -227,8 +228,8 @@ async fn exchange(
             failure.disables = false;
         }
     }
-    // The responses and errors for private events are encrypted, because they may contain the payload. A connection
-    // error cannot contain it, unless a transform changed the URL, so such an error stays readable.
+    // Responses and errors for private events are encrypted, because they may contain the payload. A connection error
+    // is left unencrypted, because it cannot contain the payload, unless a transform changed the URL.
     let unreached = !elsewhere
         && matches!(
             reply.fault,
@@ -329,8 +330,8 @@ async fn conclude_reply(
         && failure.disables
         && let Some(now) = current_destination(context, job, due).await
     {
-        // A 410 applies to the URL that was called. Disable the destination only if its settings have not changed since
-        // the attempt started.
+        // An HTTP 410 response applies to the URL that was called. Disable the destination only if its settings have
+        // not changed since the attempt started.
         failure.disables = now.spec.settings == due.destination.spec.settings;
     }
     attempt

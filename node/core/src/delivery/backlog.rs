@@ -122,7 +122,7 @@ impl Backlog {
         (self.cursor, self.read_rows)
     }
 
-    /// Notes that a delivery is due at `due`. Moves the cursor back if it has already passed that time.
+    /// Notes that a delivery is due at `due`. If the read cursor is already past that time, it is moved back.
     pub(crate) fn note(&mut self, due: Timestamp) {
         let row = (due, EventSeq::ZERO);
         if row < self.cursor {
@@ -142,7 +142,7 @@ impl Backlog {
         self.read_rows = AHEAD_MIN;
     }
 
-    /// Adds the rows that were read from the cursor. Fewer than `limit` rows means that there are no more.
+    /// Adds the rows that a read starting at the cursor returned. Fewer than `limit` rows means that there are no more.
     pub(crate) fn fill(&mut self, rows: &[Row], limit: usize, now: Timestamp) {
         let due = rows.iter().take_while(|(due, _)| *due <= now);
         let due: Vec<Row> = due.copied().collect();

@@ -41,9 +41,9 @@ pub(crate) struct SplitReply<'a> {
 }
 
 impl<'a> SentBatch<'a> {
-    /// Splits a reply by delivery. An unknown error code usually describes a problem with the server, so it applies to
-    /// all deliveries. If `repeats` is true, one event is suspected instead, and the deliveries are requeued in smaller
-    /// batches.
+    /// Splits a reply by delivery. An unknown error code usually describes a problem with the receiving server, so it
+    /// applies to all deliveries. If the failure has occurred before (`repeats`), a single bad event is suspected
+    /// instead, and the deliveries are requeued in smaller batches.
     pub(crate) fn split(
         &self,
         reply: &Reply,
@@ -99,7 +99,7 @@ impl<'a> SentBatch<'a> {
         }
     }
 
-    /// Links all attempts to the first one, which is the only one that stores the response body.
+    /// Links all attempts of a batch to the first attempt, which is the only one that stores the response body.
     pub(crate) fn link_attempts(&self, attempts: &mut [&mut Attempt]) {
         let (Some(first), true) = (attempts.first(), self.sent.len() > 1) else {
             return;
@@ -237,8 +237,8 @@ mod tests {
         })
     }
 
-    /// A requeued delivery: its event, the size of its next batch, the event whose record stores the receiver's
-    /// response, and whether that is this delivery's own event.
+    /// Describes a requeued delivery with four values: its event, the size of its next batch, the event whose record
+    /// stores the receiver's response, and whether those two events are the same.
     type Again = (u64, usize, u64, bool);
 
     fn split(count: u64, reply: &Reply, repeats: bool) -> (Vec<u64>, Vec<Again>) {

@@ -1,7 +1,8 @@
 //! Chooses the deliveries of one batch, and decides whether the batch waits for more.
 //!
-//! Only the first delivery of an ordering key is due. If the destination keeps the order of a batch, the deliveries
-//! that wait behind it, its *followers*, can share the batch. `order.rs` decides which of their attempts are recorded.
+//! Of the deliveries with the same ordering key, only the first is due. The later ones are its *followers*. They can be
+//! sent in the same batch if the destination preserves the order within a batch. `order.rs` decides which of their
+//! attempts are recorded.
 
 use pushrail_adapters::spec::Batch;
 use pushrail_machine::query;
@@ -23,8 +24,8 @@ const RECHECK: Span = Span::from_secs(1);
 /// of a typical large event.
 const SLOT_BYTES: usize = 256 * 1024;
 
-/// After this many failed attempts, a delivery is sent without the later deliveries of its ordering key, so that a
-/// problem with one of them cannot use up its retries.
+/// After this many failed attempts, a delivery is no longer batched with later deliveries that have the same ordering
+/// key. A problem with a later delivery then cannot use up the first delivery's retries.
 const ATTEMPTS_WITH_FOLLOWERS: u32 = 2;
 
 /// The deliveries of one batch.
@@ -117,8 +118,8 @@ impl Collector<'_> {
         if batch.due.len() >= *events_max {
             return Ok(());
         }
-        // Read the group from its start, because a replayed delivery can sort before `head`. Such a delivery is the
-        // next one to be sent.
+        // Read all deliveries with this ordering key from the start, because a replayed delivery can sort before `head`
+        // and must then be sent next.
         let members = query::due::group(
             self.view,
             self.key,
@@ -212,7 +213,8 @@ impl Collector<'_> {
         Ok(Gathered { groups, ..gathered })
     }
 
-    /// Adds an event's size to a waiting batch, and moves the batch's deadline earlier if the event requires it.
+    /// Adds an event's size to a waiting batch. If the event may not wait as long as the batch would, the batch's
+    /// deadline is moved earlier.
     fn count(&self, gathered: &mut Gathered, due: &DueDelivery) {
         gathered.bytes = gathered.bytes.saturating_add(payload_bytes(due));
         let (accepted, details) = (due.event.accepted, &due.event.new.details);

@@ -117,8 +117,9 @@ impl DeliveryLoop {
             let view = self.replica().view();
             let left = self.round(&view)?;
             self.hurry_recorder();
-            // Report that no attempt will start on a state older than this view. That holds because later rounds use
-            // newer views, and `fence_tracker` lowers the fence for attempts that are scheduled but have not started.
+            // Report the fence, which promises that no attempt will start on an older state. Later rounds use newer
+            // views than this one, and `fence_tracker` lowers the fence for attempts that are scheduled but have not
+            // started.
             self.replica()
                 .report_fence(self.launcher.fence_tracker.fence(view.applied()));
             self.report(&view)?;
@@ -145,8 +146,8 @@ impl DeliveryLoop {
         }
     }
 
-    /// Tells the recorder to record attempts immediately while something is waiting for them to be recorded: the
-    /// release of a shard, the shutdown, or new attempts.
+    /// Tells the recorder to record attempts without delay while a shard release, the shutdown or the start of new
+    /// attempts depends on their being recorded.
     fn hurry_recorder(&mut self) {
         let hurries = self.shutdown.is_some() || self.owned.has_leaving() || self.queue.waits_for_recorder();
         if std::mem::replace(&mut self.hurries, hurries) != hurries {
@@ -166,7 +167,7 @@ impl DeliveryLoop {
                 self.owned.note(shard);
             }
             Notice::Missed => {
-                debug!("missed hints; rescanning all queues");
+                debug!("missed state change hints; rescanning all queues");
                 self.owned.reload_all();
             }
         }
@@ -296,7 +297,7 @@ impl DeliveryLoop {
                 let batch = match (probes, rate) {
                     (true, _) => Batch::SINGLE,
                     (false, 0) => batch,
-                    // A batch contains at most one second's worth of the rate limit.
+                    // A batch contains at most as many events as the rate limit allows in one second.
                     (false, rate) => Batch {
                         events_max: batch.events_max.min(rate),
                         ..batch
@@ -360,8 +361,8 @@ impl DeliveryLoop {
         Ok(())
     }
 
-    /// Chooses the row to start. This is normally `row`, which has been due the longest. If the destination is failing,
-    /// every second probe uses a delivery that was never attempted.
+    /// Chooses the delivery to start. This is normally `row`, which has been due the longest. A failing destination is
+    /// probed with single events, and every second probe uses a delivery that was never attempted.
     fn chosen(&mut self, view: &View, queue: QueueKey, row: Row, now: Timestamp) -> Result<Row, StoreError> {
         if !self.queue.probes_untried(queue) {
             return Ok(row);

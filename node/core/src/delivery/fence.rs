@@ -1,8 +1,8 @@
 //! Computes the fence, a log index such that no attempt can start on a state older than that index.
 //!
-//! Invariant: an attempt sends only if the node holds the lease at that instant. Until then, its guard keeps the fence
-//! at the index of the view on which the attempt was scheduled. Once the fence has passed an index, no attempt starts
-//! on an older state, no matter how long its task waited for a thread.
+//! Invariant: an attempt is sent only if the node holds the lease at that instant. Until the attempt starts, its guard
+//! keeps the fence at the index of the view on which it was scheduled. Once the fence has passed an index, no attempt
+//! starts on an older state, no matter how long its task waited for a thread.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -36,7 +36,8 @@ impl FenceTracker {
     }
 }
 
-/// Prevents the fence from passing an index. It is dropped when the attempt starts or is abandoned.
+/// A guard that prevents the fence from advancing past a log index. The guard is dropped when its attempt starts or is
+/// abandoned.
 #[derive(Debug)]
 pub(crate) struct FenceGuard {
     index: LogIndex,
@@ -44,8 +45,8 @@ pub(crate) struct FenceGuard {
 }
 
 impl FenceGuard {
-    /// Lets the fence advance while a slow operation runs. The caller must then check on a new view that its decision
-    /// is still valid.
+    /// Lets the fence advance while a slow operation runs. Afterwards, the caller must check on a new view that the
+    /// attempt may still start.
     pub(crate) async fn released_during<T>(self, slow: impl Future<Output = T>) -> (Self, T) {
         let (tracker, index) = (
             FenceTracker {

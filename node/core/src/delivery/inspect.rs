@@ -45,7 +45,8 @@ pub(crate) fn inspect(
     if due.destination.state.holds() && !faulty::has(Bug::IgnorePause) {
         return Ok(Inspection::Held);
     }
-    // If the delivery was rescheduled, its new row is read when it becomes due.
+    // If the delivery was rescheduled, this row is outdated. The queue reads the delivery's new row when it becomes
+    // due.
     match due.delivery.state {
         DeliveryState::Scheduled { due: at } if at <= now => {
             Ok(Inspection::Due(Box::new(due), ownership.epoch))

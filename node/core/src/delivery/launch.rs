@@ -121,8 +121,8 @@ struct EndGuard {
     queue: QueueKey,
     slots: usize,
     result: ExchangeResult,
-    // The deliveries to requeue. The list is empty after a panic, so this node does not start those deliveries again
-    // and repeat the panic.
+    // The deliveries to requeue. The list is empty after a panic, because starting the same deliveries again on this
+    // node could repeat the panic.
     returned: Vec<ReturnedDelivery>,
     delivered: usize,
     timing: Timing,

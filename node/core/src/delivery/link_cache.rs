@@ -43,7 +43,7 @@ pub(crate) struct OpenLink {
 /// The result of opening a destination's link.
 pub(crate) enum Opened {
     Ready(OpenLink),
-    /// This version's adapter rejects the stored settings. The attempt records the error.
+    /// The adapter in this version of Pushrail rejects the stored settings. The error is recorded with the attempt.
     Invalid(Vec<Invalid>),
     /// This node cannot decrypt the credential. No attempt starts, and the due deliveries wait.
     Locked(Locked),

@@ -13,8 +13,8 @@ const AVERAGE_OVER: Duration = Duration::from_secs(3);
 const BUSIEST: usize = 8;
 /// A delivery that starts within this time is not late.
 const ON_TIME: Duration = Duration::from_millis(100);
-/// The maximum amount that one late delivery adds to the measured lag. Publishers are slowed down based on the lag, and
-/// an old backlog must not block them.
+/// The maximum amount that one late delivery adds to the measured lag. Publishers are slowed down according to the lag,
+/// and this cap keeps an old backlog from blocking them.
 const LATE_MAX: Duration = Duration::from_secs(5);
 /// Handing a request between threads normally takes less than this. A longer overhead means that the threads are
 /// waiting for a CPU core.

@@ -42,9 +42,9 @@ pub(crate) struct ReturnedDelivery {
     pub(crate) batch_max: Option<usize>,
     /// The rejection of the batch, which is recorded with the delivery's next attempt.
     pub(crate) refusal: Option<Refusal>,
-    /// Set if the delivery is requeued because an earlier event with its ordering key failed. Holds that event, and a
-    /// maximum size for the next batch. The size applies only if a different event blocked this delivery the previous
-    /// time.
+    /// Set if the delivery is requeued because an earlier event with its ordering key failed. Holds the failed event
+    /// and a maximum size for the next batch. The size applies only if the delivery was last requeued because of a
+    /// different event.
     pub(crate) behind: Option<(EventSeq, usize)>,
 }
 

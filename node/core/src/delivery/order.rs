@@ -39,8 +39,8 @@ pub(crate) fn in_turn(
     let mut kept = Vec::with_capacity(attempts.len());
     let attempts = attempts.into_iter().map(|one| (one.delivery.seq, one));
     let mut attempts: HashMap<_, _> = attempts.collect();
-    // The order groups in which an event has not succeeded, so that no later attempt is recorded. The value is that
-    // event if it failed transiently and will be retried.
+    // The ordering keys (order groups) for which an event in this batch did not succeed. Later attempts with such a key
+    // are not recorded. Each value is the failed event if it will be retried, and `None` otherwise.
     let mut stopped: HashMap<u64, Option<EventSeq>> = HashMap::new();
     let last_of_group: HashMap<_, _> = batch
         .iter()
@@ -78,8 +78,8 @@ pub(crate) fn in_turn(
                 behind: Some((*head, smaller(batch.len()))),
                 ..ReturnedDelivery::unsent(seq)
             }),
-            // No retry delay precedes the next batch, so make that batch smaller. A batch of the same size could fail
-            // again immediately, once for each of its events.
+            // This delivery is resent without a retry delay, so make its next batch smaller. A batch of the same size
+            // could fail again immediately, and so on for each of its events.
             Some(None) => returned.push(ReturnedDelivery {
                 batch_max: Some(smaller(batch.len())),
                 ..ReturnedDelivery::unsent(seq)
@@ -89,8 +89,8 @@ pub(crate) fn in_turn(
     kept
 }
 
-/// Requeues a delivery to be sent alone if this attempt would dead-letter it, but a later event with the same ordering
-/// key in the batch may have caused the failure.
+/// If this attempt would dead-letter a delivery, but a later event with the same ordering key in the batch may have
+/// caused the failure, requeues the delivery to be sent alone.
 fn alone(due: &DueDelivery, attempt: &Attempt, events: usize) -> Option<ReturnedDelivery> {
     let (Verdict::DeadLetter(_), Outcome::Failed(failure)) = (&attempt.verdict, &attempt.outcome) else {
         return None;

@@ -26,7 +26,7 @@ pub(super) struct Outgoing<'a> {
 pub(super) enum Withheld {
     /// A filter could not be evaluated.
     FilterFailed(String),
-    /// The transform failed. This is the only variant whose message may contain the payload.
+    /// The transform failed. Unlike the messages of the other variants, this message may contain the payload.
     TransformFailed(String),
     /// The transform cancelled the delivery.
     Cancelled,

@@ -105,9 +105,9 @@ impl Paces {
         self.0.get(&queue).is_some_and(|pace| pace.probes > 0)
     }
 
-    /// Whether the next probe of a failing destination should be an event that was never attempted. The destination may
-    /// reject only the events that have failed so far, and those must not block the rest. Probes therefore alternate
-    /// between a new event and the event that has been due the longest.
+    /// Whether the next probe of a failing destination should be an event that was never attempted. It is possible that
+    /// the destination rejects only the events that have failed so far, and these must not block all other events.
+    /// Probes therefore alternate between a new event and the event that has been due the longest.
     pub(crate) fn probes_untried(&self, queue: QueueKey) -> bool {
         self.0.get(&queue).is_some_and(|pace| pace.probes % 2 == 1)
     }

@@ -132,8 +132,8 @@ impl Queue {
         self.update_state(queue, None);
     }
 
-    /// Resumes a destination that was changed. If it is still paused or disabled, the check of its next delivery stops
-    /// it again.
+    /// Resumes scheduling for a destination that was changed. If the destination is still paused or disabled, it is
+    /// stopped again when its next delivery is checked.
     pub(crate) fn resume(&mut self, queue: QueueKey) {
         self.paces.forgive(queue);
         if let Some(backlog) = self.backlogs.get_mut(&queue) {
@@ -269,7 +269,8 @@ impl Queue {
     }
 
     /// Returns the size of the largest batch that this delivery may be part of. The size is limited by the
-    /// destination's limit `batch`, by earlier rejections, and by how many more deliveries may be unrecorded.
+    /// destination's batch limit (`batch`), by earlier rejected batches, and by the room left under the limit on
+    /// unrecorded deliveries.
     pub(crate) fn batch_max(&self, queue: QueueKey, seq: EventSeq, batch: usize) -> usize {
         let refused = self.refused.get(&(queue, seq));
         let narrowed = refused.and_then(|refused| refused.batch_max).unwrap_or(batch);
@@ -361,14 +362,14 @@ impl Queue {
         if let Some((head, batch_max)) = returned.behind {
             let before = self.refused.entry((queue, returned.seq)).or_default();
             // During an outage, the same event fails first every time, and a smaller batch would not help. If a
-            // different event fails this time, the batch itself is the likely cause, so make the next one smaller.
+            // different event fails this time, the batch itself is the likely cause, so make the next batch smaller.
             if before.behind.replace(head).is_some_and(|earlier| earlier != head) {
                 before.batch_max = Some(batch_max);
             }
         }
         if let Some(Unrecorded { due, seen_again, .. }) = self.unrecorded.remove(queue, returned.seq) {
-            // A delivery that was sent early, behind another with its ordering key, may have become due in the
-            // meantime. `seen_again` then has its due time.
+            // A delivery can be sent before it is due, in the same batch as an earlier delivery with its ordering key.
+            // If it has become due in the meantime, `seen_again` holds its due time.
             self.note_due(queue, due.min(seen_again.unwrap_or(NEVER)));
         }
     }
@@ -432,8 +433,8 @@ impl Queue {
         }
     }
 
-    /// Updates a backlog's state after a change. If `now` is `None`, a ready backlog stays ready, so that frequent
-    /// hints do not cost a destination its position in the round-robin order.
+    /// Updates a backlog's state after a change. If `now` is `None`, a ready backlog stays ready, so that its
+    /// destination keeps its position in the round-robin order even if hints arrive frequently.
     fn update_state(&mut self, queue: QueueKey, now: Option<Timestamp>) {
         let Some(backlog) = self.backlogs.get(&queue) else {
             return;

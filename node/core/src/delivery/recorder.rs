@@ -38,8 +38,8 @@ const PROPOSALS_MAX: usize = 4;
 /// The first and the longest delay before a failed proposal is repeated.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
-/// How long attempts are collected before they are proposed. The leader may delay them by the same time again. After a
-/// crash, the attempts made during this time are repeated.
+/// How long attempts are collected before they are proposed. The leader may delay the proposal for up to the same time.
+/// If the node crashes, the attempts that were still waiting are made again.
 const COLLECT: Duration = Duration::from_millis(50);
 /// The timeout of one wait for this node to apply a proposal. The wait is repeated after a timeout.
 const APPLY_WAIT: Duration = Duration::from_secs(5);
@@ -149,8 +149,8 @@ struct Pending {
     others_due: Option<Instant>,
     others_in_flight: usize,
     hurries: bool,
-    /// Whether to send an urgent proposal, even an empty one, so that the leader stops delaying the non-urgent
-    /// proposals.
+    /// Whether to send an urgent proposal even if there are no urgent attempts. An urgent proposal makes the leader
+    /// stop delaying the non-urgent ones.
     nudges: bool,
 }
 
@@ -271,7 +271,7 @@ async fn record(
                     return (proposed.token.index, deliveries.collect());
                 }
             }
-            Err(error) => debug!(%error, attempts = attempts.len(), "attempts are waiting to be recorded"),
+            Err(error) => debug!(%error, attempts = attempts.len(), "failed to record attempts; retrying"),
         }
         tokio::time::sleep(pause).await;
         pause = (pause * 2).min(PAUSE_MAX);
@@ -284,7 +284,7 @@ async fn await_applied(replica: &Replica, index: LogIndex) -> bool {
         match replica.await_applied(index, APPLY_WAIT).await {
             Ok(()) => return true,
             Err(ReadError::Stopped) => return false,
-            Err(error) => warn!(%error, "this node has not yet applied its recorded attempts"),
+            Err(error) => warn!(%error, "still waiting to apply the log entry with the attempts"),
         }
     }
 }

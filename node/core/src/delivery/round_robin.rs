@@ -1,9 +1,9 @@
 //! Schedules tenants round-robin, and likewise each tenant's destinations. This module is part of the queue and is
 //! pure.
 //!
-//! One tenant's unresponsive destinations must not occupy all of the node's slots. A tenant therefore starts an attempt
-//! only while it uses fewer slots than are free, and a destination only while it uses fewer than remain for its tenant.
-//! A single tenant gets at most half of the slots, so the next tenant always finds free ones.
+//! One tenant's unresponsive destinations must not occupy all of the node's concurrency slots. A tenant therefore
+//! starts an attempt only while it uses fewer slots than are free. Likewise, a destination must use fewer slots than
+//! its tenant has left. One tenant gets at most half of the slots, so another tenant always finds free ones.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -11,7 +11,7 @@ use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::TenantNo;
 use pushrail_model::shard::Partition;
 
-/// Identifies a tenant as the store's keys do.
+/// Identifies a tenant by its partition and number, as the keys in the store do.
 type TenantKey = (Partition, TenantNo);
 
 fn tenant_of(queue: QueueKey) -> TenantKey {

@@ -1,6 +1,6 @@
-//! Decides whether to split a batch that failed with an unknown error code. The first such failure does not split it,
-//! because most of these codes describe a problem with the server. If the failure repeats, one bad event may be using
-//! up the retries of the others.
+//! Decides whether to split a batch that failed with an unknown error code. The batch is not split after the first such
+//! failure, because most unknown codes describe a problem with the receiving server. If the failure repeats, the batch
+//! is split, because one bad event may be using up the retries of the other events.
 
 use pushrail_machine::query;
 use pushrail_machine::query::due::DueDelivery;
@@ -8,8 +8,8 @@ use pushrail_model::outcome::{Cause, Outcome};
 
 use crate::delivery::attempt::{AttemptContext, Job};
 
-/// Whether any of these deliveries, which have just failed with an unknown error code, also failed with an unknown
-/// cause in its previous attempt or batch.
+/// Whether any of these deliveries has failed with an unknown error twice in a row: just now, and in its previous
+/// attempt or batch.
 pub(super) async fn repeats(context: &AttemptContext, job: &Job, failed: &[&DueDelivery]) -> bool {
     let mut refusals = failed
         .iter()

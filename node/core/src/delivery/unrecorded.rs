@@ -19,8 +19,8 @@ pub(crate) struct Unrecorded {
     pub(crate) due: Timestamp,
     /// When the delivery was started.
     pub(crate) started: Timestamp,
-    /// The due time with which the queue saw this delivery again after starting it. The delivery may have been
-    /// rescheduled, so it is checked again once the attempt is recorded.
+    /// Set to the delivery's due time if the queue read the delivery again after starting it. The delivery may have
+    /// been rescheduled, so it is checked again once the attempt is recorded.
     pub(crate) seen_again: Option<Timestamp>,
 }
 

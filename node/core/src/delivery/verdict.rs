@@ -56,8 +56,8 @@ fn retry(failure: &Failure, input: &VerdictInput<'_>) -> Verdict {
     // delay. If the receiver requested no delay but the failure calls for slowing down, the retry waits at least the
     // policy's minimum delay.
     let after = match input.retry_after {
-        // The requested delay is too long for the retry window, so make one last attempt shortly before the window
-        // ends. This happens only once, because `last` is zero after that attempt.
+        // The requested delay is too long for the retry window, so schedule one last attempt shortly before the window
+        // ends. This happens only once, because the time left (`last`) is zero after that attempt.
         Some(asked) if asked > last && last > delay => last,
         Some(asked) => delay.max(asked),
         None if failure.slow_down => delay.max(policy.min_delay),
@@ -88,7 +88,8 @@ pub(crate) fn window_used(delivery: &Delivery, destination: &Destination, now: T
     Span(now.since(delivery.first_due).0.saturating_sub(held))
 }
 
-/// Returns the time from which a delivery is no longer sent. A replay that started after that time ignores the expiry.
+/// Returns the time after which a delivery is no longer sent, because its event has expired. The expiry does not apply
+/// to a replay that started after that time.
 pub(crate) fn expiry(due: &DueDelivery) -> Option<Timestamp> {
     let expires_at = due.event.new.details.expires_at;
     expires_at.filter(|at| due.delivery.run.0 == 1 || due.delivery.first_due < *at)

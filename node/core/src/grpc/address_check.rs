@@ -22,7 +22,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::telemetry::chain;
 
-/// How long members may take to respond, because they may have just started.
+/// How long to keep trying to reach the new members, which may have only just started.
 const PROBE_TIME: Duration = Duration::from_millis(1_500);
 /// The time limit for one try to reach a member.
 const ATTEMPT_TIME: Duration = Duration::from_millis(700);

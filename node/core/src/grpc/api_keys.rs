@@ -39,8 +39,8 @@ impl api_keys_server::ApiKeys for ApiKeys {
         let created = self
             .operations
             .create_api_key(request.into_inner(), actor, deadline);
-        // Report an error as for a write without a request id. Repeating this call is not safe, because it would
-        // generate another secret.
+        // Treat errors like those of a write without a request id, which tell the caller that a retry is not safe. A
+        // retry would generate another secret.
         let (key, secret, token) = created.await.map_err(status::keyed_write(""))?;
         Ok(Response::new(CreateApiKeyResponse {
             api_key: Some(message(&key, key.created)),

@@ -248,8 +248,8 @@ fn messages(view: &dyn Read, records: &[AttemptRecord]) -> Result<Vec<Attempt>, 
     for record in records {
         let key = record.attempt.delivery;
         if let std::collections::hash_map::Entry::Vacant(vacant) = places.entry(key) {
-            // Prefer the `place` in the attempt's record, because an attempt can outlive its delivery. Old records lack
-            // the field, so for them it is read from the delivery.
+            // Take the destination's position in the event's list (`place`) from the attempt's record, because an
+            // attempt can outlive its delivery. Old records lack the field, so for them it is read from the delivery.
             let place = match record.attempt.place {
                 Some(place) => place,
                 None => delivery::delivery(view, &key)?.map_or(0, |delivery| delivery.place),

@@ -178,7 +178,8 @@ impl Cluster {
         }
         let mut response = ClusterStatusResponse {
             cluster: row.map(|row| name(row.cluster)).unwrap_or_default(),
-            // This is set below, and only if the leader has confirmed that a majority still follows it.
+            // The leader's id is filled in below, and only if the leader has confirmed that a majority still follows
+            // it.
             leader_node: 0,
             term: here.term,
             committed_index: here.committed.0,
@@ -217,7 +218,7 @@ impl Cluster {
                     .map(|member| reported(member, seen.leader, &shards, &lag))
                     .collect();
             }
-            // Without a leader, only this node's own knowledge is available.
+            // There is no leader to ask, so report the members as this node knows them.
             None => response.members = alone(&here, &shards),
         }
         for member in &mut response.members {
@@ -283,8 +284,8 @@ fn reported(
         shown.disk_reserve_bytes = report.disk.map(|disk| disk.reserve_bytes);
         let age = report.work.oldest_due_age;
         shown.oldest_due_age = convert::length(age).filter(|_| !age.is_zero());
-        // Estimate the remaining lease from the time of the member's last report. The leader never grants a longer
-        // lease than that, and grants no lease to a node that is behind.
+        // Estimate the remaining lease from the time of the member's last report. The actual lease is never longer than
+        // this estimate, and a node that is behind gets no lease at all.
         let lease = LEASE.saturating_sub(*ago);
         let holds = !member.lease_over && !report.behind && !lease.is_zero();
         shown.lease_remaining = convert::length(lease).filter(|_| holds);

@@ -276,7 +276,7 @@ impl DeadLetters {
                 let outcome = match answer {
                     ReplayAnswer::Started => Outcome::Started,
                     ReplayAnswer::Unknown => Outcome::Unknown,
-                    // Except for `NotDead`, these occur only in replays that are not limited to dead letters.
+                    // Except for `NotDead`, these results occur only in replays that are not limited to dead letters.
                     ReplayAnswer::NotDead
                     | ReplayAnswer::Underway
                     | ReplayAnswer::NotWaiting

@@ -131,7 +131,8 @@ impl Events {
     }
 }
 
-/// Whether an event can belong to this tenant, which requires the partition in the event's id to be the tenant's.
+/// Whether an event id can belong to this tenant. It can only if the partition encoded in the id is the tenant's
+/// partition.
 fn of_tenant(tenant: &Tenant, id: EventId) -> bool {
     Partition::of(&tenant.id) == id.partition
 }

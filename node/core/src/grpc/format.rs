@@ -12,7 +12,7 @@ use pushrail_raft::status::MemberStatus;
 use crate::operations::Operations;
 use crate::operations::error::ApiError;
 
-/// Raises the format to the newest that all members support.
+/// Raises the cluster's data format to the newest version that all members support.
 pub(super) async fn raise(operations: &Operations) -> Result<RaiseFormatResponse, ApiError> {
     let replica = operations.replica();
     let view = replica.view();
@@ -43,7 +43,7 @@ pub(super) async fn raise(operations: &Operations) -> Result<RaiseFormatResponse
     Ok(answer(format, proposed.token.to_string()))
 }
 
-/// Returns the newest format that a member supports, if it reported recently.
+/// Returns the newest data format that a member supports, or `None` if the member has not reported recently.
 fn newest(member: &MemberStatus) -> Option<u32> {
     let (report, ago) = member.report.as_ref()?;
     (*ago < LEASE).then_some(report.format)

@@ -24,7 +24,7 @@ use crate::operations::settings::ANSWER_WITHIN;
 /// The maximum number of times that a membership change is validated and proposed if concurrent changes interfere.
 const ROUNDS: usize = 3;
 
-/// Changes the members; returns the token of a state with the change.
+/// Changes the cluster's members. Returns the consistency token of a state that includes the change.
 pub(super) async fn change(
     operations: &Operations,
     change: MemberChange,
@@ -180,8 +180,8 @@ impl Members {
                     return Err(ApiError::invalid("node", self.no_member(*node)));
                 }
                 if let Some(replaced) = self.replaced_by(*node) {
-                    // Reject the removal of a successor. The member that it replaces would still leave, with no node to
-                    // take its place.
+                    // Reject the removal of a node that is replacing another member. The replaced member would still
+                    // leave, with no node to take its place.
                     let why = format!(
                         "node {node} is replacing node {replaced}: replace node {replaced} with another \
                          node, or remove it first"

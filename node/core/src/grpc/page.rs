@@ -97,7 +97,7 @@ fn check(filter: u64, after: &[u8]) -> [u8; 8] {
     xxh3_64_with_seed(after, filter).to_be_bytes()
 }
 
-/// Reads a page in pieces until it has enough rows or bytes, or until the read budget is used up.
+/// Reads a page in pieces until it has enough rows or bytes, or until the limit on rows examined per page is reached.
 pub(super) fn read_page<T>(
     rows: usize,
     after: Option<&[u8]>,

@@ -177,7 +177,7 @@ impl Wanted {
             destination,
             kind: request.kind.clone(),
             by: request.by(),
-            // Do not start before the retention period, because no older counters exist.
+            // Do not start the time range before the retention period of the counters, because no older counters exist.
             since: since.max(until.min(now).minus(limits::MINUTES_KEPT.plus(Span::HOUR))),
             until,
             every,

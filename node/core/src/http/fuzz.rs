@@ -1,4 +1,5 @@
-//! Fuzzes the parsers of HTTP bodies and headers. A large body must take little more memory than its bytes.
+//! Fuzzes the parsers of HTTP bodies and headers, and checks that parsing a large body takes little more memory than
+//! the body itself.
 
 use pushrail_fuzzer::{Fuzzer, json_within_strings};
 use pushrail_model::limits;

@@ -23,7 +23,7 @@ const FORM: &str = "application/x-www-form-urlencoded";
 const CLOUD_EVENT: &str = "application/cloudevents+json";
 const CLOUD_EVENTS: &str = "application/cloudevents-batch+json";
 
-/// The format of a request that publishes events without using the API's own message.
+/// The body format of a publish request that does not use the API's regular JSON message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Form {
     /// One payload, or CloudEvents.

@@ -67,7 +67,8 @@ pub(crate) fn hash(text: &str) -> u128 {
     u128::from_be_bytes(digest.first_chunk().copied().unwrap_or_default())
 }
 
-/// Whether two strings are equal and not empty. The running time does not reveal where they differ.
+/// Whether two strings are equal and not empty. The running time does not reveal where they differ, which prevents
+/// timing attacks.
 pub(crate) fn is_same(expected: &str, given: &str) -> bool {
     !expected.is_empty() && Sha256::digest(expected) == Sha256::digest(given)
 }

@@ -1,5 +1,5 @@
-//! Finds the encryption keys that a state needs. A key's name consists of its id and a fingerprint, which distinguishes
-//! different keys that have the same id.
+//! Finds the encryption keys that are needed to decrypt the data in a state. A key's name consists of its id and a
+//! fingerprint, which distinguishes different keys that have the same id.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ use super::{Keyring, name_of};
 /// Rows per read.
 const PAGE: usize = 1000;
 
-/// Returns the names of the keys that encrypt the stored credentials and the keys of private events.
+/// Returns the names of the encryption keys in use, both for stored credentials and for the keys of private events.
 pub fn needed_keys(view: &dyn Read) -> Result<BTreeSet<String>, StoreError> {
     let mut names = BTreeSet::new();
     let mut note = |sealed: &Bytes| names.extend(name_of(sealed).map(str::to_owned));

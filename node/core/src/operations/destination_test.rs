@@ -148,9 +148,9 @@ impl Operations {
         })
     }
 
-    /// Makes the owner of a failing destination's shard send at full speed again. Any change to a destination has that
-    /// effect, so this proposes to replace the credential with itself. If the command is lost, the next successful
-    /// attempt has the same effect.
+    /// Makes the shard's owner stop backing off from a failing destination and send at full speed again. Any change to
+    /// the destination has that effect, so this function proposes a command that replaces the credential with itself.
+    /// If the command is lost, the next successful attempt also ends the backoff.
     fn end_pauses(&self, (partition, tenant): (Partition, TenantNo), destination: &Destination) {
         let same = Rewrap {
             partition,
@@ -180,8 +180,8 @@ impl Operations {
     ) -> (Option<ShownRequest>, Reply, Span) {
         let adapter = registry::adapter(&spec.kind);
         let signs = adapter.is_some_and(|adapter| adapter.spec().family == Family::Webhooks);
-        // Only webhooks keep their previous credentials, which they use for signing. With other types, falling back to
-        // a previous credential would hide that the current one is rejected.
+        // Pass previous credentials only to webhooks, which use them for signing. Other destination types would fall
+        // back to a previous credential, and the test would not reveal that the current one is rejected.
         let previous = if signs { previous } else { Vec::new() };
         let link = match registry::open_with(&spec, &previous, self.net()) {
             Ok(link) => link,

@@ -104,7 +104,7 @@ pub(crate) enum ApiError {
         id: String,
         holds: String,
     },
-    /// The request was already applied, and its object has since been removed.
+    /// The request was already applied, and the object that it created or changed has since been deleted.
     Removed { what: &'static str },
     /// This node cannot decrypt a credential.
     Locked { why: String },
@@ -118,7 +118,7 @@ pub(crate) enum ApiError {
     QuorumAtRisk(Vec<Unfit>),
     /// These members do not support the next data format, or are not responding.
     MembersOutdated(Vec<Unfit>),
-    /// No other node can take over from this one.
+    /// No other node can take over this node's work.
     LastInService(Vec<Unfit>),
     /// The change needs a newer data format.
     FormatNeeded { needed: u32, present: u32 },
@@ -138,13 +138,15 @@ pub(crate) enum ApiError {
     ReadBackFailed { why: String },
     /// The tenant's routes changed every time that the event was routed, so it was not accepted.
     RoutingUnsettled,
-    /// The change was applied, but the shard's owner has not yet confirmed that it is using the new settings.
+    /// The change was applied, but the node that delivers for the destination has not yet confirmed that it uses the
+    /// new settings.
     FencePending { why: String },
     /// No leader confirmed the read.
     NoLeader { why: String },
     /// This node's state is older than requested.
     Behind { why: String },
-    /// This node, or the tenant's share of it, is at capacity. `with` names what there are too many of.
+    /// This node is at capacity, or the tenant has used up its share of this node's capacity. `with` names the things
+    /// whose limit was reached.
     Busy { with: &'static str },
     /// The tenant publishes more than its quota allows.
     OverQuota {
@@ -198,8 +200,8 @@ impl ApiError {
         }
     }
 
-    /// Creates the error for a rejection, or for a response that does not match the command. Another version of the
-    /// state machine may return such a response.
+    /// Creates the error for a command that the state machine rejected, or whose response has an unexpected type.
+    /// Another version of the state machine may return an unexpected type.
     pub(crate) fn unexpected(response: &Response) -> Self {
         match response {
             Response::Rejected(rejection) => rejection.into(),

@@ -41,8 +41,8 @@ pub(super) async fn evaluate(
         }
     }
     let calls = groups.into_iter().map(|(tenant, (places, group))| async move {
-        // Tell the replica that proposals are coming. The script process returns results a few at a time, so the events
-        // would otherwise be proposed in many small batches.
+        // Tell the replica that proposals are coming, so that it waits to combine them. The script process returns
+        // results a few at a time, so the events would otherwise be proposed in many small batches.
         let _announcement = log.announce();
         let answers = timeout_at(until, scripts.filter(tenant, group)).await;
         places.into_iter().zip(answers.unwrap_or_default())

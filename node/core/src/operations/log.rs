@@ -22,7 +22,7 @@ pub(crate) trait Log: Sync {
     /// Returns this node's estimate of the current time on the replicated state's clock.
     fn now(&self) -> Timestamp;
 
-    /// Signals that a command is about to be proposed. The signal lasts until the result is dropped.
+    /// Signals that a command is about to be proposed. The signal lasts until the returned guard is dropped.
     fn announce(&self) -> impl Send;
 
     /// Proposes a command to the cluster.

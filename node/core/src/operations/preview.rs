@@ -50,8 +50,8 @@ impl Operations {
             ScriptKind::Transform => "transform",
         };
         if kind == ScriptKind::Filter && is_literal(source) {
-            let why = "a string or an object would match every event; write a JavaScript condition, such \
-                as `data.total > 100`";
+            let why = "a filter that is only a string or an object would match every event; write a JavaScript \
+                       condition, such as `data.total > 100`";
             return Err(ApiError::invalid(field, why));
         }
         let checked = self.inner.scripts.check(tenant.as_str(), kind, source).await;
@@ -234,8 +234,8 @@ impl Operations {
     }
 }
 
-/// Whether a filter is a literal instead of a condition. Users may write an object to match, as other products accept,
-/// or put an extra pair of quotes around the filter.
+/// Whether a filter is a string or object literal instead of a condition. Users may write such a filter by mistake,
+/// because other products accept an object to match against, or by putting extra quotes around a condition.
 fn is_literal(source: &str) -> bool {
     let source = source.trim();
     let quoted =

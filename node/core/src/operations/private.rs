@@ -15,7 +15,7 @@ use crate::operations::Operations;
 use crate::operations::error::ApiError;
 
 impl Operations {
-    /// Validates a tenant's recipients, the public keys to which its private payloads are encrypted.
+    /// Validates a tenant's recipients, which are the public keys to which its private payloads are encrypted.
     pub(super) fn recipients(&self, given: &[String]) -> Result<Vec<String>, ApiError> {
         let recipients = private::recipients(given).map_err(|why| ApiError::invalid("recipients", why))?;
         if !recipients.is_empty() && !self.inner.keyring.seals() {

@@ -45,11 +45,13 @@ pub(crate) struct Accepted {
     pub(crate) token: Token,
 }
 
-/// The maximum total size of the events that one node is publishing at a time. One tenant gets at most half of this. A
-/// tenant's share is therefore half of the request memory that an API key for all tenants may use.
+/// The maximum total size of the events that one node is publishing at a time. One tenant gets at most half of this,
+/// which is half of the request memory that an API key for all tenants may use. One tenant therefore cannot use up the
+/// memory of such a key.
 pub(super) const PUBLISHING_BYTES_MAX: usize = 128 * 1024 * 1024;
 
-/// Estimates an event's memory while it is being published. The constant accounts for the rest of its request.
+/// Estimates the memory that an event uses while it is being published: its payload plus a fixed amount for its other
+/// fields.
 pub(super) fn bytes(event: &v1::NewEvent) -> usize {
     event.payload.len() + 1024
 }

@@ -94,8 +94,8 @@ impl Operations {
                 Some(tenant) => self.inner.turns.take(tenant).await.map(Some),
                 None => Ok(None),
             };
-            // Move the tenant's query permit into the closure, because the query keeps running even if its caller is
-            // cancelled.
+            // Move the tenant's query permit into the closure, so that it is held until the query ends. The query keeps
+            // running even if its caller is cancelled.
             move |view: &View| {
                 let _turn = turn?;
                 query(view).map_err(ApiError::from)
@@ -104,7 +104,7 @@ impl Operations {
         let reading = self.replica().read_prepared(freshness, deadline, prepare);
         let answered = Box::pin(reading).await;
         let answered = answered.map_err(|error| match error {
-            // If the cluster has not been formed, report that instead of the missing leader, because it is the cause.
+            // If the cluster has not been formed, report that, because it is the reason why there is no leader.
             ReadError::NoLeader { .. } if !self.replica().status().initialised => ApiError::NotFormed,
             ReadError::NoLeader { .. }
             | ReadError::Behind { .. }

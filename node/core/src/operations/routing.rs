@@ -107,8 +107,8 @@ fn decide(routes: &[Route], event_type: &EventType, is_notice: bool, filtered: F
     routed
 }
 
-/// Caches the routes of the tenants that publish on this node. It reads the tenant's row each time, but its routes only
-/// after they change.
+/// Caches the routes of the tenants that publish on this node. Each lookup reads the tenant's row, but rereads the
+/// routes only if they have changed.
 #[derive(Default)]
 pub(crate) struct RoutingTables {
     tenants: Mutex<HashMap<TenantId, Arc<Routing>>>,

@@ -113,8 +113,8 @@ fn status(error: &ApiError, call: Call) -> Status {
         }
     }
     let mut details = ErrorDetails::new();
-    // Omit the details if a retry could apply the call twice, because generic clients retry whenever they see
-    // `RetryInfo` and ignore `accepted`. `RetryInfo` is the only detail that these errors have.
+    // Omit the error details if a retry could apply the call twice. The only detail of these errors is `RetryInfo`, and
+    // generic clients retry whenever they see it, regardless of the error's `accepted` field.
     if !may_double {
         add_details(error, &mut details, &mut metadata);
     }
@@ -338,8 +338,8 @@ fn message(error: &ApiError) -> String {
     }
 }
 
-/// Removes prefixes such as *not accepted* from a cause. They describe only one step of the operation, and could
-/// contradict the full message.
+/// Removes prefixes such as *not accepted* from the text of an underlying error. Such a prefix describes only one step
+/// of the operation, and could contradict the full message.
 fn without_verdicts(why: &str) -> String {
     [
         "not accepted: ",

@@ -30,8 +30,9 @@ pub(super) fn code(cause: Cause) -> u8 {
     }
 }
 
-/// Flushes the log and exits immediately. A normal exit would run the store's C++ destructors while its threads are
-/// still running. That aborts the process, and a supervisor would see a signal instead of the code.
+/// Flushes the process log and exits immediately. A normal exit would run the store's C++ destructors while the store's
+/// threads are still running. The process would then abort, and a supervisor would see a signal instead of the exit
+/// code.
 pub fn end(code: u8) -> ! {
     telemetry::flush();
     signal_hook::low_level::exit(code.into())

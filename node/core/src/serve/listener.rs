@@ -48,7 +48,7 @@ impl Listener {
     }
 }
 
-/// Binds the address of a configuration key.
+/// Binds the listen address that a configuration key specifies.
 pub(super) async fn listen(
     key: &'static str,
     address: SocketAddr,

@@ -14,7 +14,7 @@ pub(super) fn remedy(error: &ServeError) -> String {
         ServeError::Replica(StartError::Directory { source, .. })
             if source.kind() == ErrorKind::PermissionDenied =>
         {
-            "give the node's user write access to the directory, or set data_dir to one that it owns".to_owned()
+            "give the node's user write access to data_dir, or choose a directory that the user owns".to_owned()
         }
         ServeError::Replica(StartError::Directory { source, .. }) if is_of_the_disk(source) => DISK.to_owned(),
         ServeError::Replica(StartError::Directory { .. } | StartError::Refused { .. }) => {

@@ -56,8 +56,8 @@ impl Running {
     }
 }
 
-/// Keeps this node voting while other stopping nodes record their attempts. Without this node's vote, they might lose
-/// the majority.
+/// Keeps this node in the Raft cluster while other stopping nodes record their attempts. Without this node, they might
+/// lack the majority that recording needs.
 async fn await_other_nodes(replica: &Replica, limit: Duration) {
     replica.recorded();
     let others_record = async {

@@ -77,8 +77,8 @@ pub(crate) async fn run(replica: Replica, clock: Arc<dyn Clock>) -> String {
     }
 }
 
-/// Applies the moves. A node whose lease expired gets no new lease until its shards are reassigned. Otherwise it would
-/// still act as their owner, and the next owner would repeat its attempts.
+/// Applies the shard moves. A node whose lease expired gets no new lease until its shards are reassigned. Otherwise the
+/// node would still act as their owner, and the next owner would repeat that node's attempts.
 async fn apply_moves(
     replica: &Replica,
     term: u64,
@@ -92,7 +92,7 @@ async fn apply_moves(
         .map(|ownership| ownership.owner)
         .collect();
     let Some(giving) = replica.give_away(term, &losing) else {
-        debug!("a node came back while its shards were to be given away, looking again");
+        debug!("a node came back before its shards were reassigned; recomputing the assignment");
         return;
     };
     for moves in moves.chunks(MOVES_MAX) {
@@ -134,7 +134,7 @@ async fn propose(replica: &Replica, term: u64, moves: &[ShardMove]) -> bool {
             replica.await_applied(proposed.index, INTERVAL * 10).await.is_ok()
         }
         Err(error) => {
-            debug!(%error, "shards not assigned, looking again");
+            debug!(%error, "failed to assign shards; retrying");
             error.is_certain()
         }
     }
@@ -155,7 +155,7 @@ fn is_behind(member: &MemberView) -> bool {
 }
 
 /// Returns the live members that can own shards, which are those that are not drained, stopping or leaving the cluster.
-/// If there are none, it returns the drained members.
+/// If there are no such members, returns the drained members instead.
 fn eligible(live: &BTreeSet<NodeId>, members: &[MemberView]) -> BTreeSet<NodeId> {
     let those = |wanted: fn(&MemberReport) -> bool| -> BTreeSet<NodeId> {
         let members = members

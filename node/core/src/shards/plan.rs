@@ -1,8 +1,9 @@
 //! Plans the fewest moves that distribute shards evenly over the live nodes, for the balancer. The functions are pure.
 //!
 //! Each partition's shards are balanced first, so that a large tenant does not end up on a single node, and then all
-//! shards are balanced together. In both cases, the nodes' shard counts differ by at most one. Where there is a
-//! choice, the plan spreads each slot over the nodes, because tenants often give their destinations the same name.
+//! shards are balanced together. In both cases, the nodes' shard counts differ by at most one. Where there is a choice,
+//! shards with the same slot go to different nodes, because tenants often give their destinations the same name, and
+//! the name determines the slot.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -115,8 +116,8 @@ impl PartitionShards {
             ));
         }
         let mut moves = Vec::with_capacity(surplus.len());
-        // Repeatedly pair a surplus shard with a node that needs one. Prefer the node that has the fewest shards of
-        // that shard's slot, relative to the other nodes.
+        // Repeatedly pair a surplus shard with a node that has too few shards. Prefer the node that owns the fewest
+        // shards with the same slot, relative to the other nodes.
         while let Some((_, of_surplus, of_lacking)) = (0..surplus.len())
             .flat_map(|shard| (0..lacking.len()).map(move |node| (shard, node)))
             .map(|(shard, node)| (slots.excess(surplus[shard], lacking[node], nodes), shard, node))

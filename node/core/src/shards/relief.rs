@@ -1,8 +1,8 @@
 //! Relieves a node that delivers much more than another, by swapping its busy shards for idle ones of the same
 //! partition. The logic is pure.
 //!
-//! Shards do not move back and forth: the imbalance must last, each swap must lower the higher of the two nodes' rates,
-//! and a shard that has moved stays for a while.
+//! Three rules keep shards from moving back and forth: the imbalance must persist for some time, each swap must lower
+//! the higher of the two nodes' rates, and a shard that has moved stays on its new node for a while.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -30,8 +30,8 @@ pub(crate) struct Relief {
     overloaded: Option<(NodeId, Instant)>,
     checked: Option<Instant>,
     moved: BTreeMap<ShardId, Instant>,
-    /// The delivery rate that each node must reach after a swap before it gets more busy shards. Without this, a node
-    /// that cannot deliver would look idle and keep receiving them.
+    /// The delivery rate that each node must reach after a swap before it gets more busy shards. Without this
+    /// requirement, a node that cannot deliver would look idle and keep receiving busy shards.
     expected: BTreeMap<NodeId, (u32, Instant)>,
 }
 

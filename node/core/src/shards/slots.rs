@@ -1,8 +1,8 @@
-//! Spreads each slot over the nodes. A destination's slot depends only on its name, so if every tenant has a
-//! destination called `webhook`, one slot of each partition has all the work. The functions are pure.
+//! Spreads the shards of each slot over the nodes. A destination's slot depends only on its name. If every tenant has a
+//! destination called `webhook`, the shards of a single slot do all the work. The functions are pure.
 //!
-//! Shards are swapped within their partition. That keeps the counts even, so a leader that runs an older release does
-//! not undo a swap.
+//! Shards are swapped within their partition. A swap therefore keeps the nodes' shard counts even, and a leader that
+//! runs an older release has no reason to undo it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -115,7 +115,7 @@ mod tests {
         (1..=count).map(NodeId).collect()
     }
 
-    /// Returns an assignment like that of release 9aaaee1, which gives a slot of every partition to the same node.
+    /// Returns an assignment in which shards with the same slot are on the same node, as release 9aaaee1 assigned them.
     fn by_slot(count: u64) -> BTreeMap<ShardId, NodeId> {
         let node = |shard: ShardId| NodeId(1 + u64::from(shard.number() % 16) % count);
         let mut at: BTreeMap<_, _> = ShardId::all().map(|shard| (shard, node(shard))).collect();

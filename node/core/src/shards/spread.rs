@@ -41,7 +41,8 @@ struct Step {
 }
 
 impl Flow<'_> {
-    /// The cost of an uneven spread. It exceeds the savings of all moves together, so an even spread takes priority.
+    /// The cost of giving a node more than its fair share of extra shards. It is higher than the cost of all shard
+    /// moves together, so an even distribution takes priority over fewer moves.
     const UNEVEN: i64 = 1 << 20;
 
     fn gain(&self, partition: usize, node: usize) -> i64 {

@@ -45,7 +45,8 @@ impl LogQueue {
         }
     }
 
-    /// Adds a line. If the queue is full, the oldest lines are dropped, because the newest explain why a process exits.
+    /// Adds a line. If the queue is full, the oldest lines are dropped, because the newest lines may explain why the
+    /// process is exiting.
     pub(super) fn push(&self, line: &[u8]) {
         let mut waiting = self.lock();
         let mut dropped = 0;

@@ -1,4 +1,5 @@
-//! Keeps the `log.level` filters of released versions working. A filter names module paths, and some have moved.
+//! Keeps `log.level` filters that were written for earlier releases working. A filter names module paths, and some
+//! modules have moved since then.
 
 /// The modules that write to the log and have moved. Each pair is the path in version 0.1.0 and the current path.
 const MOVED: &[(&str, &str)] = &[

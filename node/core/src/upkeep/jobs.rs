@@ -94,8 +94,8 @@ struct Memory {
     counted: bool,
     /// Whether all failed attempts have been indexed.
     indexed: bool,
-    /// For each destination, the position before which no delivery is due. Reads start there, so that a round never
-    /// rereads finished deliveries.
+    /// For each destination, a position in its schedule before which no delivery is due. Reads start at that position,
+    /// so that a round never rereads finished deliveries.
     heads: HashMap<QueueKey, (Timestamp, EventSeq)>,
     /// The last job of the previous round. The next round starts after this job, so that waiting jobs do not block the
     /// others.
@@ -217,8 +217,8 @@ fn room(
     Ok(if due.len() <= ahead { ahead } else { 0 })
 }
 
-/// Estimates how many events a destination handles per second, from its rate limit and its recent attempts. If requests
-/// take longer than a second, the estimate is the number of events that the destination handles concurrently.
+/// Estimates how many events a destination handles per second, from its rate limit and its recent attempts. A request
+/// that takes longer than a second is treated as if it took one second.
 fn in_a_second(spec: &DestinationSpec, recent: Counted) -> usize {
     let together = registry::adapter(&spec.kind).map_or(1, |adapter| adapter.spec().batch.events_max);
     let at_once = u64::from(convert::destination::concurrency(spec)) * together as u64;

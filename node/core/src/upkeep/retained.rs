@@ -18,7 +18,8 @@ struct Place {
     after: Option<EventSeq>,
 }
 
-/// Checks all retained events, and returns how many were deleted.
+/// Checks all events that were kept past their expiry, deletes those that are no longer needed, and returns how many
+/// were deleted.
 pub(super) async fn drop_all(retention: &RetentionRun) -> Result<u64, Interrupted> {
     let mut dropped = 0;
     let mut place = Place::default();

@@ -23,7 +23,8 @@ use crate::operations::Operations;
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;
 
-/// The maximum number of attempts shown for one dead letter. This is as many as a delivery keeps references to.
+/// The maximum number of attempts shown for one dead letter. It equals the number of attempts that a delivery's record
+/// refers to at most.
 const ATTEMPTS_MAX: usize = limits::ATTEMPT_MARKS_MAX;
 
 /// Explains one dead letter.

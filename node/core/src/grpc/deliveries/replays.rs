@@ -218,7 +218,7 @@ fn span(
 /// destination was specified.
 #[expect(
     clippy::option_option,
-    reason = "an unspecified destination differs from a missing one"
+    reason = "an unspecified destination differs from one that does not exist"
 )]
 fn number(
     view: &dyn Read,
@@ -241,7 +241,8 @@ fn no_destination(id: &str) -> ApiError {
 
 type WindowAndTotal = (JobWindow, Option<u64>);
 
-/// Returns the log positions of a time range, and the number of deliveries unless they are too many to count at once.
+/// Returns the log positions at which a time range starts and ends. Also returns the number of deliveries in the range,
+/// unless there are too many to count at once.
 fn window(
     view: &dyn Read,
     tenant: &Tenant,

@@ -182,8 +182,8 @@ fn wanted<'d>(
     Ok(wanted.map(|(one, _)| one).collect())
 }
 
-/// Converts a destination, adding its counters, owner and health. `now` comes from the lease, because the state's clock
-/// advances only with writes.
+/// Converts a destination to its API message, adding its counters, owner and health. `now` must be the current time as
+/// estimated from the lease, because the state's clock advances only with writes.
 pub(super) fn message(
     view: &dyn Read,
     tenant: &Tenant,

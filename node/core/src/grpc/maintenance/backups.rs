@@ -50,8 +50,8 @@ impl Backups {
     pub(super) async fn start(&self, operations: &Operations) -> Result<v1::StartBackupResponse, ApiError> {
         let place = Arc::clone(&self.places)
             .try_acquire_owned()
-            // Do not return `Busy`. It would make the client try the next node, where it would have to download all
-            // files again.
+            // Do not return `Busy`, because the client would then try the next node and have to download all files
+            // again.
             .map_err(|_| ApiError::LimitReached {
                 what: "backups at a time".to_owned(),
                 limit: BACKUPS_MAX as u64,
@@ -86,7 +86,7 @@ impl Backups {
         tokio::spawn(async move {
             while let Ok(Ok(())) = timeout(IDLE_MAX, was_read.changed()).await {}
             this.lock().remove(&id);
-            // Dropping the source deletes its files, which can block on the disk.
+            // Dropping the backup's source deletes its files, which may block, so use a blocking thread.
             spawn_blocking(move || drop((source, place)));
         });
         Ok(started)

@@ -65,8 +65,8 @@ pub(super) async fn chosen(
     })
 }
 
-/// Returns the tenant's recent events whose payloads are readable, newest first. Also returns the number of all recent
-/// events, and of the unreadable ones.
+/// Returns the tenant's recent events whose payloads are readable, newest first. Also returns how many recent events
+/// there are in total, and how many of them have unreadable payloads.
 pub(super) fn recent(
     view: &dyn Read,
     tenant: &Tenant,

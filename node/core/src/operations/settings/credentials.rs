@@ -1,5 +1,5 @@
-//! Decrypts credentials in order to use them, to validate new settings against them, or to return them once to the
-//! caller that set them.
+//! Decrypts credentials for three purposes: to send with them, to validate new settings against them, and to return
+//! them once to the caller that set them.
 
 use bytes::Bytes;
 use pushrail_adapters::registry;
@@ -81,9 +81,9 @@ impl Operations {
 
     /// Returns the fields of the current credential that this request set.
     ///
-    /// Returns nothing if a later request has replaced the credential, even if this request is a repeat, because the
-    /// newer values belong to another caller. Fails if the request id was already used with a different credential. The
-    /// state machine cannot detect that case, because it stores no hash of credentials.
+    /// Returns no fields if a later request has replaced the credential, because the newer values belong to another
+    /// caller. This can happen when a request is retried. Fails if the request id was already used with a different
+    /// credential. The state machine cannot detect such reuse, because it stores no hash of credentials.
     pub(super) fn visible_credential(
         &self,
         proposed: &Proposed,
@@ -97,8 +97,8 @@ impl Operations {
         if version != destination.credential_version {
             return Ok(Bytes::new());
         }
-        // The credential has been stored, so an error here must say that the change was applied, although this node
-        // cannot decrypt it.
+        // The credential has already been stored. If this node cannot decrypt it, the error must therefore say that the
+        // change was applied.
         let kept = self.open_credential(tenant, destination).map_err(applied_but)?;
         let mut validator = Validator::default();
         let shown = registry::brought_credential(&destination.spec.kind, given.credential, &kept);

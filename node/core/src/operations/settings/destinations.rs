@@ -219,8 +219,8 @@ impl Operations {
             let patched = Settings::parse(&spec.settings)
                 .and_then(|present| Ok(present.patched(Settings::parse(settings.as_bytes())?)));
             if let Some(patched) = validator.adapter_result(patched.map_err(|invalid| vec![invalid])) {
-                // Validate the settings with their nulls, so that an unknown field is rejected even if the request sets
-                // it to null.
+                // Keep the null values in the settings for validation, so that an unknown field is rejected even if the
+                // request sets it to null.
                 spec.settings = patched.to_json().into();
                 self.check_settings(tenant, present, &spec)?;
                 let kept = patched.without_nulls().to_json();
@@ -322,7 +322,8 @@ impl Operations {
         let query = move |view: &dyn Read, tenant: &Tenant| config::destination(view, tenant, &id);
         let read = self.query_tenant_by(Freshness::AtLeast(proposed.token), deadline, tenant, query);
         let read = read.await.map_err(|error| read_back(error, "destination"))?.value;
-        // If the number differs, the destination was deleted in the meantime and its id was reused.
+        // If the destination's internal number differs, the destination was deleted in the meantime and its id was
+        // reused.
         let current = read.filter(|destination| destination.number == number);
         current.ok_or(ApiError::Removed { what: "destination" })
     }

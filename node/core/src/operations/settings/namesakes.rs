@@ -29,8 +29,8 @@ pub(crate) fn own_changes(
     tenant: &Tenant,
     rows: Vec<(ChangeId, Change)>,
 ) -> Result<Vec<(ChangeId, Change)>, StoreError> {
-    // Changes of an earlier tenant can have the same timestamp as this tenant's creation, so find the creation's record
-    // and compare by id.
+    // Changes of an earlier tenant with the same name can have the same timestamp as this tenant's creation. Find the
+    // change that records the creation, and compare change ids instead of timestamps.
     let is_creation = |change: &Change| change.details.action == Action::TenantCreated;
     let creation = last_change(
         view,
@@ -47,7 +47,8 @@ pub(crate) fn own_changes(
     Ok(own)
 }
 
-/// Returns whether a change records background work for a destination that this tenant never had.
+/// Returns whether a change records background work for a destination that this tenant never had. Such a change belongs
+/// to a deleted tenant with the same name.
 fn is_left_over(view: &dyn Read, tenant: &Tenant, change: &Change) -> Result<bool, StoreError> {
     let is_background = matches!(
         change.details.action,
@@ -99,9 +100,9 @@ fn last_change(
 }
 
 impl Operations {
-    /// Waits briefly until the removal of a tenant's destinations is recorded in the change log. If such a record were
-    /// written after a new tenant took the name, it would be hidden from that tenant and leave a gap in its export of
-    /// the change log.
+    /// Waits briefly until the removal of a tenant's destinations is recorded in the change log. A record that was
+    /// written after a new tenant took the same name would be hidden from the new tenant, and would leave a gap in that
+    /// tenant's export of the change log.
     pub(super) async fn await_removals(&self, name: &TenantId, deadline: Instant) -> Result<(), StoreError> {
         let now = Instant::now();
         let until = now + REMOVALS_WITHIN.min(deadline.saturating_duration_since(now) / 4);

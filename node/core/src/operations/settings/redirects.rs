@@ -1,5 +1,5 @@
-//! Updates a destination on behalf of the console or the portal. In these, a change that would send a stored secret
-//! somewhere else requires the user to enter that secret again.
+//! Updates a destination on behalf of the console or the portal. If such an update would send a stored secret to a
+//! different place, the user must enter that secret again.
 //!
 //! Invariant: the new settings and the new credential are applied in one log entry, and previous credentials expire
 //! with that entry. No attempt or test therefore combines the old secret with the new address.
@@ -46,7 +46,7 @@ impl FromConsole {
     }
 }
 
-/// The credential that replaces the stored one along with an update.
+/// The credential that replaces the stored credential when a destination is updated.
 pub(super) struct Replacement {
     sealed: bytes::Bytes,
     overlap: Span,
@@ -77,13 +77,13 @@ impl Operations {
         if let Some(redirect) = &redirect {
             check_entered(redirect, &stored()?, &entered)?;
         }
-        // Webhooks use previous credentials only to sign. Other types send them.
+        // Webhooks use previous credentials only to sign requests. Other destination types send them to the receiver.
         let only_signs =
             registry::adapter(&spec.kind).is_some_and(|one| one.spec().family == Family::Webhooks);
         let ends_previous = redirect.is_some() && !only_signs && !present.previous.is_empty();
-        // Keep a webhook's previous signing secrets by rotating with the smallest nonzero overlap, because an overlap
-        // of zero would expire them. At the limit of previous credentials, the state machine accepts only an overlap of
-        // zero.
+        // An overlap of zero would expire a webhook's previous signing secrets, so keep them by rotating with the
+        // smallest nonzero overlap. This is not possible if the destination already has the maximum number of previous
+        // credentials, because the state machine then accepts only an overlap of zero.
         let keeps_previous =
             only_signs && (1..limits::PREVIOUS_CREDENTIALS_MAX).contains(&present.previous.len());
         let replacement = (!entered.is_empty() || ends_previous).then_some(Replacement {
@@ -112,16 +112,17 @@ impl Operations {
             request_id: String::new(),
             actor: update.actor.clone(),
         });
-        // Order: the update comes first. If the rotation came first and was rejected, the update could still match the
-        // version that another caller created, and the new settings would apply to the old secret.
+        // Order: the update comes before the rotation. In the opposite order, a concurrent change could cause the
+        // rotation to be rejected and the update to be accepted, and the old secret would be used with the new
+        // settings.
         let update = Command::UpdateDestination(update);
         let proposed = self.propose_together(update, vec![rotation], deadline).await?;
         if let Response::Destination { .. } = proposed.response {
             return Ok(proposed);
         }
         let error = ApiError::unexpected(&proposed.response);
-        // If exactly one other change was applied first, the update was rejected, but the rotation matched the new
-        // version and was applied.
+        // If exactly one concurrent change was applied first, the update was rejected. The rotation was still applied,
+        // because it expects the next version of the destination, which the concurrent change created.
         if error == (ApiError::VersionMoved { present: version }) {
             let why = "the credential was saved, but your other changes were not, because the destination \
                 was changed at the same time; reload the form";

@@ -148,7 +148,7 @@ impl Operations {
         let query = move |view: &dyn Read, tenant: &Tenant| config::route(view, tenant, &id);
         let read = self.query_tenant_by(Freshness::AtLeast(proposed.token), deadline, tenant, query);
         let read = read.await.map_err(|error| read_back(error, "route"))?.value;
-        // If the number differs, the route was deleted in the meantime and its id was reused.
+        // If the route's internal number differs, the route was deleted in the meantime and its id was reused.
         let current = read.filter(|route| route.first == number);
         Ok((
             current.ok_or(ApiError::Removed { what: "route" })?,

@@ -90,7 +90,8 @@ async fn what_waits_for_a_paused_destination_outlives_its_retention_and_arrives_
     eventually("it is carried forward", || {
         let view = world.running.replica().view();
         let keeper = world.keepers()[0];
-        // Wait until retention has examined the event and kept it, so that there is nothing left to delete.
+        // Wait until retention has examined the expired event and decided to keep it, and has no other events to
+        // delete.
         let over = upkeep::events::over(&view, &keeper, query::clock(&view).unwrap()).unwrap();
         let retained = upkeep::retained::count(&view, &keeper).unwrap();
         (over.is_none() && retained == 1).then_some(())
@@ -98,7 +99,8 @@ async fn what_waits_for_a_paused_destination_outlives_its_retention_and_arrives_
     .await;
     world.set(WantedState::Active, "r").await;
 
-    // Check the receiver. The stored delivery is deleted as soon as it ends, because its retention has expired.
+    // Check the receiver instead of the state. The delivery's retention period has already ended, so its record is
+    // deleted as soon as the event is delivered.
     let taken = || world.receiver.with(|inner| inner.taken.first().cloned());
     let (id, body, _) = eventually("it arrives", taken).await;
     assert_eq!((id, &body[..]), (event.to_string(), &b"kept for a long time"[..]));

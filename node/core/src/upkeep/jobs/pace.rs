@@ -1,5 +1,5 @@
 //! Computes how many deliveries a rate-limited job may process now. Skipped deliveries do not count toward the limit. A
-//! new leader resets the allowance, so a job gains or loses at most one second.
+//! new leader resets the job's allowance, so a change of leader speeds up or delays a job by at most one second.
 
 use std::time::{Duration, Instant};
 
@@ -7,10 +7,11 @@ use std::time::{Duration, Instant};
 const SAVED_MAX: Duration = Duration::from_secs(1);
 /// The target number of steps per second. It is low because each step is a log entry.
 const STEPS_PER_SECOND: u64 = 4;
-/// A job may always take a step once its rate limit allows this many deliveries, however high the rate is.
+/// A job may take a step as soon as its rate limit allows this many deliveries, even if a high rate would otherwise
+/// call for larger steps.
 const STEP_WANTED: u64 = 128;
-/// The cost of one delivery in the units of `Pace::saved`. It equals the number of microseconds in a second, so a rate
-/// times a number of microseconds gives these units.
+/// The cost of one delivery in the units of the job's allowance (`Pace::saved`). It equals the number of microseconds
+/// in a second, so the allowance grows by the rate (in deliveries per second) every microsecond.
 const DELIVERY: u64 = 1_000_000;
 
 /// A token bucket that limits the rate of one job. Its allowance is measured in millionths of a delivery.
