@@ -4,7 +4,7 @@
 #![allow(
     clippy::print_stdout,
     clippy::unwrap_used,
-    reason = "a bench measures and tells"
+    reason = "a benchmark prints its results"
 )]
 
 use std::sync::Arc;

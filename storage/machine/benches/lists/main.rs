@@ -8,7 +8,7 @@
     clippy::unwrap_used,
     clippy::disallowed_methods,
     clippy::disallowed_types,
-    reason = "a bench measures and tells"
+    reason = "a benchmark prints its results"
 )]
 
 mod filled;
