@@ -279,7 +279,7 @@ pub enum ReadError {
     Fence {
         /// The shard's owner.
         owner: NodeId,
-        /// The log index that the owner had to confirm as applied.
+        /// The log index that the owner's fence had to reach. The fence can be lower than the owner's applied index.
         wanted: LogIndex,
     },
     /// The token was issued by another Raft group.
