@@ -67,7 +67,8 @@ impl Names {
     }
 }
 
-/// Returns the first bytes of the SHA-256 hash of an object's content, in hexadecimal.
+/// Returns the first bytes of a SHA-256 hash, in hexadecimal. An object's name uses the hash of its content before
+/// compression.
 pub(super) fn digest(hash: Sha256) -> String {
     let hash = hash.finalize();
     hash.iter()
