@@ -140,7 +140,7 @@ impl<K: HttpKind> HttpLink<K> {
                 if is_foreign {
                     reply.fault = Some(Fault::Broken);
                     reply.observed.detail =
-                        "the response is a web page, so it is not from the service".to_owned();
+                        "the response is a web page, not a response from the service's API".to_owned();
                 } else {
                     reply.events = events;
                 }

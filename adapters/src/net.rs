@@ -100,7 +100,7 @@ impl Default for NetConfig {
 #[derive(Debug, thiserror::Error)]
 pub enum NetError {
     /// The TLS configuration could not be built.
-    #[error("set up TLS")]
+    #[error("failed to set up TLS")]
     Tls(#[source] rustls::Error),
     /// A configured network is ambiguous.
     #[error(transparent)]

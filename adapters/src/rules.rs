@@ -17,7 +17,7 @@ pub fn unknown_kind() -> Failure {
         cause: Cause::Unknown,
         disables: false,
         slow_down: false,
-        why: "this node's version does not know the destination type".to_owned(),
+        why: "this node's version of Pushrail does not support the destination type".to_owned(),
     }
 }
 
@@ -157,7 +157,7 @@ pub const BASE: &[Rule] = &[
     Rule {
         on: On::Status(429, 429),
         class: Class::Transient(Cause::Throttle),
-        why: "the receiver asks to slow down",
+        why: "the receiver asked Pushrail to send more slowly",
         effects: Effects::Floors,
     },
     Rule {
@@ -170,7 +170,7 @@ pub const BASE: &[Rule] = &[
     Rule {
         on: On::Status(520, 529),
         class: Class::Transient(Cause::Server),
-        why: "the receiver's proxy got no response from it, or it is overloaded",
+        why: "the receiver is overloaded, or a proxy in front of it got no valid response from it",
         effects: Effects::Floors,
     },
     rule(

@@ -239,7 +239,7 @@ impl Identity {
         let region = &self.region;
         sigv4::signed(request, keys, Scope { service, region }, now).ok_or_else(|| Failed {
             fault: Fault::Unsendable,
-            detail: "the request cannot be signed".to_owned(),
+            detail: "the request could not be signed with the access key".to_owned(),
         })
     }
 

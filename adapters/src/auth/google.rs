@@ -47,7 +47,7 @@ pub(crate) const KEY_FILE: &[Field] = &[
         docs: "The service account's private key, from the same key file.",
         example: "-----BEGIN PRIVATE KEY-----",
     },
-    other("private_key_id", "The id of that key.", "4f0c"),
+    other("private_key_id", "The private key's id.", "4f0c"),
     other(
         "project_id",
         "The default project, for destination types that need one.",
@@ -166,7 +166,9 @@ impl Account {
         }
         let key_id = Some(self.key_id.as_str()).filter(|id| !id.is_empty());
         let token = self.key.token(key_id, &claims);
-        token.ok_or_else(|| unsendable("the private key cannot sign a token".to_owned()))
+        token.ok_or_else(|| {
+            unsendable("the token request could not be signed with the private key".to_owned())
+        })
     }
 }
 
@@ -215,12 +217,12 @@ pub(crate) const RULES: &[Rule] = &[
     rule(
         On::Code("backendError"),
         Class::Transient(Cause::Server),
-        "the service had a temporary error",
+        "Google reported a temporary error",
     ),
     rule(
         On::Code("internalError"),
         Class::Transient(Cause::Server),
-        "the service had an internal error",
+        "Google reported an internal error",
     ),
 ];
 

@@ -127,7 +127,7 @@ pub(crate) fn bearer(token: &str) -> Result<HeaderValue, Failed> {
 fn secret(text: String) -> Result<HeaderValue, Failed> {
     let mut value = HeaderValue::try_from(text).map_err(|_| Failed {
         fault: Fault::Unsendable,
-        detail: "the token is not a valid header value".to_owned(),
+        detail: "the OAuth access token is not a valid header value".to_owned(),
     })?;
     value.set_sensitive(true);
     Ok(value)
@@ -165,7 +165,7 @@ impl Client {
         let missing = [CLIENT_ID.name, CLIENT_SECRET.name].into_iter();
         let missing = missing.filter(|name| credential.text(name).is_empty());
         let missing = missing.map(|name| {
-            let why = "required with settings.token_url; `destinations rotate` changes it";
+            let why = "required with settings.token_url; set it with `destinations rotate`";
             Invalid::new(format!("credential.{name}"), why)
         });
         let missing: Vec<_> = missing.collect();

@@ -32,12 +32,12 @@ pub(crate) const RULES: &[Rule] = &[
     rule(
         On::Code(REFUSED),
         Class::Permanent(Cause::Auth),
-        "the provider does not issue a token for this credential",
+        "the identity provider refused to issue an access token for this credential",
     ),
     rule(
         On::Code(UNAVAILABLE),
         Class::Transient(Cause::Server),
-        "the provider cannot issue tokens at the moment",
+        "the identity provider cannot issue access tokens at the moment",
     ),
 ];
 

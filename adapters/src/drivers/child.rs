@@ -206,7 +206,9 @@ impl Shared {
             .map(|(_, relay)| Arc::clone(relay));
         let result = match relay {
             Some(relay) => relay.call(request).await,
-            None => Err(loopback_failed("the destination is closed")),
+            None => Err(loopback_failed(
+                "the node has closed the driver's session for this destination",
+            )),
         };
         let mut message = ToChild {
             session,

@@ -93,7 +93,7 @@ pub(super) fn confine(memory_bytes_max: u64) -> Result<(), Box<dyn Error>> {
     }
     seccompiler::apply_filter_all_threads(&allow_list()?)?;
     if fs::metadata("/").is_ok() {
-        return Err("seccomp has no effect".into());
+        return Err("the seccomp filter was installed but has no effect".into());
     }
     std::thread::Builder::new().spawn(move || {
         while resident_bytes(&status).is_none_or(|bytes| bytes <= memory_bytes_max) {

@@ -38,8 +38,14 @@ const FAULTS: [Fault; 10] = [
 pub(super) fn frame(message: &impl Message) -> Vec<u8> {
     let length = message.encoded_len();
     let mut frame = Vec::with_capacity(4 + length);
-    frame.extend(u32::try_from(length).expect("batches are limited").to_be_bytes());
-    message.encode(&mut frame).expect("a vector grows");
+    frame.extend(
+        u32::try_from(length)
+            .expect("the batch size limit keeps a frame below 4 GiB")
+            .to_be_bytes(),
+    );
+    message
+        .encode(&mut frame)
+        .expect("encoding into a Vec cannot fail");
     frame
 }
 
@@ -189,7 +195,7 @@ impl Event {
     pub(super) fn dispatch<'a>(&'a self, details: &'a Details) -> Dispatch<'a> {
         Dispatch {
             event_id: self.id.clone(),
-            delivery: self.delivery.parse().expect("the node wrote it"),
+            delivery: self.delivery.parse().expect("the node sends valid delivery ids"),
             number: AttemptNumber(self.number),
             tenant: &self.tenant,
             event_type: &self.event_type,

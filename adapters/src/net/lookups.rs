@@ -81,7 +81,7 @@ impl Lookups {
         let mut waiting = self.join(host);
         let found = waiting.wait_for(Option::is_some).await;
         let found = found.ok().and_then(|found| found.clone());
-        found.unwrap_or_else(|| Err("the lookup ended without a result".into()))
+        found.unwrap_or_else(|| Err("the DNS lookup ended without a result".into()))
     }
 
     fn join(&self, host: &str) -> watch::Receiver<Option<LookupResult>> {

@@ -36,7 +36,7 @@ const MEMBERS: &[Field] = &[
         name: "bytes",
         form: Form::Size { max: BYTES_MAX },
         presence: Presence::Default(""),
-        docs: "The maximum total size of their payloads. A larger event is sent alone.",
+        docs: "The maximum total size of the payloads in a request. A larger event is sent alone.",
         example: "1MiB",
     },
     Field {

@@ -95,7 +95,7 @@ const RULES: &[Rule] = &[
     rule(
         On::Code("OperationTimedOut"),
         Class::Transient(Cause::Timeout),
-        "Azure did not finish in time",
+        "the upload timed out in Azure Storage",
     ),
     rule(
         On::Code("ContainerBeingDeleted"),
@@ -379,7 +379,7 @@ impl HttpKind for Configured {
     fn authorize(&self, request: Request, now: Timestamp) -> BoxFuture<'_, Result<Request, Failed>> {
         let proved = self.account.prove(request, now).ok_or_else(|| Failed {
             fault: Fault::Unsendable,
-            detail: "the request cannot be signed".to_owned(),
+            detail: "the request to Azure Storage could not be signed".to_owned(),
         });
         Box::pin(ready(proved))
     }

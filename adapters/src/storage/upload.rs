@@ -40,7 +40,7 @@ pub(super) const RULES: &[Rule] = &[
     rule(
         On::Code(TEST_OBJECT_EXISTS),
         Class::Permanent(Cause::Rejected),
-        "the store reported that the object of a test exists, although its name is new",
+        "the store reported that the test event's object already exists, although its name is new and random",
     ),
 ];
 
@@ -49,7 +49,7 @@ pub(super) const RULES: &[Rule] = &[
 pub(super) const OTHER_412: &[Rule] = &[rule(
     On::Status(412, 412),
     Class::Permanent(Cause::Auth),
-    "a policy of the bucket or organization rejected the upload, for example its encryption",
+    "a policy of the bucket or organization rejected the upload, for example because of its encryption",
 )];
 
 /// The reasons for a rejected upload that need special handling.

@@ -90,7 +90,7 @@ static SPEC: Spec = Spec {
             name: "source",
             form: template::NAME,
             presence: Presence::Default("/pushrail/{tenant}"),
-            docs: "The `source` of events that have no attribute of that name.",
+            docs: "The CloudEvents `source` for events that have no `source` attribute.",
             example: "https://shop.example.com/{tenant}",
         },
         Field {

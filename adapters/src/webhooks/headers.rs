@@ -18,7 +18,7 @@ pub(crate) const TOTAL_BYTES_MAX: usize = 6 * 1024;
 
 /// The names that Pushrail or the HTTP client sets.
 const RESERVED: &[(&str, &str)] = &[
-    ("accept-encoding", "Pushrail reads the response"),
+    ("accept-encoding", "Pushrail must be able to decode the response"),
     ("connection", CONNECTION),
     ("content-encoding", "the payload is sent byte for byte"),
     ("content-length", CONNECTION),

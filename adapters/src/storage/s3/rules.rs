@@ -42,12 +42,12 @@ pub(super) const RULES: &[Rule] = &[
     transient(
         "PriorRequestNotComplete",
         Cause::Server,
-        "an earlier request is still in progress",
+        "the store is still processing an earlier request",
     ),
     transient(
         "OperationAborted",
         Cause::Server,
-        "a conflicting operation is in progress",
+        "a conflicting operation on the bucket or object is in progress",
     ),
     transient(
         "TemporaryRedirect",
