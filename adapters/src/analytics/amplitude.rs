@@ -115,7 +115,7 @@ const RULES: &[Rule] = &[
     rule(
         On::Code(WITH_OTHERS),
         Class::Transient(Cause::FailedWithBatch),
-        "another event in the request was rejected",
+        "Amplitude did not accept this event, because it rejected another event in the same request",
     ),
     rule(
         On::Code(INVALID),
@@ -125,7 +125,7 @@ const RULES: &[Rule] = &[
     rule(
         On::Code(SILENCED),
         Class::Permanent(Cause::Rejected),
-        "the project has silenced this device",
+        "Amplitude has silenced (blocked) the event's device in this project",
     ),
     Rule {
         on: On::Code(THROTTLED),

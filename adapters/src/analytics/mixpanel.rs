@@ -89,7 +89,8 @@ static SPEC: Spec = Spec {
             name: "username",
             form: Form::Secret(Form::WORD),
             presence: Presence::Required,
-            docs: "The user name of a service account with the role admin or owner. Without `secret`, the project's token.",
+            docs: "The user name of a service account with the admin or owner role, or the project's token if \
+                   `secret` is not set.",
             example: "pushrail.3f0a.mp-service-account",
         },
         Field {
@@ -112,7 +113,7 @@ const RULES: &[Rule] = &[
     rule(
         On::Code(IMPORTED),
         Class::Delivered,
-        "the event was imported, although others in its request were rejected",
+        "Mixpanel imported this event, although it rejected other events in the same request",
     ),
     rule(
         On::Code(INVALID),

@@ -140,7 +140,7 @@ const RULES: &[Rule] = &[
     transient(
         "stopped",
         Cause::FailedWithBatch,
-        "another row of the request was rejected",
+        "BigQuery did not store this row, because it rejected another row in the same request",
     ),
     transient(
         NOT_READY,
@@ -156,12 +156,12 @@ const RULES: &[Rule] = &[
     transient(
         UNREADABLE,
         Cause::Server,
-        "the response does not say which rows were stored",
+        "the response does not say which rows BigQuery stored",
     ),
     permanent(
         NO_COLUMN,
         Cause::Missing,
-        "the table lacks a column that `columns` names",
+        "the table lacks a column that is listed in the `columns` setting",
     ),
     permanent("invalid", Cause::Rejected, "a value does not fit its column"),
     permanent(
@@ -177,7 +177,7 @@ const RULES: &[Rule] = &[
     permanent(
         "billingNotEnabled",
         Cause::Auth,
-        "the project has no billing account, which streaming requires",
+        "the project has no billing account; BigQuery requires billing for streaming inserts",
     ),
 ];
 
@@ -346,7 +346,7 @@ impl HttpKind for Configured {
         if errors.keys().any(|index| *index >= events) {
             let unreadable = EventReply {
                 fault: Some(Fault::EventCode(UNREADABLE.to_owned())),
-                detail: "BigQuery rejected a row that is not in the request".to_owned(),
+                detail: "BigQuery reported an error for a row number that is not in the request".to_owned(),
             };
             return vec![unreadable; events];
         }

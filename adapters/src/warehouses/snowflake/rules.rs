@@ -15,11 +15,15 @@ pub(super) const RULES: &[Rule] = &[
     transient(
         RUNNING,
         Cause::Timeout,
-        "the statement is still running; a retry finds its rows",
+        "the statement is still running; a retry skips any rows that it has inserted",
     ),
-    transient("000604", Cause::Timeout, "the statement was cancelled"),
+    transient(
+        "000604",
+        Cause::Timeout,
+        "the statement was cancelled in Snowflake",
+    ),
     throttled("000625", "too many statements are waiting for the table's lock"),
-    transient("000630", Cause::Timeout, "the statement timed out"),
+    transient("000630", Cause::Timeout, "the statement timed out in Snowflake"),
     // Snowflake reports this error with `sqlState` 22000 (data exception), although the cause is not an invalid value.
     throttled(
         "090073",
@@ -28,33 +32,37 @@ pub(super) const RULES: &[Rule] = &[
     transient(
         "390112",
         Cause::Server,
-        "the session expired; the next request has a new token",
+        "the Snowflake session expired; Pushrail signs a new token for the next request",
     ),
     transient(
         "390114",
         Cause::Server,
-        "the token expired; the next request has a new one",
+        "the authentication token expired; Pushrail signs a new token for the next request",
     ),
     transient(
         "390318",
         Cause::Server,
-        "the token expired; the next request has a new one",
+        "the authentication token expired; Pushrail signs a new token for the next request",
     ),
-    transient(UNREADABLE, Cause::Server, "the response is not from Snowflake"),
+    transient(
+        UNREADABLE,
+        Cause::Server,
+        "the response is not from Snowflake; it probably comes from a proxy",
+    ),
     permanent(
         "000606",
         Cause::Missing,
-        "no warehouse is active; set `warehouse`",
+        "no warehouse is selected to run the statement; set `warehouse` in the settings",
     ),
     permanent(
         "000904",
         Cause::Missing,
-        "the table lacks a column that `columns` names",
+        "the table lacks a column that is listed in the `columns` setting",
     ),
     permanent(
         "001003",
         Cause::Missing,
-        "a name in the settings is not valid in a statement",
+        "Snowflake reported a SQL syntax error; check the table and column names in the settings",
     ),
     permanent(
         "002003",
@@ -64,12 +72,12 @@ pub(super) const RULES: &[Rule] = &[
     permanent(
         "002023",
         Cause::Missing,
-        "a column has a type that does not accept text, such as VARIANT",
+        "Pushrail sends values as text, but a column has a type that does not accept text, such as VARIANT",
     ),
     permanent(
         "002043",
         Cause::Missing,
-        "an object does not exist, or the role may not use it",
+        "a Snowflake object, such as the database or warehouse, does not exist, or the role may not use it",
     ),
     permanent(
         "390201",
@@ -85,7 +93,7 @@ pub(super) const RULES: &[Rule] = &[
     permanent(
         "390144",
         Cause::Auth,
-        "the key does not match the user's `RSA_PUBLIC_KEY`",
+        "the private key does not match the user's `RSA_PUBLIC_KEY`",
     ),
     permanent(
         "390189",
@@ -96,12 +104,12 @@ pub(super) const RULES: &[Rule] = &[
     rule(
         On::Codes("3943"),
         Class::Permanent(Cause::Auth),
-        "the key does not match the user's `RSA_PUBLIC_KEY`",
+        "the private key does not match the user's `RSA_PUBLIC_KEY`",
     ),
     rule(
         On::Codes("sqlState 02"),
         Class::Permanent(Cause::Missing),
-        "an object does not exist",
+        "a Snowflake object, such as the database, schema or table, does not exist",
     ),
     rule(
         On::Codes("sqlState 08004"),
@@ -116,7 +124,7 @@ pub(super) const RULES: &[Rule] = &[
     rule(
         On::Codes("sqlState 0A"),
         Class::Permanent(Cause::Missing),
-        "the table does not support the statement",
+        "the table does not support the SQL statement that Pushrail uses to write rows",
     ),
     rule(
         On::Codes("sqlState 22001"),
@@ -136,22 +144,22 @@ pub(super) const RULES: &[Rule] = &[
     rule(
         On::Codes("sqlState 28"),
         Class::Permanent(Cause::Auth),
-        "Snowflake rejected the user",
+        "Snowflake could not authenticate the user",
     ),
     rule(
         On::Codes("sqlState 40"),
         Class::Transient(Cause::Server),
-        "the transaction was rolled back",
+        "Snowflake rolled back the transaction that writes the rows",
     ),
     rule(
         On::Codes("sqlState 42501"),
         Class::Permanent(Cause::Auth),
-        "the role lacks a privilege",
+        "the role lacks a privilege that is needed to write to the table",
     ),
     rule(
         On::Codes("sqlState 42"),
         Class::Permanent(Cause::Missing),
-        "the statement does not match the table",
+        "Snowflake could not compile the SQL statement; check that the settings match the table and its columns",
     ),
     rule(
         On::Codes("sqlState 53"),
@@ -161,7 +169,7 @@ pub(super) const RULES: &[Rule] = &[
     rule(
         On::Codes("sqlState 54"),
         Class::Permanent(Cause::TooLarge),
-        "the statement exceeds a limit",
+        "the SQL statement that writes the batch exceeds one of Snowflake's limits",
     ),
     rule(
         On::Codes("sqlState 57"),
