@@ -19,7 +19,7 @@ pub const REMOVED: &str = "this node was permanently removed from the cluster, a
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// The data directory could not be used.
-    #[error("use data directory {path}")]
+    #[error("failed to use data directory {path}")]
     Directory {
         /// The data directory.
         path: PathBuf,
@@ -58,13 +58,13 @@ pub enum StartError {
         path: PathBuf,
     },
     /// The state could not be opened.
-    #[error("open the state")]
+    #[error("failed to open the state")]
     State(#[from] StoreError),
     /// The log could not be opened.
-    #[error("open the log")]
+    #[error("failed to open the log")]
     Log(#[source] io::Error),
     /// The peer address could not be bound.
-    #[error("listen for peers on {address}")]
+    #[error("failed to listen for peers on {address}")]
     Listen {
         /// The address.
         address: std::net::SocketAddr,
@@ -76,7 +76,7 @@ pub enum StartError {
     #[error("{0}")]
     Setting(String),
     /// The Raft core failed to start.
-    #[error("start the consensus core: {0}")]
+    #[error("failed to start the consensus core: {0}")]
     Core(String),
 }
 
@@ -286,7 +286,7 @@ pub enum ReadError {
     #[error("the token belongs to another Raft group")]
     ForeignToken,
     /// The state could not be read.
-    #[error("read the state: {0}")]
+    #[error("failed to read the state: {0}")]
     State(String),
     /// The cluster has removed this node.
     #[error("this node was removed from the cluster")]

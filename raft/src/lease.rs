@@ -395,7 +395,7 @@ pub(crate) async fn keep_asking(
             }
             Err(ReadError::Removed) => questions.be_removed(),
             Err(error) => {
-                tracing::debug!(%error, "no lease was granted");
+                tracing::debug!(%error, "failed to obtain a lease from the leader");
                 let since = *unanswered_since.get_or_insert(sent);
                 if sent.saturating_duration_since(since) >= UNANSWERED {
                     unanswered_since = None;

@@ -43,7 +43,7 @@ const INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Debug, thiserror::Error)]
 pub enum CertificateError {
     /// A file cannot be read.
-    #[error("read {key} {path}")]
+    #[error("failed to read {key} {path}")]
     Read {
         /// The configuration key that names the file.
         key: &'static str,

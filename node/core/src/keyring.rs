@@ -35,7 +35,7 @@ const DOMAIN: &[u8] = b"pushrail credential 1";
 #[derive(Debug, thiserror::Error)]
 pub enum KeyringError {
     /// The file cannot be read.
-    #[error("read credentials.keys_file {path}")]
+    #[error("failed to read credentials.keys_file {path}")]
     Read {
         /// The file's path.
         path: PathBuf,

@@ -59,7 +59,7 @@ const SHARED_FAILURE_TIME: Duration = Duration::from_millis(500);
 #[derive(Debug, thiserror::Error)]
 pub enum ServeError {
     /// An address could not be listened on.
-    #[error("listen on {address} ({key})")]
+    #[error("failed to listen on {address} ({key})")]
     Listen {
         /// The configuration key of the address.
         key: &'static str,
@@ -70,22 +70,22 @@ pub enum ServeError {
         source: io::Error,
     },
     /// The replica did not start.
-    #[error("start the replica")]
+    #[error("failed to start the replica")]
     Replica(#[from] StartError),
     /// Outbound connections could not be set up.
-    #[error("set up outbound connections")]
+    #[error("failed to set up outbound connections")]
     Net(#[from] NetError),
     /// A file that outbound connections need could not be used.
-    #[error("set up outbound connections")]
+    #[error("failed to set up outbound connections")]
     Egress(#[from] EgressError),
     /// The keys for credentials could not be loaded.
-    #[error("load the encryption keys")]
+    #[error("failed to load the encryption keys")]
     Keyring(#[from] KeyringError),
     /// The certificates could not be loaded.
-    #[error("read the node's certificates")]
+    #[error("failed to read the node's certificates")]
     Certificates(#[from] CertificateError),
     /// The delivery loop did not start.
-    #[error("start the delivery loop")]
+    #[error("failed to start the delivery loop")]
     Delivery(#[source] io::Error),
 }
 

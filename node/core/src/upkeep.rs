@@ -222,7 +222,7 @@ impl RetentionRun {
         let proposed = match self.replica.propose_leading(self.term, command).await {
             Ok(proposed) => proposed,
             Err(error) => {
-                debug!(%error, what, "command failed; retrying");
+                debug!(%error, what, "a background command failed; retrying");
                 return Err(Interrupted::Refused);
             }
         };

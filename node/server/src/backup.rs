@@ -40,7 +40,7 @@ pub(crate) enum BackupError {
     #[error("{0}")]
     Damaged(String),
     /// The state in the files cannot be read.
-    #[error("read the state in the backup")]
+    #[error("failed to read the state in the backup")]
     State(#[from] StoreError),
     /// An API call to the node failed.
     #[error(transparent)]

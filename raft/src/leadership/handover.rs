@@ -88,11 +88,11 @@ impl LeadershipTransfer {
                 others.retain(|candidate| {
                     is_nearer(candidate, left) && !sight.off.contains_key(&candidate.node)
                 });
-                format!("it must apply {left} more entries before it can assign timestamps")
+                format!("this node must apply {left} more entries before it can assign timestamps")
             }
             (_, None) if self.lease.reported().drained => {
                 others.retain(|candidate| candidate.is_level() && !sight.off.contains_key(&candidate.node));
-                "it is drained".to_owned()
+                "this node is drained".to_owned()
             }
             (_, None) => {
                 let wanted = !lost_log.is_empty() && self.is_settled(sight.term);

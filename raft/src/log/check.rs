@@ -32,7 +32,7 @@ pub(crate) enum LogDamage {
         what: String,
     },
     /// The file could not be read.
-    #[error("read the log file {path}")]
+    #[error("failed to read the log file {path}")]
     Io {
         path: PathBuf,
         #[source]
@@ -44,7 +44,7 @@ pub(crate) enum LogDamage {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LogError {
     /// The log could not be opened or read.
-    #[error("open the log in {dir}")]
+    #[error("failed to open the log in {dir}")]
     Io {
         dir: PathBuf,
         #[source]

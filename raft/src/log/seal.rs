@@ -38,7 +38,7 @@ pub(crate) struct Sealed {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SealsError {
     /// An I/O operation failed.
-    #[error("{what} the log's checksum file {path}")]
+    #[error("failed to {what} the log's checksum file {path}")]
     Io {
         what: &'static str,
         path: PathBuf,
@@ -252,7 +252,10 @@ pub(crate) fn sum_up(file: &File, length: u64) -> io::Result<Result<u32, u64>> {
 }
 
 fn named(what: &str, path: &Path, error: &io::Error) -> io::Error {
-    io::Error::new(error.kind(), format!("{what} {}: {error}", path.display()))
+    io::Error::new(
+        error.kind(),
+        format!("failed to {what} {}: {error}", path.display()),
+    )
 }
 
 /// The header of the `seals` file.

@@ -39,7 +39,7 @@ pub(crate) struct Mark {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum WatermarkError {
     /// An I/O operation failed.
-    #[error("{what} the log's watermark {path}")]
+    #[error("failed to {what} the log's watermark {path}")]
     Io {
         what: &'static str,
         path: PathBuf,

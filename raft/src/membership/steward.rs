@@ -67,7 +67,7 @@ impl Steward {
                 Ok(members) => members,
                 // Try again at the next tick. If the error is permanent, another reader of the state stops the node.
                 Err(error) => {
-                    tracing::warn!(%error, "failed to read the members");
+                    tracing::warn!(%error, "failed to read the list of cluster members");
                     continue;
                 }
             };

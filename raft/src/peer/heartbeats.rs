@@ -39,7 +39,9 @@ impl Peer {
         let mut message = calls::append_to(request, sequence);
         message.previous_sum = history::sum_at(&self.log, request.prev_log_id);
         if heartbeats.requests.try_send(message).is_err() {
-            return Err(self.unreachable(Status::unavailable("heartbeats are stuck")));
+            return Err(self.unreachable(Status::unavailable(
+                "the heartbeat stream to the peer is full or closed",
+            )));
         }
         // Store the stream before waiting, so that the next heartbeat can reuse it if the Raft core cancels this one.
         let heartbeats = self.heartbeats.insert(heartbeats);

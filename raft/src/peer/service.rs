@@ -244,7 +244,8 @@ impl Peer for Service {
                 let weight = match forward::weigh(headers.source, &batch) {
                     Ok(weight) => weight,
                     Err(why) => {
-                        tracing::warn!(node = %headers.source, batch = %number, why, "rejected a batch");
+                        tracing::warn!(node = %headers.source, batch = %number, why,
+                            "rejected a batch of commands from another node");
                         reply.send(number, Outcome::Refused { leader: None, why });
                         continue;
                     }

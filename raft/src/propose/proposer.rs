@@ -352,7 +352,7 @@ fn not_answered(error: ClientWriteError<TypeConfig>) -> Outcome {
                     "a leadership transfer is in progress".to_owned()
                 }
                 openraft::errors::ForwardReason::LeaseExpired => {
-                    "the leader has lost its majority".to_owned()
+                    "the leader has lost contact with a majority of the nodes".to_owned()
                 }
             },
         },

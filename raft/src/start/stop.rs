@@ -43,7 +43,7 @@ impl Parts {
             }
         });
         if closing.await.is_err() {
-            tracing::warn!("closing the state panicked");
+            tracing::warn!("a panic occurred while closing the state");
         }
         // Release the data directory for other processes.
         self.dir.lock().unwrap_or_else(PoisonError::into_inner).take();

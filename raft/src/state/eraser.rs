@@ -185,7 +185,7 @@ impl Eraser {
             if Instant::now() > deadline {
                 tracing::warn!(
                     files = replaced.len(),
-                    "old files remain after an erasure; repeating it"
+                    "old files remain after an erasure; repeating the erasure"
                 );
                 return Ok(false);
             }

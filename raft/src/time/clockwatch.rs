@@ -87,7 +87,8 @@ impl ClockWatch {
     fn warn(&mut self, sight: &Sight) {
         for (node, ahead) in &sight.off {
             if self.off.insert(*node) {
-                tracing::warn!(%node, ahead = signed(*ahead), "clock differs from the majority's; synchronize it");
+                tracing::warn!(%node, ahead = signed(*ahead),
+                    "a node's clock differs from the majority's; synchronize it");
             }
         }
         let right: Vec<NodeId> = self
@@ -98,7 +99,7 @@ impl ClockWatch {
             .collect();
         for node in right {
             self.off.remove(&node);
-            tracing::info!(%node, "clock agrees with the majority's again");
+            tracing::info!(%node, "a node's clock agrees with the majority's again");
         }
         let stuck = matches!(&sight.agreement, Agreement::Apart { transfer_candidates, .. } if transfer_candidates.is_empty());
         if stuck && !self.stuck {

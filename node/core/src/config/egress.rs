@@ -27,7 +27,7 @@ pub struct EgressConfig {
 #[derive(Debug, thiserror::Error)]
 pub enum EgressError {
     /// The proxy's credentials cannot be read.
-    #[error("read egress.proxy_credentials_file {path}")]
+    #[error("failed to read egress.proxy_credentials_file {path}")]
     Read {
         /// The file's path.
         path: PathBuf,

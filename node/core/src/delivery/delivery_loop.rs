@@ -167,7 +167,7 @@ impl DeliveryLoop {
                 self.owned.note(shard);
             }
             Notice::Missed => {
-                debug!("missed state change hints; rescanning all queues");
+                debug!("missed some notifications of state changes; rescanning all queues");
                 self.owned.reload_all();
             }
         }

@@ -31,7 +31,7 @@ impl Operations {
     fn preview_slot(&self, tenant: &TenantId) -> Result<Share, ApiError> {
         let slot = self.inner.previews.take(tenant.as_str(), 1);
         slot.ok_or(ApiError::Busy {
-            with: "previews and route tests (at most 8 for one tenant)",
+            with: "previews and route tests in progress (at most 8 for one tenant)",
         })
     }
 

@@ -31,12 +31,13 @@ pub(crate) async fn advance(replica: &Replica, term: u64) -> Result<(), String> 
             let proposed = match replica.propose_leading(term, command).await {
                 Ok(proposed) => proposed,
                 Err(error) => {
-                    debug!(%error, "deletion step failed; retrying");
+                    debug!(%error, "failed to cancel the deliveries of a deleted destination; retrying");
                     return Ok(());
                 }
             };
             let Response::Advanced { done, .. } = proposed.response else {
-                warn!(destination = %step.destination, answer = ?proposed.response, "deletion cannot continue");
+                warn!(destination = %step.destination, answer = ?proposed.response,
+                    "unexpected response while cancelling the deliveries of a deleted destination");
                 break;
             };
             if !done {

@@ -162,7 +162,7 @@ impl<S: Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send> Fetch
     }
 
     async fn wish(&self, what: Wish) -> Result<(), Status> {
-        let gone = |_| Status::unavailable("the sender disconnected");
+        let gone = |_| Status::unavailable("the node that sends the snapshot disconnected");
         self.wishes.send(Ok(wish(what))).await.map_err(gone)
     }
 }
@@ -174,7 +174,7 @@ pub(super) fn wish(wish: Wish) -> proto::SnapshotWish {
 pub(super) async fn next(
     parts: &mut (impl Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send),
 ) -> Result<Part, Status> {
-    let gone = || Status::unavailable("the sender disconnected");
+    let gone = || Status::unavailable("the node that sends the snapshot disconnected");
     let part = parts.next().await.ok_or_else(gone)??;
     part.part
         .ok_or_else(|| Status::invalid_argument("received an empty message"))

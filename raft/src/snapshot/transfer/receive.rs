@@ -81,7 +81,7 @@ impl Receiver {
         let _alone = self.under_way.lock().await;
         let taking = self.take(parts, &wishes);
         let taken = tokio::select! {
-            () = superseded.cancelled() => Err(Status::aborted("another transfer has begun")),
+            () = superseded.cancelled() => Err(Status::aborted("a newer snapshot transfer replaced this one")),
             taken = taking => taken,
         };
         let last = match taken {

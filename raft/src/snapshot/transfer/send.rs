@@ -48,7 +48,7 @@ pub(crate) async fn send(
     let offer = offered.offer(vote).map_err(|error| broken(&error))?;
     let under_way = peers.transfers().begin(target, after, offered.bytes());
     tracing::info!(node = %target, files = offer.files.len(), bytes = offered.bytes(), "sending a snapshot");
-    let gone = || Status::unavailable("the node stopped receiving the snapshot");
+    let gone = || Status::unavailable("the other node stopped receiving the snapshot");
     let say = |part| proto::SnapshotPart { part: Some(part) };
     parts.send(say(Part::Offer(offer))).await.map_err(|_| gone())?;
     let offered = Arc::new(offered);
@@ -74,12 +74,18 @@ pub(crate) async fn send(
                 tracing::info!(node = %target, "the snapshot is installed");
                 return Ok(wire::vote_from(vote));
             }
-            None => return Err(Status::invalid_argument("the node sent an empty request")),
+            None => {
+                return Err(Status::invalid_argument(
+                    "the receiving node sent an empty snapshot request",
+                ));
+            }
         };
         let part = part.map_err(|error| broken(&error))?;
         parts.send(say(part)).await.map_err(|_| gone())?;
     }
-    Err(Status::unavailable("the node ended the transfer"))
+    Err(Status::unavailable(
+        "the receiving node ended the snapshot transfer",
+    ))
 }
 
 fn broken(error: &io::Error) -> Status {

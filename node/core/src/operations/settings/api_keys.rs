@@ -129,7 +129,7 @@ impl Operations {
                             .is_some_and(|(report, _)| report.fence >= index);
                         !member.lease_over && !knows
                     })
-                    .map(|member| format!("node {} is still pending", member.node)),
+                    .map(|member| format!("node {} has not confirmed the change yet", member.node)),
                 Err(error) => Some(error.to_string()),
             };
             let Some(why) = late else { return Ok(()) };
