@@ -21,8 +21,8 @@ const CONTENT: Field = Field {
     name: "content",
     form: Form::Choice(&["payload", "envelope"]),
     presence: Presence::Default("payload"),
-    docs: "The message's body: the payload, byte for byte, or a line of JSON with the payload and the event's id, type, \
-           time, tenant and attributes.",
+    docs: "The message's body. `payload` sends the payload, byte for byte. `envelope` sends a line of JSON with the \
+           payload and the event's id, type, time, tenant and attributes.",
     example: "envelope",
 };
 

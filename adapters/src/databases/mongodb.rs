@@ -96,7 +96,7 @@ static SPEC: Spec = Spec {
             name: "user",
             form: Form::Text(Form::PHRASE),
             presence: Presence::Default(""),
-            docs: "The user. It needs the action `insert` on the collection, which the role `readWrite` includes.",
+            docs: "The user. It needs the `insert` privilege on the collection, which the role `readWrite` includes.",
             example: "pushrail",
         },
         Field {

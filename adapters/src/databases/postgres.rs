@@ -77,7 +77,7 @@ static SPEC: Spec = Spec {
             name: "user",
             form: Form::Text(Form::PHRASE),
             presence: Presence::Required,
-            docs: "The user. It needs `INSERT` on the table, and `SELECT` on the column of the event's id.",
+            docs: "The user. It needs `INSERT` on the table, and `SELECT` on the column that stores the event's id.",
             example: "pushrail",
         },
         Field {

@@ -50,15 +50,15 @@ static SPEC: Spec = Spec {
                 port: PORT,
             },
             presence: Presence::Required,
-            docs: "The server, or several servers of one cluster. `tls` always encrypts the connection, and `nats` does if the \
-                   server requires it.",
+            docs: "The server, or several servers of one cluster. `tls://` always encrypts the connection. `nats://` \
+                   encrypts it only if the server requires TLS.",
             example: "tls://nats-1.example.com,nats-2.example.com:4222",
         },
         Field {
             name: "subject",
             form: template::NAME,
             presence: Presence::Default("{type}"),
-            docs: "The subject of the messages. A stream must capture it.",
+            docs: "The subject of the messages. It must match one of a stream's subjects.",
             example: "shop.{type}",
         },
         CONTENT,
@@ -105,8 +105,9 @@ static SPEC: Spec = Spec {
             name: "user",
             form: Form::Text(Form::PHRASE),
             presence: Presence::Default(""),
-            docs: "The user's name. The user must be allowed to subscribe to `_INBOX.>` and to publish to the subject. With \
-                   `$JS.API.STREAM.NAMES` too, Pushrail can tell a missing stream from an unavailable one.",
+            docs: "The user's name. The user must be allowed to subscribe to `_INBOX.>` and to publish to the \
+                   subject. If the user may also publish to `$JS.API.STREAM.NAMES`, Pushrail can tell a missing \
+                   stream from an unavailable one.",
             example: "pushrail",
         },
         Field {
@@ -119,8 +120,8 @@ static SPEC: Spec = Spec {
     ],
     batch: BATCH,
     rate: 0,
-    repeat: "the header `Nats-Msg-Id` is the event's id; a repeat within the stream's `duplicate_window` has a dot \
-             and a digest after the id, so compare the part before the dot",
+    repeat: "the header `Nats-Msg-Id` is the event's id; if the event is sent again within the stream's \
+             `duplicate_window`, a dot and a digest follow the id, so compare only the part before the dot",
     own_rules: &[rules::RULES, crate::rules::OTHER_CODE],
 };
 

@@ -65,14 +65,14 @@ static SPEC: Spec = Spec {
             },
             presence: Presence::Required,
             docs: "The server and virtual host; `%2f` is the default virtual host. `amqps` encrypts the connection, and `amqp` \
-                   does not. With several servers of one cluster, the virtual host follows the last.",
+                   does not. If you list several servers of one cluster, put the virtual host after the last one.",
             example: "amqps://rabbit-1.example.com,rabbit-2.example.com/shop",
         },
         Field {
             name: "exchange",
             form: Form::Text(Form::PHRASE),
             presence: Presence::Default(""),
-            docs: "The exchange, which must exist. Without it, `routing_key` names a queue.",
+            docs: "The exchange, which must exist. If this is empty, messages go to the queue that `routing_key` names.",
             example: "events",
         },
         Field {

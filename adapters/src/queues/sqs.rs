@@ -82,7 +82,8 @@ static SPEC: Spec = Spec {
     ],
     batch: BATCH,
     rate: 0,
-    repeat: "the attribute `event_id` is the same in every copy; a FIFO queue discards a repeated id for five minutes, whatever its content",
+    repeat: "the attribute `event_id` is the same in every copy; a FIFO queue discards a message whose id it has \
+             received in the last five minutes, even if the content differs",
     own_rules: &[rules::RULES, tokens::RULES],
 };
 

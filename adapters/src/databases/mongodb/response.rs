@@ -70,7 +70,7 @@ pub(super) fn events(response: &Document, sent: usize) -> Result<Vec<EventReply>
     }
     let incomplete = || Failed {
         fault: Fault::Broken,
-        detail: format!("the server's response does not account for all {sent} documents"),
+        detail: format!("the server's response lacks a result for some of the {sent} documents"),
     };
     let count = |document: &Document, key| usize::try_from(integer(document, key)?).ok();
     let errors = response.get_array("writeErrors").map(Vec::as_slice);

@@ -64,22 +64,22 @@ const LOGIN: &str = "the server rejected the user, the password or the client's 
 const EXPIRED: &str = "the user's password has expired";
 const CHARACTERS: &str =
     "a value is not valid for its column; text in all languages needs `CHARACTER SET utf8mb4`";
-const GENERATED: &str = "`columns` names a generated column";
+const GENERATED: &str = "`columns` names a generated column, which cannot be written";
 
 /// The rules for MySQL's errors. There is no rule for SQLSTATE class 42 as a whole, because that class includes
 /// transient errors such as 1203 and 1461.
 pub(super) const RULES: &[Rule] = &[
     throttled("1021", "the server's disk is full"),
-    throttled("1040", "the server has no connections left"),
+    throttled("1040", "the server has reached its connection limit"),
     throttled("1114", "the table is full"),
-    throttled("1203", "the user has no connections left"),
+    throttled("1203", "the user has reached its connection limit"),
     throttled("1226", "the user has reached a resource limit"),
     throttled("1461", "the server has reached `max_prepared_stmt_count`"),
-    transient("1047", "the cluster node is not ready"),
+    transient("1047", "the database cluster's node is not ready for queries"),
     transient("1053", "the server is stopping"),
     transient(
         "1129",
-        "the server has blocked this address after too many failed connections",
+        "the server has blocked Pushrail's IP address after too many failed connections",
     ),
     transient("1205", "the table or a row is locked"),
     transient("1213", "the insert deadlocked with another transaction"),
@@ -100,7 +100,10 @@ pub(super) const RULES: &[Rule] = &[
         "the user lacks `INSERT`, `SELECT` or `UPDATE` on the table, or the table does not exist",
     ),
     denied("1143", "the user may not use a column that `columns` names"),
-    denied("1227", "the user lacks a privilege"),
+    denied(
+        "1227",
+        "the database user lacks a privilege that the server requires",
+    ),
     denied(
         UNKNOWN_LOGIN,
         "Pushrail does not support the user's authentication plugin",
@@ -140,7 +143,7 @@ pub(super) const RULES: &[Rule] = &[
         DUPLICATE,
         "another event's row has the same value in a unique column",
     ),
-    rejected("1265", "a value would be truncated"),
+    rejected("1265", "a value would be truncated to fit its column"),
     rejected("1300", CHARACTERS),
     rejected("1366", CHARACTERS),
     rejected("3854", CHARACTERS),

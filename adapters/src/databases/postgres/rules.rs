@@ -87,12 +87,12 @@ pub(super) const RULES: &[Rule] = &[
     permanent(
         On::Code("42P10"),
         Cause::Missing,
-        "the column of the event's id is not part of a primary key or unique constraint",
+        "the column that stores the event's id is not part of a primary key or unique constraint",
     ),
     permanent(
         On::Code("42501"),
         Cause::Auth,
-        "the user may not insert into the table, or may not read the column of the id",
+        "the user may not insert into the table, or may not read the column that stores the event's id",
     ),
     permanent(On::Code("3D000"), Cause::Missing, "the database does not exist"),
     permanent(On::Code("3F000"), Cause::Missing, "the schema does not exist"),
@@ -108,7 +108,7 @@ pub(super) const RULES: &[Rule] = &[
     ),
     exhausted(
         On::Code(POOLER_FULL),
-        "the connection pooler has no connections left",
+        "the connection pooler has reached its connection limit",
     ),
     rule(
         On::Codes("08"),
@@ -135,7 +135,7 @@ pub(super) const RULES: &[Rule] = &[
     permanent(
         On::Codes("0A"),
         Cause::Rejected,
-        "the server does not support this insert into this table",
+        "the server does not support Pushrail's `INSERT` statement for this table",
     ),
     permanent(
         On::Codes("22"),
@@ -145,7 +145,7 @@ pub(super) const RULES: &[Rule] = &[
     permanent(
         On::Codes("23"),
         Cause::Rejected,
-        "a row violates a constraint of the table, or has no partition",
+        "a row violates a constraint of the table, or the table has no partition for the row",
     ),
     permanent(
         On::Codes("28"),
@@ -155,7 +155,7 @@ pub(super) const RULES: &[Rule] = &[
     permanent(
         On::Codes("42"),
         Cause::Missing,
-        "the table does not match the settings",
+        "the server rejected the `INSERT` statement; check that `table` and `columns` match the table",
     ),
     permanent(
         On::Codes("44"),
@@ -170,7 +170,7 @@ pub(super) const RULES: &[Rule] = &[
     permanent(
         On::Codes(ROW),
         Cause::Rejected,
-        "a row security policy rejected a row, or a trigger failed for it",
+        "a row security policy rejected a row, or a trigger failed on the row",
     ),
     permanent(On::Codes("P0"), Cause::Rejected, "a trigger rejected a row"),
     rule(On::Done, Class::Delivered, "the rows are stored"),

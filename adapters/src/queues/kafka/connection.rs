@@ -246,7 +246,9 @@ impl Connection {
             }
             let number = self.io.read_i32().await?;
             if number != self.count {
-                return Err(io::Error::other("the response has the wrong correlation id"));
+                return Err(io::Error::other(
+                    "the broker's response does not match the request: wrong correlation id",
+                ));
             }
             // Grow the buffer as data arrives, so that a broker cannot cause a large allocation just by announcing a
             // large length.

@@ -83,12 +83,12 @@ pub(super) const RULES: &[Rule] = &[
     rule(
         On::Code(WITH_OTHERS),
         Class::Transient(Cause::FailedWithBatch),
-        "the broker rejected several records together",
+        "the broker rejected a whole batch of records, possibly because of another event's record",
     ),
     rule(
         On::Code(NO_TOPIC_YET),
         Class::Transient(Cause::Missing),
-        "the broker does not know the topic, possibly because it is starting",
+        "the broker does not know the topic, possibly because the broker is starting",
     ),
     transient("LEADER_NOT_AVAILABLE", "the partition currently has no leader"),
     transient("NOT_LEADER_OR_FOLLOWER", "the partition's leader has changed"),
@@ -112,7 +112,7 @@ pub(super) const RULES: &[Rule] = &[
     rule(
         On::Code("NETWORK_EXCEPTION"),
         Class::Transient(Cause::Network),
-        "the broker lost one of its own connections",
+        "the broker reported a network error inside the Kafka cluster",
     ),
     rule(
         On::Code("REQUEST_TIMED_OUT"),
@@ -124,7 +124,7 @@ pub(super) const RULES: &[Rule] = &[
     // Busy exception" in Microsoft's troubleshooting guide for Event Hubs with Kafka.
     throttled(
         "POLICY_VIOLATION",
-        "the request violates a policy, which is how Azure Event Hubs throttles",
+        "the broker reported a policy violation; Azure Event Hubs uses this error for throttling",
     ),
     // Exception: Kafka marks this code as retriable, but Pushrail retries it only for a grace period, as librdkafka
     // does. This rule applies after that period.
@@ -176,7 +176,7 @@ pub(super) const RULES: &[Rule] = &[
     permanent(
         "INVALID_TIMESTAMP",
         Cause::Rejected,
-        "the event's time is further from the broker's than the topic allows",
+        "the event's time differs from the broker's clock by more than the topic allows",
     ),
     permanent(
         "INVALID_RECORD",
@@ -186,7 +186,7 @@ pub(super) const RULES: &[Rule] = &[
     permanent(
         "UNSUPPORTED_VERSION",
         Cause::Rejected,
-        "the broker does not support this version of the protocol",
+        "the broker does not support the version of the Kafka protocol that Pushrail uses",
     ),
     rule(
         On::Codes(RETRIABLE),

@@ -71,7 +71,7 @@ impl Scram {
         };
         if !ROUNDS.contains(&rounds) {
             return Err(format!(
-                "the server requires {rounds} SCRAM iterations; {} to {} are allowed",
+                "the server requires {rounds} SCRAM iterations, but Pushrail allows only {} to {}",
                 ROUNDS.start(),
                 ROUNDS.end()
             ));

@@ -43,9 +43,10 @@ pub(super) fn acknowledgement(status: u16, body: &[u8]) -> Response {
     let ack = json::parse(body).unwrap_or_default();
     match (ack.get("error"), ack["stream"].as_str()) {
         (Some(error), _) => error_of(error),
-        (None, None | Some("")) => {
-            Response::rejected(NO_STREAM, "the subscriber that responded is not a stream")
-        }
+        (None, None | Some("")) => Response::rejected(
+            NO_STREAM,
+            "an ordinary subscriber responded to the message, not a JetStream stream",
+        ),
         (None, Some(_)) if ack["duplicate"] == true => Response::Duplicate,
         (None, Some(_)) => Response::Stored,
     }

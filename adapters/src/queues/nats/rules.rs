@@ -55,7 +55,7 @@ pub(super) const RULES: &[Rule] = &[
     transient(
         STREAM_UNREACHABLE,
         Cause::Missing,
-        "the server has no stream for the subject, but may be a leaf node whose hub is down",
+        "the server has no stream for the subject, but it may be a leaf node that cannot reach the stream's cluster",
     ),
     permanent(NO_STREAM, Cause::Missing, "no stream captures the subject"),
     permanent("10059", Cause::Missing, "the stream does not exist"),
@@ -64,7 +64,11 @@ pub(super) const RULES: &[Rule] = &[
         Cause::Missing,
         "JetStream is not enabled for the account",
     ),
-    permanent("10109", Cause::Missing, "the stream is sealed"),
+    permanent(
+        "10109",
+        Cause::Missing,
+        "the stream is sealed, so it accepts no new messages",
+    ),
     permanent(
         "10169",
         Cause::Rejected,

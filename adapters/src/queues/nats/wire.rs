@@ -124,7 +124,7 @@ impl Connection {
         });
         login.add_to(&mut options, &info.nonce).ok_or_else(|| Failed {
             fault: Fault::Code(UNAUTHORIZED.to_owned()),
-            detail: "the key cannot sign the server's nonce".to_owned(),
+            detail: "failed to sign the server's login challenge with the credential's NKey".to_owned(),
         })?;
         let inbox = URL_SAFE_NO_PAD.encode(rand::rng().random::<[u8; 12]>());
         let mut connection = Self {
@@ -321,7 +321,8 @@ impl Connection {
         let left = self.bytes_left.checked_sub(bytes);
         self.bytes_left = left.ok_or_else(|| {
             io::Error::other(format!(
-                "the server sent more than {EXCHANGE_BYTES_MAX} bytes, plus {BYTES_PER_MESSAGE} for each message"
+                "the server sent too much data; the limit is {EXCHANGE_BYTES_MAX} bytes \
+                 plus {BYTES_PER_MESSAGE} for each message"
             ))
         })?;
         Ok(())

@@ -27,7 +27,7 @@ pub(super) const RULES: &[Rule] = &[
     rule(
         On::Code(CHANNEL_CLOSED),
         Class::Transient(Cause::FailedWithBatch),
-        "another message closed the channel",
+        "the server closed the channel because of another message in the batch",
     ),
     throttled(
         NACK,
@@ -54,7 +54,7 @@ pub(super) const RULES: &[Rule] = &[
     permanent(
         "312",
         Cause::Missing,
-        "the message matches no queue; a delayed exchange needs `mandatory=false`",
+        "the message matches no queue; if the exchange delays messages, set `mandatory=false`",
     ),
     permanent("404", Cause::Missing, "the exchange does not exist"),
     permanent(NO_VHOST, Cause::Missing, "the virtual host does not exist"),

@@ -60,7 +60,7 @@ const fn skewed(code: &'static str) -> Rule {
     rule(
         On::Code(code),
         Class::Transient(Cause::Server),
-        "the signature has expired, or this cluster's clock differs from that of SQS",
+        "the request's signature has expired, or Pushrail's clock differs from that of SQS",
     )
 }
 
