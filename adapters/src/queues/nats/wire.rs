@@ -321,7 +321,7 @@ impl Connection {
         let left = self.bytes_left.checked_sub(bytes);
         self.bytes_left = left.ok_or_else(|| {
             io::Error::other(format!(
-                "the server sent too much data; the limit is {EXCHANGE_BYTES_MAX} bytes \
+                "the server sent more than the limit of {EXCHANGE_BYTES_MAX} bytes \
                  plus {BYTES_PER_MESSAGE} for each message"
             ))
         })?;
