@@ -4,10 +4,15 @@
 //! The default store of rustls holds only a few dozen servers, and would share sessions between tenants.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
 use rustls::NamedGroup;
 use rustls::client::{ClientSessionStore, Tls12ClientSessionValue, Tls13ClientSessionValue};
 use rustls::pki_types::ServerName;
+
+/// How long a session can be resumed after its full handshake. The next handshake then verifies the certificate again,
+/// so that an expired certificate is noticed.
+const AGE_MAX: Duration = Duration::from_secs(60 * 60);
 
 /// The latest TLS session of one link. A session with another server replaces it.
 #[derive(Debug, Default)]
@@ -17,6 +22,7 @@ pub(super) struct LatestSession(Mutex<Option<Box<Session>>>);
 #[derive(Debug)]
 struct Session {
     server: ServerName<'static>,
+    created: Instant,
     key_exchange: Option<NamedGroup>,
     tls12: Option<Tls12ClientSessionValue>,
     tls13: Option<Tls13ClientSessionValue>,
@@ -27,9 +33,10 @@ impl LatestSession {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Calls `read` with the stored session if it belongs to `server`.
+    /// Calls `read` with the stored session if it belongs to `server` and is not too old.
     fn of<T>(&self, server: &ServerName<'_>, read: impl FnOnce(&mut Session) -> Option<T>) -> Option<T> {
         let mut latest = self.lock();
+        latest.take_if(|session| session.created.elapsed() >= AGE_MAX);
         read(latest.as_mut().filter(|session| session.server == *server)?)
     }
 
@@ -40,6 +47,7 @@ impl LatestSession {
         change(latest.get_or_insert_with(|| {
             Box::new(Session {
                 server,
+                created: Instant::now(),
                 key_exchange: None,
                 tls12: None,
                 tls13: None,
@@ -62,7 +70,9 @@ impl ClientSessionStore for LatestSession {
     }
 
     fn tls12_session(&self, server: &ServerName<'_>) -> Option<Tls12ClientSessionValue> {
-        self.of(server, |session| session.tls12.clone())
+        // rustls stores the session again if the handshake succeeds. If the server fails to resume it, the next
+        // connection starts with a full handshake.
+        self.of(server, |session| session.tls12.take())
     }
 
     fn remove_tls12_session(&self, server: &ServerName<'static>) {
@@ -75,5 +85,25 @@ impl ClientSessionStore for LatestSession {
 
     fn take_tls13_ticket(&self, server: &ServerName<'static>) -> Option<Tls13ClientSessionValue> {
         self.of(server, |session| session.tls13.take())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_session_ends_at_its_maximum_age_even_if_it_is_renewed() {
+        let (store, server) = (
+            LatestSession::default(),
+            ServerName::try_from("a.example").unwrap(),
+        );
+        store.set_kx_hint(server.clone(), NamedGroup::X25519);
+        assert_eq!(store.kx_hint(&server), Some(NamedGroup::X25519));
+
+        store.lock().as_mut().unwrap().created -= AGE_MAX;
+        store.set_kx_hint(server.clone(), NamedGroup::X25519);
+
+        assert_eq!(store.kx_hint(&server), None);
     }
 }

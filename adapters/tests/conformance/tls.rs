@@ -6,8 +6,11 @@ use std::sync::{Arc, Mutex};
 
 use pushrail_adapters::adapter::Fault;
 use pushrail_adapters::net::{Names, Net};
+use rustls::HandshakeKind::{Full, Resumed};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use tokio::io::AsyncWriteExt;
+use rustls::version::{TLS12, TLS13};
+use rustls::{HandshakeKind, SupportedProtocolVersion};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio_rustls::TlsAcceptor;
 
 use crate::support::{net_with, request, response, send, webhook};
@@ -22,9 +25,17 @@ pub(crate) fn acceptor(protocols: &[&[u8]]) -> TlsAcceptor {
 
 /// Returns an acceptor that presents this certificate, which must be for `KEY`.
 pub(crate) fn acceptor_with(certificate: &'static [u8], protocols: &[&[u8]]) -> TlsAcceptor {
+    acceptor_for(rustls::DEFAULT_VERSIONS, certificate, protocols)
+}
+
+fn acceptor_for(
+    versions: &[&'static SupportedProtocolVersion],
+    certificate: &'static [u8],
+    protocols: &[&[u8]],
+) -> TlsAcceptor {
     let mut config =
         rustls::ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-            .with_safe_default_protocol_versions()
+            .with_protocol_versions(versions)
             .unwrap()
             .with_no_client_auth()
             .with_single_cert(
@@ -193,29 +204,48 @@ async fn a_receiver_without_tls_is_a_tls_fault() {
 
 #[tokio::test]
 async fn a_destination_resumes_its_own_session_and_no_other() {
-    use rustls::HandshakeKind::{Full, Resumed};
+    for version in [&TLS12, &TLS13] {
+        let handshakes = handshakes(version, &[0, 0, 1, 0, 1], None).await;
 
+        assert_eq!(handshakes, [Full, Resumed, Full, Resumed, Resumed]);
+    }
+}
+
+#[tokio::test]
+async fn a_session_is_not_offered_again_after_a_failed_handshake() {
+    for version in [&TLS12, &TLS13] {
+        assert_eq!(handshakes(version, &[0, 0, 0], Some(1)).await, [Full, Full]);
+    }
+}
+
+/// Sends one request on a new connection for each entry of `turns`, which selects one of two destinations. The receiver
+/// drops the connection of turn `dropped` during the handshake. Returns the kinds of the completed handshakes.
+async fn handshakes(
+    version: &'static SupportedProtocolVersion,
+    turns: &[usize],
+    dropped: Option<usize>,
+) -> Vec<HandshakeKind> {
     let listener = crate::support::listen().await;
     let url = format!("https://hooks.example:{}/", listener.local_addr().unwrap().port());
-    let acceptor = acceptor(&[b"http/1.1"]);
-    let receiver = tokio::spawn(async move {
-        let mut handshakes = Vec::new();
-        for _ in 0..5 {
-            let (stream, _) = listener.accept().await.unwrap();
+    let acceptor = acceptor_for(&[version], CERTIFICATE, &[b"http/1.1"]);
+    let net = net(&[CERTIFICATE], "hooks.example");
+    let links = [webhook(&url, &net), webhook(&url, &net)];
+    let mut handshakes = Vec::new();
+    for (turn, &link) in turns.iter().enumerate() {
+        let receive = async {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            if dropped == Some(turn) {
+                stream.read_u8().await.unwrap();
+                return;
+            }
             let mut stream = acceptor.accept(stream).await.unwrap();
             handshakes.push(stream.get_ref().1.handshake_kind().unwrap());
             request(&mut stream, &mut Vec::new(), 0).await.unwrap();
             let response = response(200, "connection: close\r\n", b"");
             stream.write_all(&response).await.unwrap();
-        }
-        handshakes
-    });
-    let net = net(&[CERTIFICATE], "hooks.example");
-    let (first, second) = (webhook(&url, &net), webhook(&url, &net));
-
-    for link in [&first, &first, &second, &first, &second] {
-        assert_eq!(send(&**link).await.observed.status, Some(200));
+        };
+        let (reply, ()) = tokio::join!(send(&*links[link]), receive);
+        assert_eq!(reply.fault.is_some(), dropped == Some(turn), "{reply:?}");
     }
-
-    assert_eq!(receiver.await.unwrap(), [Full, Resumed, Full, Resumed, Resumed]);
+    handshakes
 }
