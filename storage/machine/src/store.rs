@@ -273,7 +273,7 @@ pub struct Changes(pub Vec<Change>);
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
     /// The disk or the database failed.
-    #[error("{what}")]
+    #[error("failed to {what}")]
     Io {
         /// The operation that failed.
         what: String,
