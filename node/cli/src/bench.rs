@@ -117,13 +117,13 @@ fn time(text: &str) -> Result<Duration, String> {
     // Limit the duration, because the benchmark keeps every measured latency in memory.
     (time <= Duration::from_secs(600))
         .then_some(time)
-        .ok_or_else(|| "at most 10m".to_owned())
+        .ok_or_else(|| "expected a duration of at most 10m".to_owned())
 }
 
 fn size(text: &str) -> Result<usize, String> {
     let (min, max) = (load::PAYLOAD_BYTES_MIN, 1024 * 1024);
     let size = parse_size(text).filter(|size| (min..=max).contains(size));
-    size.ok_or_else(|| format!("allowed is {}", allowed_sizes(min, max)))
+    size.ok_or_else(|| format!("allowed sizes: {}", allowed_sizes(min, max)))
 }
 
 pub(crate) async fn run(session: &mut Session, options: Options) -> Result<(), CliError> {

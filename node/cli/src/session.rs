@@ -63,7 +63,7 @@ impl Session {
             Some(key) => client.with_api_key(&key).ok_or_else(|| {
                 CliError::usage(
                     "use the API key",
-                    "it must be one line of visible ASCII characters",
+                    "the key must be one line of visible ASCII characters",
                 )
             })?,
             None => client,

@@ -33,8 +33,10 @@ pub(super) struct Machine {
 pub(super) async fn measure(options: &Options) -> Result<Machine, CliError> {
     let (payload, time) = (Bytes::from(vec![b'x'; options.size]), options.time.min(TIME_MAX));
     let syncs = tempfile::tempfile_in(&options.dir).and_then(|file| sync_rate(file, &payload, time));
-    let fdatasync_per_second =
-        syncs.map_err(failed(format!("write in {} (--dir)", options.dir.display())))?;
+    let fdatasync_per_second = syncs.map_err(failed(format!(
+        "write to the directory {} (--dir)",
+        options.dir.display()
+    )))?;
     let receiver = Receiver::start(loopback(0), false).await?;
     let began = Instant::now();
     let senders = (0..CONNECTIONS).map(|_| post(receiver.address, &payload, began + time));

@@ -71,13 +71,16 @@ impl Nodes {
             client: Client::with_options(members.iter().map(|member| &member.client), patient)
                 .trying(|| "start nodes".to_owned())?,
             processes: Vec::new(),
-            dir: dir.map_err(failed(format!("write in {}", options.dir.display())))?,
+            dir: dir.map_err(failed(format!(
+                "write to the directory {}",
+                options.dir.display()
+            )))?,
         };
         let program = options
             .program
             .clone()
             .map_or_else(std::env::current_exe, Ok)
-            .map_err(failed("find this program"))?;
+            .map_err(failed("find the path of the pushrail executable"))?;
         let mut settings = vec![
             "delivery.allowed_networks=127.0.0.0/8".to_owned(),
             "log.level=error".to_owned(),

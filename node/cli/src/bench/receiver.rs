@@ -151,11 +151,11 @@ impl Receiver {
                 (arrived, since) = (self.arrived(), Instant::now());
             } else if since.elapsed() > SILENCE_MAX {
                 let wrong = format!(
-                    "{arrived} of {all} arrived at {}, and no further event arrived for {SILENCE_MAX:?}",
+                    "{arrived} of {all} events arrived at {}, and no more arrived for {SILENCE_MAX:?}",
                     self.address
                 );
                 return Err(CliError::failed("receive the events", wrong)
-                    .advising("--listen must be an address that all nodes reach, within their delivery.allowed_networks"));
+                    .advising("--listen must be an address that all nodes can reach and that delivery.allowed_networks permits"));
             }
         }
         Ok(())

@@ -47,7 +47,7 @@ pub(super) async fn run(session: &Session, args: Resume) -> Result<(), CliError>
     if preview.dead_letters_expire {
         session.warn(
             "warning: some dead letters are past their retention period and will expire when you resume; to keep \
-             them, first extend it with `pushrail tenants update --keep-dead-letters`",
+             them, first extend that period with `pushrail tenants update --keep-dead-letters`",
         );
     }
     let status = session
@@ -92,7 +92,7 @@ fn details(session: &Session, preview: &PreviewResumeResponse) -> String {
         ("deliveries to send", preview.deliveries.to_string()),
         ("deliveries paused", preview.deliveries_paused.to_string()),
         ("dead letters", preview.dead_letters.to_string()),
-        ("jobs that go on", preview.running_jobs.to_string()),
+        ("jobs that continue", preview.running_jobs.to_string()),
         ("API keys valid again", keys),
     ]);
     if preview.destinations.is_empty() {

@@ -97,7 +97,7 @@ async fn wait(session: &Session, index: u64, within: Duration) -> Result<GetVeri
     }
     let error = CliError::failed(
         TRIED,
-        format!("there is no result after {}", times::length(within)),
+        format!("the comparison did not finish within {}", times::length(within)),
     );
     Err(error
         .exiting(Exit::TimeOut)

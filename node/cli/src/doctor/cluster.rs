@@ -43,7 +43,8 @@ pub async fn examine(client: &Client) -> Result<Report, CliError> {
     if is_blank(&status) {
         report.error(
             "the node belongs to no cluster",
-            "run `pushrail cluster init` to create a cluster, or `pushrail cluster add` against an existing one",
+            "run `pushrail cluster init` to create a cluster, or `pushrail cluster add` with --server set to an \
+             existing cluster",
         );
         return Ok(report);
     }
@@ -89,8 +90,8 @@ async fn each_server(report: &mut Report, client: &Client, first: &ClusterStatus
         } else if status.locked_destinations > 0 {
             report.error(
                 format!("destinations whose credentials node {node} cannot decrypt: {}", status.locked_destinations),
-                "add the missing key to credentials.keys_file, and restart the node; if the key is lost, rotate their \
-                 credentials",
+                "add the missing key to credentials.keys_file, and restart the node; if the key is lost, rotate the \
+                 credentials of those destinations",
             );
         }
     }
@@ -119,7 +120,7 @@ fn whole_cluster(report: &mut Report, status: &ClusterStatusResponse) {
     if status.awaits_resume {
         report.warning(
             "the cluster was restored, and neither accepts nor delivers events",
-            "run `pushrail cluster resume`, unless this is a drill",
+            "run `pushrail cluster resume`, unless you are only testing the restore",
         );
     } else if status.shards_unowned > 0 {
         report.warning(

@@ -143,7 +143,11 @@ impl Tally {
 fn told(Refused { why, .. }: &Refused, unit: &str, numbers: &[usize]) -> String {
     let accepted = match why.accepted {
         Some(Accepted::Unknown) if !why.wrong.contains("accepted") => {
-            "; it is unknown whether it was accepted"
+            if numbers.len() == 1 {
+                "; it is unknown whether it was accepted"
+            } else {
+                "; these events may or may not have been accepted"
+            }
         }
         Some(Accepted::Unknown | Accepted::No) | None => "",
     };
