@@ -173,7 +173,7 @@ fn event(json: &str, defaults: Defaults<'_>) -> Result<NewEvent, String> {
     fits(payload.len())?;
     let idempotency_key = string("idempotency_key", parts.idempotency_key)?;
     if idempotency_key.as_deref() == Some("") {
-        return Err("idempotency_key must not be empty; omit it to publish without your own key".to_owned());
+        return Err("idempotency_key must not be empty; provide a key or omit the field".to_owned());
     }
     let tenant = string("tenant", parts.tenant)?.or_else(|| defaults.tenant.map(str::to_owned));
     Ok(NewEvent {

@@ -104,7 +104,7 @@ fn too_many_entries(field: &str) -> TooMany {
     let limit = match field {
         "attributes" | "labels" => format!("; at most {TEXTS_MAX} are allowed"),
         "events" => format!("; at most {PUBLISH_BATCH_EVENTS_MAX} are allowed"),
-        _ => "; no single list or map may have that many".to_owned(),
+        _ => "; that is the limit for any one list or map".to_owned(),
     };
     TooMany {
         field: field.to_owned(),

@@ -46,8 +46,8 @@ impl Child {
             .stderr(Stdio::null())
             .kill_on_drop(true)
             .spawn()?;
-        let requests = process.stdin.take().expect("it is piped");
-        let replies = BufReader::new(process.stdout.take().expect("it is piped"));
+        let requests = process.stdin.take().expect("the child's stdin is piped");
+        let replies = BufReader::new(process.stdout.take().expect("the child's stdout is piped"));
         let mut child = Self {
             process,
             requests,

@@ -59,7 +59,7 @@ pub(crate) fn confine(replies: RawFd) -> Result<(), Box<dyn Error>> {
     }
     seccompiler::apply_filter_all_threads(&allow_list(replies)?)?;
     match fs::metadata("/") {
-        Ok(_) => Err("seccomp has no effect".into()),
+        Ok(_) => Err("the seccomp filter was installed but does not block file access".into()),
         Err(_) => Ok(()),
     }
 }

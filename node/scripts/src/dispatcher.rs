@@ -100,7 +100,7 @@ async fn dispatch(program: PathBuf, mut calls: mpsc::UnboundedReceiver<Queue>) {
         }
         // Order: the tenant whose batch has just run moves to the back of the queue only after new calls have been
         // queued. Tenants whose calls arrived during that batch therefore run before this tenant's next batch.
-        let mut queue = turns.pop_front().expect("a call has arrived");
+        let mut queue = turns.pop_front().expect("at least one tenant has a queued call");
         if std::mem::take(&mut queue.had_turn) {
             turns.push_back(queue);
             continue;
@@ -156,7 +156,7 @@ impl Queue {
                 reply.exit_reason.is_none().then_some(child)
             }
             Err(error) => {
-                warn!(tenant = %self.tenant, %error, "script process lost");
+                warn!(tenant = %self.tenant, %error, "the script process failed while running a batch");
                 batch
                     .into_iter()
                     .for_each(|pending| self.retry_or_fail(pending, error.clone()));
@@ -172,7 +172,7 @@ impl Queue {
         };
         let mut batch = Vec::<Pending>::new();
         let mut bytes = 0;
-        let index = |index: usize| u32::try_from(index).expect("batches are limited");
+        let index = |index: usize| u32::try_from(index).expect("an index into a batch fits in a u32");
         while batch.len() < BATCH_RUNS_MAX
             && !request.fresh
             && let Some(pending) = self.waiting.pop_front()

@@ -178,7 +178,11 @@ impl Realm {
                 self.shared_input = Some(Persistent::save(&ctx, input));
             }
             if let Some(shared) = self.shared_input.clone() {
-                match decide(shared.restore(&ctx).expect("this runtime saved it")) {
+                match decide(
+                    shared
+                        .restore(&ctx)
+                        .expect("the shared input was saved by this runtime"),
+                ) {
                     // The filter may have failed because it tried to modify the frozen event, as `sort` does. Run it
                     // again below on its own, mutable copy.
                     Err(failure) if !failure.is_limit => {}

@@ -182,7 +182,13 @@ impl From<Failure> for Answer {
 pub(crate) fn frame(message: &impl Message) -> Vec<u8> {
     let length = message.encoded_len();
     let mut frame = Vec::with_capacity(4 + length);
-    frame.extend(u32::try_from(length).expect("batches are limited").to_be_bytes());
-    message.encode(&mut frame).expect("a vector grows");
+    frame.extend(
+        u32::try_from(length)
+            .expect("a message is smaller than 4 GiB")
+            .to_be_bytes(),
+    );
+    message
+        .encode(&mut frame)
+        .expect("encoding into a Vec cannot run out of space");
     frame
 }

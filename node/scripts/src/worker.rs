@@ -37,7 +37,7 @@ fn serve() -> io::Result<()> {
     });
     start_watchdog(Arc::clone(&outbox))?;
     if let Err(error) = confine(outbox.pipe.as_raw_fd()) {
-        return outbox.send(Some(format!("failed to confine the process: {error}")));
+        return outbox.send(Some(format!("failed to set up the sandbox: {error}")));
     }
     let mut input = io::stdin().lock();
     // The tenants' engines, ordered from the most recently used to the least recently used.

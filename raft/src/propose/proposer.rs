@@ -249,8 +249,9 @@ impl Proposer {
         let payload = codec::encode_entry_payload(stamp.time, &batches);
         record_size(batches.len(), payload.len());
         let (responder, answer) = ProgressResponder::complete_only();
-        // Propose the entry only in the term in which it was timestamped, because the leader of a later term may have
-        // announced a later time.
+        // Propose the entry only in the term in which it was timestamped. If this node lost the leadership and
+        // regained it, another leader may have announced a later time in between. The entry would then be applied at
+        // a time that the other nodes already treat as past.
         let leader = LeaderId {
             term: stamp.term,
             node_id: *self.raft.node_id(),

@@ -92,7 +92,7 @@ impl State {
                 Shape::Retrying.says(format!("{what}; retry {} of {most} scheduled", attempt.number))
             }
             None if attempt.effective => Shape::Dead.says(what),
-            None => Shape::Waiting.says(format!("{what}; too late to affect the delivery")),
+            None => Shape::Waiting.says(format!("{what}; recorded too late to affect the delivery")),
         }
     }
 
