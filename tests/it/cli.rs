@@ -277,7 +277,7 @@ async fn a_frozen_node_is_passed_over_and_alone_it_leaves_a_key_for_the_repeat()
     let passed = begun.elapsed();
 
     for part in [
-        "it is unknown whether it was accepted",
+        "may or may not have been accepted",
         "the node did not respond in time",
         "--idempotency-key cli-",
     ] {

@@ -52,7 +52,7 @@ pub struct CliError {
 }
 
 const NOT_ACCEPTED: &str = "it was certainly not accepted";
-const UNKNOWN: &str = "it is unknown whether it was accepted";
+const UNKNOWN: &str = "the request may or may not have been accepted";
 const UNKNOWN_OF_ANOTHER: &str =
     "the request was sent more than once, and it is unknown whether another copy was accepted";
 

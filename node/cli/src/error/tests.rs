@@ -83,13 +83,14 @@ fn a_silence_is_told_as_such_with_what_makes_a_repeat_harmless() {
     assert_eq!(
         write.text(),
         "error: cannot pause it: the request timed out\n\
-         \x20 it is unknown whether it was accepted\n\
+         \x20 the request may or may not have been accepted\n\
          \x20 a:1: it did not respond in time\n\
          \x20 try: the same command with --request-id req-1: anything already accepted is not repeated\n"
     );
     assert_eq!((write.exit(), lost.exit()), (Exit::TimeOut, Exit::Unavailable));
     assert!(
-        lost.text().contains("it is unknown whether it was accepted"),
+        lost.text()
+            .contains("the request may or may not have been accepted"),
         "{}",
         lost.text()
     );
@@ -146,7 +147,10 @@ fn a_node_without_a_cluster_makes_nothing_certain_after_the_silence_of_another()
     assert!(refused(Accepted::No).contains("certainly not accepted"));
     let open = refused(Accepted::Unknown);
 
-    assert!(open.contains("it is unknown whether it was accepted"), "{open}");
+    assert!(
+        open.contains("the request may or may not have been accepted"),
+        "{open}"
+    );
     assert!(!open.contains("certainly"), "{open}");
 }
 

@@ -144,7 +144,7 @@ fn told(Refused { why, .. }: &Refused, unit: &str, numbers: &[usize]) -> String 
     let accepted = match why.accepted {
         Some(Accepted::Unknown) if !why.wrong.contains("accepted") => {
             if numbers.len() == 1 {
-                "; it is unknown whether it was accepted"
+                "; the event may or may not have been accepted"
             } else {
                 "; these events may or may not have been accepted"
             }
@@ -231,7 +231,7 @@ mod tests {
 
         assert_eq!(
             error.text(),
-            "error: cannot publish 9 of 9 events: line 1: no response; it is unknown whether it was accepted\n\
+            "error: cannot publish 9 of 9 events: line 1: no response; the event may or may not have been accepted\n\
              \x20 lines 2-9: not sent\n\
              \x20 try: the same command with --idempotency-key cli-1: anything already accepted is not repeated\n"
         );
